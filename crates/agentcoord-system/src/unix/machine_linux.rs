@@ -94,11 +94,11 @@ fn foreign_name(magic: u32) -> Option<String> {
         0x0102_1997 => "9p",
         0x6969 => "NFS",
         0x517B | 0xFF53_4D42 | 0xFE53_4D42 => "SMB",
-        0x786F_4256 => "a shared folder of VirtualBox",
+        0x786F_4256 => "a VirtualBox shared folder",
         0x5346_414F | 0x6B41_4653 => "AFS",
         0x00C3_6400 => "Ceph",
         0x0BD0_0BD0 => "Lustre",
-        other => return Some(format!("a file system of the unknown type {other:#x}")),
+        other => return Some(format!("an unknown file system of type {other:#x}")),
     };
     Some(name.to_owned())
 }

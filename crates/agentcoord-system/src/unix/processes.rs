@@ -45,7 +45,7 @@ pub fn ends_within(end: &End, most: Duration) -> bool {
 /// Fails if the runtime can't watch the process.
 #[allow(
     deprecated,
-    reason = "the successor is unsafe; an OwnedFd that is moved in meets all that it asks for"
+    reason = "the replacement is unsafe, and moving in an OwnedFd meets all of its requirements"
 )]
 pub fn ended(end: End) -> Result<impl Future<Output = ()> + Send + 'static> {
     let end = AsyncFd::with_interest(end, Interest::READABLE)?;

@@ -81,7 +81,7 @@ impl Listener {
 fn watch(path: &Path) -> Option<FileWatch> {
     let watch = FileWatch::on(path);
     watch
-        .inspect_err(|error| tracing::debug!(%error, "a file cannot be watched; checking it every 50 ms"))
+        .inspect_err(|error| tracing::debug!(%error, "could not watch a file; polling it every 50 ms"))
         .ok()
 }
 
@@ -130,7 +130,7 @@ impl Drop for Changes {
 
 #[allow(
     deprecated,
-    reason = "the successor is unsafe; a watch that is moved in meets all that it asks for"
+    reason = "the replacement is unsafe, and moving in the watch meets all of its requirements"
 )]
 fn on_reactor(watch: FileWatch) -> Result<AsyncFd<FileWatch>> {
     AsyncFd::new(watch)

@@ -1,5 +1,5 @@
 //! The system calls that have no safe wrapper in the standard library or another crate.
-#![allow(unsafe_code, reason = "each call gets only values that live until it returns")]
+#![allow(unsafe_code, reason = "every argument outlives the call that it is passed to")]
 
 use std::fs::File;
 use std::io::{Error, Result};

@@ -96,8 +96,8 @@ pub fn foreign_file_system(path: &Path) -> Result<Option<String>> {
     };
     Ok(match prefix.kind() {
         Prefix::UNC(server, _) | Prefix::VerbatimUNC(server, _) => Some(match server.to_string_lossy().as_ref() {
-            "wsl.localhost" | "wsl$" => "a disk of WSL".to_owned(),
-            server => format!("a share of {server}"),
+            "wsl.localhost" | "wsl$" => "a WSL disk".to_owned(),
+            server => format!("a network share on {server}"),
         }),
         Prefix::Disk(letter) | Prefix::VerbatimDisk(letter) => {
             let root = format!(r"{}:\", char::from(letter));

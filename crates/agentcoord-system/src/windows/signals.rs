@@ -29,7 +29,7 @@ static JOBS: Mutex<BTreeMap<u32, Option<OwnedHandle>>> = Mutex::new(BTreeMap::ne
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signal(i32);
 
-#[allow(missing_docs, reason = "the names are those of signal(7)")]
+#[allow(missing_docs, reason = "the names come from signal(7)")]
 impl Signal {
     pub const HUP: Self = Self(1);
     pub const INT: Self = Self(2);

@@ -271,7 +271,7 @@ impl Connection {
             .await?;
         let digest = stored.digest();
         if digest != stored.approval.digest || asked.digest.as_ref().is_some_and(|known| *known != digest) {
-            let reason = format!("the stored content of approval {} is not what was requested", asked.key);
+            let reason = format!("the stored content of approval {} differs from the request", asked.key);
             return Err(Error::Refused {
                 policy: "digest_mismatch",
                 reason,
@@ -304,7 +304,7 @@ impl Connection {
         let mut doubts = Vec::new();
         for vote in &answer.votes {
             if let Err(doubt) = counting.add(vote) {
-                doubts.push(format!("the vote of {}: {doubt}", vote.by));
+                doubts.push(format!("vote by {}: {doubt}", vote.by));
                 self.log_refused_vote(actor, terms, answer, vote, &doubt).await?;
             }
         }
@@ -319,7 +319,7 @@ impl Connection {
         }
         let (status, why) = (answer.status.word(), doubts.join("; "));
         let reason =
-            format!("the store says {status}, but only {counted} of {needed} required votes are valid ({why})");
+            format!("the approval is marked {status}, but only {counted} of {needed} required votes are valid ({why})");
         Err(Error::Refused {
             policy: "votes_not_verified",
             reason,

@@ -44,7 +44,7 @@ impl Connection {
     #[boxed]
     pub(crate) async fn settle_in_doubt(&self) {
         if let Err(error) = in_doubt::settle_own(self).await {
-            tracing::debug!(%error, "abandoned requests are not settled yet");
+            tracing::debug!(%error, "could not resolve abandoned requests yet");
         }
     }
 
@@ -62,7 +62,7 @@ impl Connection {
     pub(super) async fn evict_dead(&self, blockers: &Blockers) -> usize {
         evict_blocking(self, blockers).await.unwrap_or_else(|error| {
             // They'll still expire when their TTL runs out.
-            tracing::debug!(%error, "the owners that block this request could not be checked");
+            tracing::debug!(%error, "could not check the owners that are blocking this request");
             0
         })
     }
@@ -78,7 +78,7 @@ impl Connection {
             match self.evict(&agent.session, pid).await {
                 Ok(()) => any = true,
                 // It will still expire when its TTL runs out.
-                Err(error) => tracing::debug!(%error, "the session of a dead process cannot be ended"),
+                Err(error) => tracing::debug!(%error, "could not evict a dead process's session"),
             }
         }
         any
@@ -107,7 +107,7 @@ impl Connection {
             audit,
         };
         match self.run(&Actor::System, body).await {
-            Ok(_) => tracing::info!(%session, pid, "a session's process has ended"),
+            Ok(_) => tracing::info!(%session, pid, "evicted a session whose process has exited"),
             // The session is already over, or another process evicted it first.
             Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
             Err(error) => return Err(error),

@@ -78,6 +78,6 @@ async fn void(link: &Connection, request: &InDoubtRequest) -> Result<()> {
         request: request.request,
     };
     let voided = link.run(&Actor::System, body).await?;
-    tracing::debug!(client = %request.client, request = %request.request, voided.settled, "settled an abandoned request");
+    tracing::debug!(client = %request.client, request = %request.request, voided.settled, "resolved in-doubt request");
     Ok(())
 }

@@ -261,7 +261,7 @@ impl Connection {
     pub fn unseen(&self) -> Option<&'static str> {
         self.host().is_alone().then_some(
             "other machines that use this repository do not see these locks and tasks; to share them, set \
-             AGENTCOORD_REDIS_URL to a Redis that all of them reach",
+             AGENTCOORD_REDIS_URL to a Redis server that they can all reach",
         )
     }
 

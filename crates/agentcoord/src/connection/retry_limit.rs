@@ -48,7 +48,7 @@ impl RetryLimit {
         let next = if now < self.warn_at { RETRY } else { RETRY_OF_LONG };
         let pause = std::mem::replace(&mut self.pause, next);
         if pause < next && next == RETRY_OF_LONG {
-            tracing::warn!(%error, "the store does not answer; still waiting");
+            tracing::warn!(%error, "the backend is not responding; still waiting");
         }
         tokio::time::sleep(pause).await;
         Ok(())

@@ -124,7 +124,7 @@ impl Connection {
         };
         if let Err(error) = noted {
             // The switch itself succeeded, so only warn.
-            tracing::warn!(%error, "the switch of the engine could not be recorded in the audit log");
+            tracing::warn!(%error, "could not record the backend switch in the audit log");
         }
     }
 }

@@ -154,7 +154,7 @@ impl ActiveEngine {
             let started = ModeWatch::start(self.host().namespace(), move || changed.send_modify(|n| *n += 1));
             // Without the thread, waiting tasks notice a switch at their next periodic check.
             started
-                .inspect_err(|error| tracing::debug!(%error, "switches of the engine will be noticed late"))
+                .inspect_err(|error| tracing::debug!(%error, "backend switches will be noticed late"))
                 .ok()
         });
         self.inner.switches.subscribe()
@@ -197,8 +197,8 @@ impl ActiveEngine {
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
-                "this workspace uses files, and you ask for {}, which other hosts may share; `agentcoord store use \
-                 redis` moves it there, and `--backend sqlite` stays on SQLite",
+                "this workspace uses SQLite, but you asked for {}, which other hosts may share; run `agentcoord store \
+                 use redis` to move it there, or pass `--backend sqlite` to stay on SQLite",
                 host.shown_url()
             );
             return Err(Error::Refused {
@@ -233,7 +233,7 @@ impl ActiveEngine {
         if host.config().backend == BackendChoice::Files {
             return Err(Error::Refused {
                 policy: "engine_is_redis",
-                reason: "this workspace uses Redis; `agentcoord store use sqlite` moves it to SQLite".to_owned(),
+                reason: "this workspace uses Redis; run `agentcoord store use sqlite` to move it to SQLite".to_owned(),
             });
         }
         let engine = host.redis_engine(&row)?.waking(notifications.sink());

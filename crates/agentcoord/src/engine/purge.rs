@@ -64,14 +64,14 @@ impl Purge {
         let given = config.namespace.as_deref().unwrap_or_default();
         if !known.iter().any(|name| name == given) {
             let known = if known.is_empty() {
-                "there is none".to_owned()
+                "there are none".to_owned()
             } else {
                 known.join(", ")
             };
             return Err(Error::invalid(
                 "namespace",
                 given,
-                format!("one of this state directory: {known}"),
+                format!("a namespace in this state directory: {known}"),
             ));
         }
         // The namespace is deleted no matter which backend is active.
@@ -162,8 +162,7 @@ impl Purge {
             // The namespace was never in Redis.
             Err(_) if row.instance.is_none() => return Ok(0),
             Err(error) => {
-                let reason =
-                    format!("this namespace has keys in Redis, which must be reachable to delete them ({error})");
+                let reason = format!("could not delete this namespace's keys, because Redis is unreachable ({error})");
                 return Err(Error::Unavailable {
                     reason,
                     source: Some(error.into()),
@@ -185,7 +184,7 @@ impl Purge {
             _ if !serves => Ok(0),
             None if same_run => Ok(0),
             _ => Err(Error::unavailable(format!(
-                "{} does not have this namespace: check the URL of Redis",
+                "{} does not have this namespace; check the Redis URL",
                 host.shown_url()
             ))),
         }

@@ -22,7 +22,7 @@ use crate::mode;
 pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     let lock = engine.host().lock_mode().await?;
     if lock.publish()?.is_some() {
-        let reason = "the database of this workspace exists; there is nothing to recover".to_owned();
+        let reason = "this workspace's database exists, so there is nothing to recover".to_owned();
         return Err(Error::Refused {
             policy: "nothing_lost",
             reason,
@@ -85,7 +85,7 @@ impl Opened {
         match log(self, instance, entry).await {
             // `Refused` means that another host has already written the entry.
             Ok(()) | Err(Error::Refused { .. }) => {}
-            Err(error) => tracing::warn!(%error, "the restart of Redis could not be recorded in the audit log"),
+            Err(error) => tracing::warn!(%error, "could not record the Redis restart in the audit log"),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::mode;
 pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> Result<Switched> {
     let host = engine.host();
     let lock = host.lock_mode().await?;
-    let none = || Error::unavailable("no engine has been chosen yet; run any command first");
+    let none = || Error::unavailable("no backend has been chosen yet; run any other command first");
     let before = lock.publish()?.ok_or_else(none)?;
     if to == EngineKind::Redis {
         let row = mode::reach_under(host, &lock, Goal::Serve).await?;
@@ -68,7 +68,7 @@ pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Re
     let (counts, _) = opened.store.now().await?;
     if counts.sessions > 0 {
         let reason = format!(
-            "this workspace has {} live sessions; end them first (`agentcoord status` lists them)",
+            "this workspace has {} live sessions; stop them first (`agentcoord status` lists them)",
             counts.sessions
         );
         return Err(Error::Refused {

@@ -124,11 +124,11 @@ async fn now(host: &Host, row: &ModeRow, found: ProbeResult) -> RedisNow {
             }
             Finding::Lost(Loss::Restarted) => RedisNow::Other("it was restarted".to_owned()),
             Finding::Lost(Loss::Empty) => RedisNow::Other("it does not have this workspace".to_owned()),
-            Finding::Closed => RedisNow::Other("it is closed, because the workspace is being deleted".to_owned()),
-            Finding::Lost(Loss::Older) => RedisNow::Other("it has older data of this workspace".to_owned()),
-            Finding::Newer => RedisNow::Other("it has later data than this state directory".to_owned()),
-            Finding::Shared => RedisNow::Other("other hosts use this workspace there now".to_owned()),
-            Finding::Foreign => RedisNow::Other("it has another namespace of this name".to_owned()),
+            Finding::Closed => RedisNow::Other("the workspace is closed because it is being deleted".to_owned()),
+            Finding::Lost(Loss::Older) => RedisNow::Other("it has an outdated copy of this workspace".to_owned()),
+            Finding::Newer => RedisNow::Other("it has newer data than this state directory".to_owned()),
+            Finding::Shared => RedisNow::Other("the workspace there is now shared by other hosts".to_owned()),
+            Finding::Foreign => RedisNow::Other("it has an unrelated namespace with the same name".to_owned()),
         },
         ProbeResult::Gone(error) | ProbeResult::Away(error) | ProbeResult::Replica(error) => {
             RedisNow::Away(reason_of(&error))

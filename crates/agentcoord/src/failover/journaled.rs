@@ -67,7 +67,7 @@ impl JournaledEngine {
         }
         Err(Error::Fenced {
             epoch,
-            reason: "this workspace now uses another engine".to_owned(),
+            reason: "this workspace has switched backends".to_owned(),
         })
     }
 
@@ -212,7 +212,7 @@ fn without_gap(after: Csn, events: &[Logged]) -> Result<()> {
                 from: Csn(after.0 + 1),
                 to: Csn(first.csn.0 - 1),
             };
-            let reason = format!("Redis has dropped changes after {after} that this host has not seen");
+            let reason = format!("Redis dropped changes after {after} before this host could read them");
             Err(Error::Unavailable {
                 reason,
                 source: Some(gap.into()),

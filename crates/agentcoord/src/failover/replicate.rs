@@ -37,7 +37,7 @@ pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_over: impl 
         if events.is_empty() {
             // A failover never touches Redis, so the log alone can't show that the epoch is over.
             if is_over() {
-                return Err(Error::unavailable("another engine or epoch is now in use"));
+                return Err(Error::unavailable("another backend or epoch is now in use"));
             }
             continue;
         }

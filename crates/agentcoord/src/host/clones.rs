@@ -40,7 +40,7 @@ pub(crate) async fn settle(host: &Host) -> Result<()> {
     let server = agentcoord_redis::server_info(&url, &founder.namespace, limits).await?;
     if server.meta.is_none_or(|meta| meta.owner == SHARED) {
         let reason = format!(
-            "the clones of this repository share a workspace in {url}, which {} has founded; a person can join it with \
+            "the clones of this repository share a workspace in {url}, created by {}; a person can join it by running \
              `agentcoord store join`",
             founder.host
         );
@@ -80,8 +80,8 @@ pub(crate) async fn other_repository(host: &Host) -> Result<Option<String>> {
 /// Builds the error for a namespace that can fail over to SQLite on another host.
 pub(crate) fn owned_elsewhere(host: &Host, owner: &str) -> Error {
     let reason = format!(
-        "{owner} uses this workspace in {} alone, with files as fallback; a person can open it for other hosts with \
-         `agentcoord store share`: there, or here when that host is gone",
+        "{owner} has exclusive use of this workspace in {}, with SQLite as its fallback; to open it to other hosts, a \
+         person can run `agentcoord store share` there, or here if that host no longer exists",
         host.shown_url()
     );
     Error::Refused {
@@ -92,8 +92,9 @@ pub(crate) fn owned_elsewhere(host: &Host, owner: &str) -> Error {
 
 fn nameless(host: &Host) -> Error {
     let reason = format!(
-        "other hosts may share {}, and this directory has no first commit by which they would find its workspace: set \
-         the same name for all, such as AGENTCOORD_NAMESPACE=shop, or `namespace = \"shop\"` in .agentcoord/config.toml",
+        "other hosts may share {}, but this directory has no first commit to identify its workspace by; set the same \
+         namespace on every host, for example with AGENTCOORD_NAMESPACE=shop, or `namespace = \"shop\"` in \
+         .agentcoord/config.toml",
         host.shown_url()
     );
     Error::Refused {

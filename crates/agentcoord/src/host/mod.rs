@@ -149,7 +149,7 @@ impl Host {
     pub(crate) async fn lock_mode(&self) -> Result<ModeLock> {
         let namespace = self.namespace().clone();
         let waited = tokio::task::spawn_blocking(move || ModeLock::take(&namespace)).await;
-        waited.map_err(|e| Error::backend("the wait for the mode lock was interrupted", e))?
+        waited.map_err(|e| Error::backend("interrupted while waiting for the mode lock", e))?
     }
 
     /// Returns the configured Redis URL, or else the one that was used before.
@@ -162,7 +162,7 @@ impl Host {
             None => Err(Error::invalid(
                 "redis url",
                 "none",
-                "the URL of a server, in AGENTCOORD_REDIS_URL",
+                "a server URL in AGENTCOORD_REDIS_URL",
             )),
         }
     }
@@ -280,9 +280,9 @@ pub(crate) fn reason_of(error: &Error) -> String {
 }
 
 pub(crate) fn closed() -> Error {
-    Error::unavailable("this workspace is closed, because it is being deleted; `agentcoord store purge` finishes that")
+    Error::unavailable("this workspace is closed because it is being deleted; run `agentcoord store purge` to finish")
 }
 
 pub(crate) fn mode_is_gone() -> Error {
-    Error::unavailable("the mode record of the workspace is missing; was its state directory removed?")
+    Error::unavailable("the workspace's mode record is missing; was its state directory removed?")
 }

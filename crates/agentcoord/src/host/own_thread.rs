@@ -30,12 +30,12 @@ async fn run_job(job: Job) -> Result<()> {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             drop(done.send(runtime.map(|runtime| runtime.block_on(job()))));
         });
-    drop(thread.map_err(|error| Error::backend("the thread that selects the engine cannot be started", error))?);
+    drop(thread.map_err(|error| Error::backend("could not start a thread to select the backend", error))?);
 
     let started = finished.await.map_err(|_| interrupted())?;
-    started.map_err(|error| Error::backend("the runtime that selects the engine cannot be started", error))
+    started.map_err(|error| Error::backend("could not start a runtime to select the backend", error))
 }
 
 fn interrupted() -> Error {
-    Error::unavailable("the selection of the engine was interrupted")
+    Error::unavailable("interrupted while selecting the backend")
 }

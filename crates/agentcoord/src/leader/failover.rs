@@ -67,11 +67,11 @@ pub(super) async fn replicate(link: &Connection) {
             // missed switch notification.
             Ok(()) => drop(tokio::time::timeout(SAFETY, switches.changed()).await),
             Err(error) => {
-                tracing::debug!(%error, "the replica could not be updated");
+                tracing::debug!(%error, "could not update the replica");
                 if let Some(gap) = Gap::behind(&error) {
                     let host = link.host().clone();
                     if let Err(error) = on_own_thread(move || async move { mode::lacks(&host, gap).await }).await {
-                        tracing::debug!(%error, "the replica could not be marked as incomplete");
+                        tracing::debug!(%error, "could not mark the replica as incomplete");
                     }
                 }
                 tokio::time::sleep(RETRY).await;

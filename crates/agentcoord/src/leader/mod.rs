@@ -52,7 +52,7 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     let thread = std::thread::Builder::new().name("agentcoord-leader".into());
     let candidacy = register(file, |count| thread.spawn(move || candidate(&link, &count)).map(drop));
     candidacy
-        .inspect_err(|error| tracing::warn!(%error, "the leader thread cannot be started"))
+        .inspect_err(|error| tracing::warn!(%error, "could not start the leader thread"))
         .ok()
 }
 
@@ -78,7 +78,7 @@ fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
     let namespace = link.host().namespace();
     loop {
         let leadership = LeaderLock::take(namespace)
-            .inspect_err(|error| tracing::warn!(%error, "this process cannot become the leader"))
+            .inspect_err(|error| tracing::warn!(%error, "could not take the leader lock"))
             .ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         if let (Some(_), Ok(runtime)) = (&leadership, &runtime) {

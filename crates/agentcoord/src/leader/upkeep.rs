@@ -161,7 +161,7 @@ impl Leader<'_> {
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
             let pruned = prune_step(self.link).await;
-            let pruned = pruned.inspect_err(|error| tracing::debug!(%error, "old records could not be deleted"));
+            let pruned = pruned.inspect_err(|error| tracing::debug!(%error, "could not delete old records"));
             let more = pruned.unwrap_or(false);
             self.prune_at = Instant::now() + if more { PRUNE_PORTION } else { PRUNE_INTERVAL };
         }
@@ -197,6 +197,6 @@ impl Leader<'_> {
 /// Logs a failed eviction. The next check will retry it.
 fn report(outcome: Result<()>) {
     if let Err(error) = outcome {
-        tracing::warn!(%error, "a session could not be ended");
+        tracing::warn!(%error, "could not evict a session");
     }
 }

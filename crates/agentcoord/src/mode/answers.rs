@@ -168,7 +168,7 @@ impl Decision<'_> {
         found.events.retain(|csn, _| *csn < first);
         let reason =
             format!("changes {first} to {last} are lost, because neither the journals nor Redis have all of them");
-        tracing::warn!(epoch = %row.epoch, reason, "using SQLite without some changes");
+        tracing::warn!(epoch = %row.epoch, reason, "switching to SQLite, although some changes are lost");
         let note = Entry::new(
             by,
             "engine_switch",
@@ -279,7 +279,7 @@ impl Decision<'_> {
         let opened = agentcoord_redis::reopen(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
         if opened != wanted {
             return Err(Error::unavailable(
-                "the namespace in Redis was changed or flushed in the meantime",
+                "the Redis namespace was changed or flushed during the switch",
             ));
         }
         failpoint::reached("failback/opened");

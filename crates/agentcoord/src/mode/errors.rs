@@ -6,12 +6,12 @@ use agentcoord_core::mode::ModeRow;
 use crate::host::{Host, reason_of};
 
 pub(super) fn changed(what: &str) -> Error {
-    Error::unavailable(format!("{what} has changed in the meantime"))
+    Error::unavailable(format!("{what} changed while this operation was in progress"))
 }
 
 pub(crate) fn not_ours(host: &Host) -> Error {
     let reason = format!(
-        "{} has another or a later state of namespace {}, which is not overwritten",
+        "{} holds a different or newer copy of namespace {}, so it will not be overwritten",
         host.shown_url(),
         host.namespace().name()
     );
@@ -25,9 +25,10 @@ pub(crate) fn not_ours(host: &Host) -> Error {
 pub(super) fn unconfirmed(row: &Option<ModeRow>, error: Error) -> Error {
     let why = reason_of(&error);
     let reason = match row {
-        None => format!("{why}; it is not known yet whether the outage lasts"),
+        None => format!("{why}; it is too early to tell whether this is a lasting outage"),
         Some(_) => format!(
-            "this workspace uses Redis, which is not reachable ({why}); agentcoord waits to see whether the outage lasts"
+            "this workspace uses Redis, which is unreachable ({why}); it is too early to tell whether this is a \
+             lasting outage"
         ),
     };
     Error::Unavailable {

@@ -12,7 +12,7 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
     let (policy, reason) = match refusal {
         Refusal::Failed => return cause.unwrap_or_else(mode_is_gone),
         Refusal::Away(reason) if matches!(goal, Goal::CheckRedis(_)) => {
-            let reason = format!("{reason}; files do not take over, because other hosts may use this Redis");
+            let reason = format!("{reason}; cannot fall back to SQLite, because other hosts may share this Redis");
             return Error::Unavailable {
                 reason,
                 source: cause.map(Into::into),
@@ -23,16 +23,16 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
         Refusal::Closed => return closed(),
         Refusal::MovedAway => {
             return Error::unavailable(
-                "this namespace is closed: another state directory has moved it to local files, or is deleting it",
+                "this namespace is closed: another state directory has moved it to SQLite or is deleting it",
             );
         }
         Refusal::NotThere => return Error::unavailable(format!("{url} does not have this workspace")),
         Refusal::NotOurs => return not_ours(host),
-        Refusal::Changed => return changed("the engine"),
+        Refusal::Changed => return changed("the active backend"),
         Refusal::Interrupted => {
             return Error::unavailable(
-                "a switch of this workspace to files was interrupted, and its data is still in Redis; finish it with \
-                     `agentcoord store use sqlite`",
+                "moving this workspace to SQLite was interrupted, and its data is still in Redis; run `agentcoord \
+                 store use sqlite` to finish the move",
             );
         }
         Refusal::DatabaseLost(word) => (
@@ -47,18 +47,18 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
         ),
         Refusal::Foreign => (
             "foreign_namespace",
-            format!("{url} has another namespace of the name {name}; choose another name or another Redis"),
+            format!("{url} already has an unrelated namespace called {name}; use a different name or Redis server"),
         ),
         Refusal::Newer => (
             "newer_in_redis",
             format!(
-                "{url} has a later state of this workspace than this state directory; is the directory an old copy? \
-                     `agentcoord store` shows both"
+                "{url} has newer data for this workspace than this state directory, which may be an old copy; run \
+                 `agentcoord store` to compare them"
             ),
         ),
         Refusal::OnFiles => (
             "engine_is_files",
-            "this workspace uses files; `agentcoord store use redis` moves it to Redis first".to_owned(),
+            "this workspace uses SQLite; run `agentcoord store use redis` to move it to Redis first".to_owned(),
         ),
     };
     Error::Refused { policy, reason }

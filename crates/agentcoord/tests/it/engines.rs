@@ -68,7 +68,7 @@ async fn redis_alone_is_not_replaced_behind_its_back() {
     );
     let refused = place.session("two").patience(Duration::from_millis(200)).await;
     assert!(
-        matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("files do not take over")),
+        matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("cannot fall back to SQLite")),
         "{refused:?}"
     );
 }

@@ -268,7 +268,7 @@ async fn forged_rejection_is_no_rejection(place: &Place) {
     let no = stage.people.sign("mallory", &stage.text(&asked, Verdict::Reject));
     stage.smuggle("ada", &asked, Ballot::reject("never").signed(no)).await;
     let reason = refused_as(approval.decision().await, "votes_not_verified");
-    assert!(reason.contains("the store says rejected"), "{reason}");
+    assert!(reason.contains("the approval is marked rejected"), "{reason}");
     stage.agent.close().await.unwrap();
 }
 

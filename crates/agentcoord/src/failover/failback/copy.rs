@@ -56,7 +56,7 @@ impl StateCopy {
     /// Deletes an unfinished copy, so that it does not fill Redis.
     pub(super) async fn undo(self) {
         if let Err(error) = self.writer.forget().await {
-            tracing::debug!(%error, "an unfinished copy could not be deleted from Redis");
+            tracing::debug!(%error, "could not delete an unfinished copy from Redis");
         }
     }
 
@@ -143,7 +143,7 @@ impl StateCopy {
         let events = self.files.events(self.csn, PAGE)?;
         if events.first().is_some_and(|first| first.csn.0 != self.csn.0 + 1) {
             return Err(Error::unavailable(
-                "the event log no longer contains all changes since the copy began",
+                "the event log no longer has all the changes made since the copy began",
             ));
         }
         Ok(events)
@@ -180,7 +180,7 @@ impl StateCopy {
         let state = self.files.state()?;
         if state.csn != self.csn {
             return Err(Error::unavailable(
-                "the local files have changed although they are closed",
+                "the SQLite database changed after it was closed for the switch",
             ));
         }
         self.writer.state(&encode_compact(&state)?).await?;

@@ -84,6 +84,6 @@ async fn sweep(host: &Host, writer: &FailbackWriter, epoch: Epoch) {
     // writing to its generation, but the next failback will clean that up.
     let lasts = || Ok(host.namespace().row()?.is_some_and(|row| row.epoch == epoch));
     if let Err(error) = writer.forget_others(lasts).await {
-        tracing::debug!(%error, "data of earlier switches could not be deleted from Redis");
+        tracing::debug!(%error, "could not delete leftovers of earlier switches from Redis");
     }
 }
