@@ -1,4 +1,4 @@
-//! Reads the table of verbs in core's `verbs.rs`.
+//! Parses the verb table in core's `verbs.rs`.
 
 use std::fs;
 
@@ -6,14 +6,14 @@ use anyhow::{Context, Result, bail};
 
 use crate::command;
 
-/// A verb, as the sources describe it.
+/// A verb, as described in the source code.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Verb {
     /// `noun/verb`.
     pub(crate) name: String,
     /// The request type.
     pub(crate) request: String,
-    /// The first sentence of the request type's documentation.
+    /// The first line of the request type's doc comment.
     pub(crate) says: String,
 }
 
@@ -23,11 +23,11 @@ impl Verb {
     }
 }
 
-/// Returns all verbs, in the order of the table.
+/// Returns all verbs, in table order.
 pub(crate) fn all() -> Result<Vec<Verb>> {
     let source = command::root().join("crates/agentcoord-core/src");
     let read = |file: &str| {
-        fs::read_to_string(source.join(file)).with_context(|| format!("cannot read {file} of agentcoord-core"))
+        fs::read_to_string(source.join(file)).with_context(|| format!("could not read {file} in agentcoord-core"))
     };
     let table = read("verbs.rs")?;
     let mut verbs = Vec::new();
@@ -37,11 +37,11 @@ pub(crate) fn all() -> Result<Vec<Verb>> {
         for part in parts(&source.join(noun))? {
             text.push_str(&part);
         }
-        // The table and the sources are read as text, so a slip in one of them must not leave out a verb.
+        // Both the table and the source files are parsed as plain text, so make sure that a typo can't drop a verb.
         if !text.contains(&format!("\"{name}\"")) {
-            bail!("verbs.rs has {name} for {request}, but {noun}.rs has no verb of that name");
+            bail!("verbs.rs lists {name} for {request}, but {noun}.rs does not define that verb");
         }
-        let says = documentation(&text, &request).with_context(|| format!("{request} has no documentation"))?;
+        let says = documentation(&text, &request).with_context(|| format!("{request} has no doc comment"))?;
         verbs.push(Verb { name, request, says });
     }
     if verbs.is_empty() {
@@ -50,7 +50,7 @@ pub(crate) fn all() -> Result<Vec<Verb>> {
     Ok(verbs)
 }
 
-/// Returns the sources in a noun's folder, if it has one.
+/// Returns the contents of the files in a noun's directory, if it has one.
 fn parts(folder: &std::path::Path) -> Result<Vec<String>> {
     if !folder.is_dir() {
         return Ok(Vec::new());
@@ -60,7 +60,7 @@ fn parts(folder: &std::path::Path) -> Result<Vec<String>> {
         .collect()
 }
 
-/// Parses lines `noun/verb: Request,` into (request, noun/verb).
+/// Parses lines of the form `noun/verb: Request,` into `(request, noun/verb)` pairs.
 fn pairs(table: &str) -> Vec<(String, String)> {
     let lines = table.lines().filter_map(|line| {
         let (name, request) = line.trim().strip_suffix(',')?.split_once(": ")?;
@@ -70,8 +70,7 @@ fn pairs(table: &str) -> Vec<(String, String)> {
     lines.collect()
 }
 
-/// Returns the first line of the documentation before `pub struct Request`, or before `Request, "noun/verb"` in a
-/// macro.
+/// Returns the first line of the doc comment on `pub struct Request`, or on `Request, "noun/verb"` in a macro call.
 fn documentation(text: &str, request: &str) -> Option<String> {
     let (as_struct, in_macro) = (format!("pub struct {request} "), format!("{request}, \""));
     let mut first = None;

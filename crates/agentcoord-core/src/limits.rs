@@ -1,153 +1,153 @@
-//! Every default and every bound, in one place.
+//! All defaults and limits, in one place.
 //!
-//! `cargo xtask docs` makes `docs/reference/limits.md` from this file. The `//` line above constants is the heading of their table,
-//! the `///` lines of a constant are its row, and the comment behind it is its unit.
+//! `cargo xtask docs` generates `docs/reference/limits.md` from this file. A `//` line above a group of constants
+//! becomes a table's heading, each constant's doc comment becomes a row, and its trailing comment gives the unit.
 
 // Agents
 
-/// Time to live of a process's session without heartbeats.
+/// How long a process's session survives without a heartbeat.
 pub const SESSION_TTL: u64 = 30_000; // ms
-/// Time to live of a shell agent's session without calls.
+/// How long a shell agent's session survives without a call.
 pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
-/// Time without progress after which an agent that holds something is stuck (setting `stuck_after`).
+/// How long an agent can hold a lock or task without progress before it counts as stuck (`stuck_after` setting).
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 
 // Waiting
 
-/// Time to confirm an offered lock or task before it goes to the next waiter.
+/// How long a waiter has to confirm an offered lock or task before it goes to the next waiter.
 pub const OFFER: u64 = 2_000; // ms
-/// Time at the beginning of an epoch in which no offer moves on, because clients reconnect.
+/// Grace period at the start of an epoch, during which offers don't expire so that clients can reconnect.
 pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
-/// Lease of a claim in a shell, unless the claim or the task has its own.
+/// Default lease for a task claimed from a shell, if neither the claim nor the task sets one.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
-/// Attempts at a task, unless it has its own number.
+/// Default number of attempts per task.
 pub const MAX_ATTEMPTS: u32 = 3;
-/// Lost workers after which a task is dead.
+/// Number of times a task can lose its worker before it's marked dead.
 pub const MAX_CRASHES: u32 = 3;
-/// Pause after the first failure of a task. Each further failure doubles it.
+/// Retry delay after a task's first failure. It doubles with each further failure.
 pub const BACKOFF_FIRST: u64 = 1_000; // ms
-/// Longest pause after a failure.
+/// Maximum retry delay.
 pub const BACKOFF_MOST: u64 = 600_000; // ms
-/// Random part of the pause, up or down.
+/// Random jitter on the retry delay, in either direction.
 pub const BACKOFF_JITTER: u32 = 20; // %
-/// Priority of a task that names none. Priorities are 1 to 5, and 5 is claimed first.
+/// Default task priority. Priorities range from 1 to 5, and 5 is claimed first.
 pub const PRIORITY: u8 = 3;
-/// Claims that may pass over the first ready task because others work on its paths.
+/// Maximum number of times the next ready task can be skipped because its paths are in use.
 pub const PASSES: u32 = 16;
-/// Most tags of a task or thread, and most capabilities that a task requires.
+/// Maximum tags per task or thread, and required capabilities per task.
 pub const TAGS: usize = 16;
-/// Most paths that a task touches.
+/// Maximum paths that a task can list in `touches`.
 pub const TOUCHES: usize = 16;
-/// Most tags in a claim, and most capabilities of an agent.
+/// Maximum tags per claim, and capabilities per agent.
 pub const CLAIM_TAGS: usize = 32;
-/// Most tasks in one request to create them.
+/// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
-/// Most tasks that one `task/turn` ends, and most that it claims. A larger turn would save little, and would hold up other
-/// steps.
+/// Maximum tasks finished, and tasks claimed, per `task/turn` request. Larger batches would save little and hold up
+/// other steps.
 pub const TURN: usize = 64;
-/// Most dependencies of all tasks in one request.
+/// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
-/// Tasks that one page of a filtered listing looks at.
+/// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
 
 // Approvals
 
-/// Time for a decision, unless the request has its own.
+/// Default time allowed for a decision.
 pub const APPROVAL_EXPIRY: u64 = 3_600_000; // ms
-/// Most people in a quorum, and most that a request can list as eligible.
+/// Maximum quorum, and maximum eligible voters per request.
 pub const VOTERS: usize = 32;
-/// Longest signature of a vote: twice that of the longest RSA keys.
+/// Maximum size of a vote's signature (twice what the largest RSA keys need).
 pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 
 // Requests and events
 
-/// Time for which a repeated idempotency key returns the first record.
+/// How long repeating an idempotency key returns the original record.
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
-/// Shortest time for which answers are kept after the last change by their client.
+/// Minimum time that a client's replies are kept after its last write.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
-/// Latest requests of a client that have a stored answer.
+/// Number of recent requests per client whose replies are kept.
 pub const REPLAY_WINDOW: u64 = 256;
-/// Events that are kept, at least.
+/// Minimum number of events kept.
 pub const EVENT_WINDOW: u64 = 100_000;
 
 // History
 
-/// Time for which final records are kept (setting `retention`).
+/// How long finished records are kept (`retention` setting).
 pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
-/// Most final records of a noun that are kept (setting `retained`).
+/// Maximum finished records kept of each kind (`retained` setting).
 pub const RETAINED: u64 = 100_000;
 
 // Redis
 
-/// Time without an answer or an accepted write after which the files take over (setting `detection`).
+/// How long Redis can go without responding or accepting a write before failover to SQLite (`detection` setting).
 pub const DETECTION: u64 = 1_000; // ms
-/// Time for which Redis must be healthy before the workspace returns to it (setting `return_after`).
+/// How long Redis must stay healthy before the workspace switches back to it (`return_after` setting).
 pub const RETURN_AFTER: u64 = 10_000; // ms
 
-// Work of one step
+// Work per step
 
-/// Due items that a mutation settles before its own work.
+/// Overdue items that a mutation processes before doing its own work.
 pub const REAP_PER_STEP: usize = 8;
-/// Records that a step changes, and waiters that it checks, before it leaves the rest to later steps.
+/// Records changed, and waiters checked, before a step defers the rest to later steps.
 pub const WORK_PER_STEP: usize = 64;
-/// Combinations of capabilities that one claim looks at, or one step for all tasks that it makes ready.
+/// Capability combinations searched per claim, or per step across all the tasks that it makes ready.
 pub const SEEKS_PER_STEP: usize = 1_024;
-/// Tasks and dependents that a prune checks before it leaves the rest to its next step.
+/// Tasks and dependents checked before a prune defers the rest to its next step.
 pub const PRUNE_READS: usize = 512;
-/// Ready tasks that a claim looks at to find one with free paths.
+/// Ready tasks that a claim examines while searching for one whose paths are free.
 pub const TASKS_COMPARED: usize = 16;
-/// Claimed tasks that this search looks at.
+/// Claimed tasks examined during that search.
 pub const CLAIMS_COMPARED: usize = 64;
-/// Locks that this search looks at for each ready task.
+/// Locks examined per ready task during that search.
 pub const LOCKS_COMPARED: usize = 256;
 
 // Internal
 
-/// Audit entries with seals in one record.
+/// Number of audit entries whose seals share one record.
 pub const SEAL_RUN: u64 = 256;
 
 // Locks
 
-/// Most levels of owners: a session, its claims, the sessions of its commands and so on.
+/// Maximum nesting depth of owners (a session, its claims, the sessions of its commands, and so on).
 pub const OWNER_DEPTH: usize = 16;
-/// Holders and waiters that the search for a deadlock looks at.
+/// Holders and waiters examined by deadlock detection.
 pub const LOCK_EDGES: usize = 4_096;
-/// Locks and waits that one request is compared with.
+/// Locks and waiters that one request is checked against.
 pub const LOCK_ENTRIES: usize = 65_536;
-/// Longest path.
+/// Maximum path length.
 pub const PATH_BYTES: usize = 4_096; // bytes
-/// Most parts of a path.
+/// Maximum components per path.
 pub const PATH_DEPTH: usize = 64;
-/// Most paths in one request, and most files that one pattern stands for.
+/// Maximum paths per request, and files matched per pattern.
 pub const PATHS: usize = 64;
 
-// Texts, names and durations
+// Text, names and durations
 
-/// Longest title.
+/// Maximum title length.
 pub const TITLE_BYTES: usize = 1_024; // bytes
-/// Longest name of an agent, role, tag, capability or type.
+/// Maximum length of an agent name, role, tag, capability or type.
 pub const NAME_BYTES: usize = 128; // bytes
-/// Longest intent, note, reason, status, or description of an approval.
+/// Maximum length of an intent, note, reason, status or approval description.
 pub const NOTE_BYTES: usize = 4_096; // bytes
-/// Longest payload, result, description of a task, message, diff or audit entry.
+/// Maximum size of a payload, result, task description, message, diff or audit entry.
 pub const BLOB_BYTES: usize = 1 << 20; // bytes
-/// Longest idempotency key.
+/// Maximum length of an idempotency key.
 pub const KEY_BYTES: usize = 256; // bytes
-/// Longest duration that is accepted.
+/// Maximum duration.
 pub const DURATION: u64 = 10 * 365 * 24 * 3_600_000; // ms
 
 // Board
 
-/// Most addressees of a message, and most mentions in its text that count.
+/// Maximum recipients per message, and mentions recognized in its text.
 pub const ADDRESSEES: usize = 16;
-/// Most participants of a thread.
+/// Maximum participants per thread.
 pub const AUDIENCE: usize = 32;
-/// Threads that one page of a search or a filtered listing looks at.
+/// Threads scanned per page of a search or filtered listing.
 pub const THREADS_PER_LOOK: usize = 2_000;
-/// Most unanswered questions that the inbox lists. It shows the newest, and counts the rest.
+/// Maximum unanswered questions listed in the inbox. It shows the newest and counts the rest.
 pub const QUESTIONS: usize = 1_000;
-/// Messages that one page of a search looks at.
+/// Messages scanned per page of a search.
 pub const MESSAGES_PER_LOOK: usize = 1_000;

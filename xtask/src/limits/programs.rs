@@ -1,4 +1,5 @@
-//! The limits that users meet outside of the rules. Each is a constant beside its code, and is read from there.
+//! User-visible limits outside the coordination rules. Each value is read from a constant next to the code that uses
+//! it.
 
 use std::fmt::Write;
 use std::fs;
@@ -7,120 +8,121 @@ use anyhow::{Context, Result};
 
 use crate::command;
 
-/// Written as core's `limits.rs`. In the place of each value stand a file, without `crates/agentcoord`, and its constant.
+/// Uses the same format as core's `limits.rs`, except that each declaration is replaced by a file path (without the
+/// `crates/agentcoord` prefix) and the name of a constant in that file.
 const LIMITS: &str = "
-// Hooks and tools of coding agents
-/// Time for which a lock of a hook lasts after the agent's last action.
+// Coding agent hooks and tools
+/// How long a lock taken by a hook lasts after the agent's last action.
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
-/// Time for which a running command counts as work.
+/// How long a running command counts as progress.
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
-/// Time for which a hook waits for the store.
+/// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
-/// Characters of a command that others can see.
+/// Characters of a command shown to others.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
-/// Characters of a prompt that others can see.
+/// Characters of a prompt shown to others.
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
-/// Shortest time between two trial merges of two worktrees.
+/// Minimum interval between trial merges of the same two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
-/// How long hooks keep the state of a conversation after its last event.
+/// How long hooks keep a conversation's state after its last event.
 -hooks/src/state/cleanup.rs CONVERSATION_RETENTION; // ms
 /// How long a change that hasn't landed is included in trial merges.
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
-/// Most commits for which `log` remembers the agent.
+/// Maximum commits whose agent `log` remembers.
 -hooks/src/state/commit_credits.rs MAX_CREDITS;
-/// Most files in one directory that a shell command locks individually; beyond that, it locks the directory.
+/// Maximum files that a shell command locks individually in one directory. Beyond that, it locks the directory.
 -shell/src/summary.rs MAX_FILES_PER_DIR;
-/// Most files that are checked for one shell command.
+/// Maximum files checked per shell command.
 -shell/src/summary.rs MAX_FILES;
-/// Deepest nesting of substitutions, groups and loops that's followed in a shell command.
+/// Maximum nesting depth of substitutions, groups and loops analyzed in a shell command.
 -shell/src/syntax/tree.rs MAX_NESTING;
-/// Most text that a shell command's variables, globs and loops are expanded to.
+/// Maximum text produced by expanding a shell command's variables, globs and loops.
 -shell/src/expansion/env.rs MAX_WORK; // bytes
-/// Time that a hook spends on working out what a shell command changes.
+/// How long a hook spends working out what a shell command will change.
 -hooks/src/pipeline/handle.rs PREDICTION_TIMEOUT; // ms
-/// Most directories that are searched for checkouts when a command removes a directory.
+/// Maximum directories searched for checkouts when a command removes a directory.
 -hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
-/// Longest wait of an MCP tool, in seconds.
+/// Maximum time an MCP tool waits, in seconds.
 -mcp/src/tools/arguments.rs WAIT;
-/// Characters of other tasks' results in the response of one tool, or the text output of one command.
+/// Maximum characters of other tasks' results in one tool response, or in one command's text output.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Python
-/// Most handlers that one worker runs at a time.
+/// Maximum concurrent handlers per worker.
 -python/src/worker.rs MAX_CONCURRENCY;
 
-// Turns and landings
-/// Cores for each build that a machine runs at a time, by default.
+// Build queue and merge queue
+/// Cores per build slot, by default.
 -build-queue/src/capacity.rs CORES_PER_BUILD;
-/// Memory for each of these builds.
+/// Memory per build slot, by default.
 -build-queue/src/capacity.rs MEMORY_BYTES_PER_BUILD; // bytes
-/// Longest wait for a turn in a hook.
+/// Maximum time a hook waits for a build slot.
 -build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
-/// Time in which a command must begin to keep its slot.
+/// How soon a command must start in order to keep its slot.
 -build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
-/// Time after which an agent's idle command gives its slot up.
+/// How long an agent's command can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
-/// The same, if it's waiting for a build daemon.
+/// How long it can be idle if it's waiting for a build daemon.
 -build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
-/// Most branches that one check lands.
+/// Maximum branches landed by one check.
 -land/src/batch/stack.rs MAX_BATCH;
-/// Longest wait of a check for a build slot, after which it runs without one.
+/// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
-/// Longest wait of a landing for the lock on the merge queue.
+/// Maximum time a landing waits for the merge queue's lock.
 -land/src/landing.rs MAX_QUEUE_WAIT; // ms
-/// Most rounds of checks for one landing, while its target keeps moving.
+/// Maximum rounds of checks per landing, if the target branch keeps moving.
 -land/src/batch/head.rs MAX_ROUNDS;
-/// Time after which `land` answers in the shell of a coding agent.
+/// How long `land` waits in a coding agent's shell before continuing in the background.
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
 
 // Commands
-/// Time from the signal to the kill, for a command of `run` or `locks run`.
+/// Grace period between signaling and killing a command started by `run` or `locks run`.
 -cli/src/process/child.rs KILL_GRACE_PERIOD; // ms
-/// Largest plan for `tasks import`; JSON lines have no limit.
+/// Maximum plan size for `tasks import`. JSON Lines input has no limit.
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
-/// Deepest nesting of the items in a plan.
+/// Maximum nesting depth of a plan's items.
 -plan/src/order/nesting.rs MAX_DEPTH;
-/// Most items in a range such as `T001-T020` in a plan.
+/// Maximum items in a plan range such as `T001-T020`.
 -plan/src/formats/prose/reference.rs MAX_RANGE_LABELS;
-/// Pages that one call of `tasks` reads.
+/// Pages read per `tasks` command.
 -cli/src/commands/tasks/listing.rs MAX_PAGES;
-/// Pages that one call of `board search` reads.
+/// Pages read per `board search` command.
 -cli/src/commands/board/search.rs PAGES;
-/// Most entries that one `audit` command seals.
+/// Maximum entries sealed per `audit` command.
 -cli/src/commands/audit/view.rs SHARE;
-/// Most recent failures that the inbox lists. It shows the newest, and counts the rest.
+/// Maximum recent failures listed in the inbox. It shows the newest and counts the rest.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
-/// Time between two background prunes.
+/// Interval between background prunes.
 /src/leader/history.rs PRUNE_INTERVAL; // ms
-/// Time between two checks for unsealed audit entries by hooks and servers, when there's no leader.
+/// How often hooks and servers check for unsealed audit entries when there's no leader.
 /src/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // HTTP servers
-/// Shortest token that `serve` and `mcp --http` accept.
+/// Minimum token length for `serve` and `mcp --http`.
 -http/src/token.rs MIN_TOKEN_LENGTH; // bytes
-/// Most idle connections to either server. Beyond that, the one that has been idle the longest is closed.
+/// Maximum idle connections per server. Beyond that, the one that has been idle the longest is closed.
 -http/src/server.rs MAX_IDLE_CONNECTIONS;
-/// Time a client has to start a request, to send its body or to read the response, before its connection is closed.
+/// How long a client has to start a request, send its body or read the response before it's disconnected.
 -http/src/server.rs IDLE_TIMEOUT; // ms
-/// Largest request body for `mcp --http`.
+/// Maximum request body size for `mcp --http`.
 -mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
-/// Largest request body for `serve`.
+/// Maximum request body size for `serve`.
 -cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
 
-// Engines
-/// Time for which a call waits for an engine, unless a Rust program sets `patience`.
+// Backends
+/// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.
 /src/config.rs PATIENCE; // ms
-/// Time for which a call waits for a busy database.
+/// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY; // ms
-/// Largest jump of the engine's wall clock that counts when the caller's clock disagrees.
+/// Largest jump in the backend's wall clock that's trusted when the caller's clock disagrees.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
-/// Largest database that a single command returns to Redis.
+/// Largest database that a one-off command will move back to Redis.
 /src/failover/failback/timing.rs SMALL; // bytes
-/// Longest name of a namespace.
+/// Maximum length of a namespace name.
 -fs/src/layout.rs NAMESPACE_BYTES; // bytes
 ";
 
-/// Returns the list with the values of the constants.
+/// Returns [`LIMITS`] with each constant's value filled in.
 pub(super) fn as_source() -> Result<String> {
     let mut source = String::new();
     for line in LIMITS.lines() {
@@ -132,14 +134,14 @@ pub(super) fn as_source() -> Result<String> {
             continue;
         };
         let path = format!("crates/agentcoord{file}.rs");
-        let text = fs::read_to_string(command::root().join(&path)).with_context(|| format!("cannot read {path}"))?;
+        let text = fs::read_to_string(command::root().join(&path)).with_context(|| format!("could not read {path}"))?;
         let value = value_of(&text, name).with_context(|| format!("{path} has no constant {name}"))?;
         writeln!(source, "pub const {name}: u64 = {value};{unit}")?;
     }
     Ok(source)
 }
 
-/// Returns the expression of a constant; that of a duration in milliseconds.
+/// Returns the expression that defines a constant. Durations are converted to milliseconds.
 fn value_of(text: &str, name: &str) -> Option<String> {
     let value = text
         .split_once(&format!("const {name}: "))?
