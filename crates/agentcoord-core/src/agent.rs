@@ -1,4 +1,4 @@
-//! Agents and their sessions: requests, outcomes, and reads.
+//! Requests, replies and queries for agents and their sessions.
 
 mod record;
 
@@ -14,65 +14,65 @@ use crate::owner::Owner;
 use crate::time::WallMs;
 use crate::{check, limits};
 
-/// What a session's life is bound to.
+/// What keeps a session alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SessionKind {
     /// A process that sends heartbeats.
     Process,
-    /// A shell agent. It lives for a time after its last call.
+    /// A shell agent, whose session lasts for a while after its last call.
     Shell,
 }
 
-/// A process, as the kernel of one boot knows it. Two values that are equal in all parts are the same process.
+/// Identifies a process within one boot of a machine. Equal values refer to the same process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessIdentity {
-    /// Process id.
+    /// The process ID.
     pub pid: u32,
-    /// Start time of the process in clock ticks since boot.
+    /// The process's start time, in clock ticks since boot.
     pub started: u64,
-    /// Boot id of the machine.
+    /// The machine's boot ID.
     pub boot_id: String,
-    /// Inode of the pid namespace.
+    /// The inode of the PID namespace.
     pub pid_namespace: u64,
 }
 
-/// Registers an agent, or a new session of a known one.
+/// Registers a new agent, or a new session for an existing one.
 ///
 /// # Behavior
-/// - `same_name_is_two_agents`: two processes of one name are two sessions and never share ownership.
-/// - `shell_agent_continues_its_session`: with `resume` the same name and key are the same session.
+/// - `same_name_is_two_agents`: two processes with the same name get separate sessions and never share ownership.
+/// - `shell_agent_continues_its_session`: with `resume`, the same name and key map to the same session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
-    /// Id for the agent if it is new.
+    /// The ID to give the agent if it's new.
     pub agent: Id,
-    /// Id for the session.
+    /// The ID to give the session.
     pub session: Id,
     /// The configured name.
     pub name: String,
-    /// Distinguishes shell agents of the same name; empty for processes. See [`Register::resume`].
+    /// Distinguishes shell agents with the same name. Empty for processes. See [`Register::resume`].
     pub key: String,
-    /// What it does, as in "Engineer".
+    /// The agent's role, such as "Engineer".
     pub role: String,
-    /// What it works on now.
+    /// What the agent is currently working on.
     pub working_on: Option<String>,
-    /// What it can do; matched against `requires` of tasks.
+    /// The agent's capabilities, which are matched against each task's `requires`.
     pub capabilities: Vec<String>,
     /// The machine's name.
     pub host: String,
     /// The process that the session is bound to.
     pub process: Option<ProcessIdentity>,
-    /// What the session's life is bound to.
+    /// What keeps the session alive.
     pub kind: SessionKind,
-    /// Time to live after the last sign of life, in milliseconds.
+    /// How long the session lasts after its last heartbeat, in milliseconds.
     pub ttl: u64,
-    /// The owner below which the session begins. The locks of this owner do not block the session. Under the name of
-    /// the owner's agent the session acts for that agent, else for an agent of its own.
+    /// The session's parent owner, whose locks don't block it. If the session is registered under the name of the
+    /// parent's agent, it acts for that agent. Otherwise, it gets an agent of its own.
     pub parent: Option<Owner>,
-    /// True: if an agent of this name and key has a live session, continue it (shell agents).
-    /// False: it becomes an agent of its own under `name-2`, `name-3` ... (processes).
+    /// What to do if an agent with this name and key already has a live session. Shell agents pass `true` to resume
+    /// that session. Processes pass `false` to become a separate agent, named `name-2`, `name-3` and so on.
     pub resume: bool,
-    /// Free-form facts, as a JSON object.
+    /// Arbitrary metadata, as a JSON object.
     pub metadata: Option<String>,
 }
 
@@ -92,9 +92,9 @@ impl Verb for Register {
     }
 }
 
-/// Registers an agent, or a new session of a known one, under a chosen or a generated name.
+/// Registers a new agent, or a new session for an existing one, under a chosen or generated name.
 ///
-/// A plain [`Register`] is the same request for a chosen name.
+/// If the name was chosen, this is equivalent to a plain [`Register`].
 ///
 /// # Behavior
 /// - `generated_name_stays_with_its_conversation`
@@ -107,14 +107,14 @@ pub struct RegisterAgent {
     /// The agent and its session.
     #[serde(flatten)]
     pub register: Register,
-    /// Whether the name was generated. Unrelated conversations get the same one by chance, so it never continues an
-    /// agent or an inbox that belongs to another [key](Register::key).
+    /// Whether the name was generated. Unrelated conversations can get the same name by chance, so a generated name
+    /// never takes over an agent or inbox that belongs to a different [key](Register::key).
     #[serde(default)]
     pub is_generated: bool,
 }
 
 impl RegisterAgent {
-    /// A registration under a name that nobody chose.
+    /// Creates a registration under a generated name.
     #[must_use]
     pub fn generated(register: Register) -> Self {
         Self {
@@ -145,24 +145,24 @@ impl Verb for RegisterAgent {
 /// The outcome of a registration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {
-    /// The agent's key (short id).
+    /// The agent's key (short ID).
     pub agent: String,
     /// The session.
     pub session: Id,
-    /// The agent's name: the configured one, with a number when that was taken.
+    /// The agent's name. This is the configured name, with a numeric suffix if that was taken.
     pub name: String,
-    /// True when a live session was continued.
+    /// Whether an existing session was resumed.
     pub resumed: bool,
 }
 
-/// Records a sign of life. It keeps the session and everything it holds alive. The only mutation without an event.
+/// Keeps a session and everything it holds alive. This is the only mutation that doesn't produce an event.
 ///
 /// # Behavior
-/// - `session_ends_without_heartbeat`: after the time to live its holdings pass on.
-/// - `heartbeat_is_not_progress`: a beat alone never moves the progress clock.
+/// - `session_ends_without_heartbeat`: once the TTL expires, everything it holds is released.
+/// - `heartbeat_is_not_progress`: a heartbeat alone never resets the progress clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
-    /// True when the caller also made progress; a background thread sends false.
+    /// Whether the caller has also made progress. Background threads send `false`.
     pub progress: bool,
 }
 
@@ -178,20 +178,20 @@ impl Verb for Heartbeat {
 /// The outcome of a heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beat {
-    /// Milliseconds until the session ends without another one.
+    /// Milliseconds until the session expires, unless another heartbeat arrives.
     pub ttl: u64,
 }
 
-/// Reports what the agent does now. Counts as progress.
+/// Reports what the agent is currently doing. This counts as progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateAgent {
-    /// New free-form status.
+    /// The new free-form status.
     pub status: Option<String>,
-    /// New work description.
+    /// The new description of what it's working on.
     pub working_on: Option<String>,
-    /// Declares a long job: not stuck for this many milliseconds from now. 0 ends the declaration.
+    /// Declares a long-running job, so that the agent won't count as stuck for this many milliseconds. 0 clears it.
     pub busy_for: Option<u64>,
-    /// How many of its [news](Identity::news) have been delivered.
+    /// How many of the agent's [news items](Identity::news) have been delivered.
     pub heard: Option<u64>,
 }
 
@@ -206,14 +206,14 @@ impl Verb for UpdateAgent {
     }
 }
 
-/// Ends the acting session: its locks pass on, its tasks return to the queue, its waits are cancelled.
+/// Ends the caller's session, releasing its locks, requeuing its tasks and cancelling its waits.
 ///
 /// # Behavior
-/// - `deregister_passes_holdings_on`: locks go to waiters, tasks back to the front of their queue.
+/// - `deregister_passes_holdings_on`: locks go to their waiters, and tasks return to the front of their queue.
 /// - `late_writes_of_an_ended_session_are_stale`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deregister {
-    /// Why, for the log.
+    /// The reason to record in the log.
     pub reason: Option<String>,
 }
 
@@ -229,25 +229,26 @@ impl Verb for Deregister {
 /// The outcome of a deregistration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deregistered {
-    /// Holdings that were settled in this step; the rest follows in further steps.
+    /// The number of holdings released in this step. Later steps release the rest.
     pub settled: u64,
 }
 
-/// Ends sessions from outside: locks pass on, tasks return to the queue, late writes are stale.
-/// The effect is that of an expired time to live. People evict agents that hang. AgentCoord itself evicts sessions
-/// after the end of their process. An audit entry in the same step names the actor and the reason.
+/// Forcibly ends sessions, releasing their locks, requeuing their tasks and refusing their late writes as stale.
+///
+/// This has the same effect as an expired TTL. People use it on hung agents, and AgentCoord uses it on sessions whose
+/// process has exited. The same step writes an audit entry with the actor and the reason.
 ///
 /// # Behavior
 /// - `eviction_ends_every_session_of_an_agent`; `evicting_a_session_leaves_its_agents_others`.
-/// - `a_task_survives_evictions_of_its_workers`, because an eviction by a person is no crash.
-/// - `agents_never_evict`: people do, and AgentCoord itself when a process has ended.
+/// - `a_task_survives_evictions_of_its_workers`, because an eviction by a person doesn't count as a crash.
+/// - `agents_never_evict`: only people can, and AgentCoord itself when a process has exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvictAgent {
-    /// One session; its agent's other sessions go on.
+    /// A single session to evict. The agent's other sessions aren't affected.
     pub session: Option<Id>,
-    /// All live sessions of an agent, as typed, with the sessions below them.
+    /// An agent to evict, as the user typed it. This ends all of its live sessions and their descendants.
     pub agent: Option<String>,
-    /// The reason, for the log and for the evicted agent.
+    /// The reason, which is logged and shown to the evicted agent.
     pub reason: String,
     /// The audit entry, as the client encoded it.
     pub audit: String,
@@ -261,10 +262,16 @@ impl Verb for EvictAgent {
         match (&self.session, &self.agent) {
             (Some(_), None) => {}
             (None, Some(agent)) => IdPrefix::parse("agent", agent).map(drop)?,
-            _ => return Err(Error::invalid("agent", "both or none", "either a session or an agent")),
+            _ => {
+                return Err(Error::invalid(
+                    "agent",
+                    "both or neither",
+                    "either a session or an agent",
+                ));
+            }
         }
         if self.reason.trim().is_empty() {
-            return Err(Error::invalid("reason", "nothing", "the reason for the eviction"));
+            return Err(Error::invalid("reason", "", "a non-empty reason for the eviction"));
         }
         check::note("reason", &self.reason, limits::NOTE_BYTES)?;
         check::note("audit", &self.audit, limits::BLOB_BYTES)
@@ -274,24 +281,24 @@ impl Verb for EvictAgent {
 /// The outcome of an eviction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evicted {
-    /// The agent's key (short id).
+    /// The agent's key (short ID).
     pub agent: String,
-    /// Sessions that were ended.
+    /// The number of sessions that were ended.
     pub sessions: u64,
-    /// Holdings that were settled in this step; the rest follows in further steps.
+    /// The number of holdings released in this step. Later steps release the rest.
     pub settled: u64,
 }
 
-/// A person expects no progress of an agent for a time, so that it does not count as stuck.
+/// Lets a person snooze an agent, so that it doesn't count as stuck for a while.
 ///
 /// # Behavior
 /// - `an_agent_that_a_person_leaves_alone_is_not_stuck`.
 /// - `a_leave_lasts_whatever_the_agent_does`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaveAgent {
-    /// The agent, as typed.
+    /// The agent's ID, as the user typed it.
     pub agent: String,
-    /// How long, in milliseconds from now.
+    /// How long to snooze it, in milliseconds from now.
     pub time: u64,
 }
 
@@ -305,14 +312,15 @@ impl Verb for LeaveAgent {
     }
 }
 
-/// Settles due items without any other work: expired sessions, deadlines, offers, waits.
+/// Processes whatever is due (expired sessions, deadlines, offers and waits) without doing any other work.
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`
-/// - `a_store_that_was_away_ends_no_session`: after a time without any step, a session ends half of its time to live later.
+/// - `a_store_that_was_away_ends_no_session`: after a period with no steps, a session gets another half of its TTL
+///   before it expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick {
-    /// At most this many, 1 to 64.
+    /// The maximum number of items to process, from 1 to 64.
     pub most: u64,
 }
 
@@ -328,9 +336,9 @@ impl Verb for Tick {
 /// The outcome of a tick.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticked {
-    /// Items settled.
+    /// The number of items processed.
     pub settled: u64,
-    /// Milliseconds until the next item is due; none when nothing is.
+    /// Milliseconds until the next item is due, or `None` if nothing is scheduled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_in: Option<u64>,
 }
@@ -339,124 +347,124 @@ pub struct Ticked {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AgentState {
-    /// It makes progress and holds or works on something.
+    /// The agent is making progress, and holds or is working on something.
     Active,
-    /// It is alive and holds nothing.
+    /// The agent is alive but holds nothing.
     Idle,
-    /// It waits for a lock, an approval or work.
+    /// The agent is waiting for a lock, an approval or a task.
     Waiting,
-    /// It declared a long job.
+    /// The agent has declared a long-running job.
     Busy,
-    /// It is alive and holds something, but has made no progress for longer than the hung threshold.
+    /// The agent is alive and holds something, but hasn't made progress within the stuck threshold.
     Stuck,
-    /// Its heartbeats have stopped.
+    /// The agent's heartbeats have stopped.
     Silent,
-    /// Its session has ended.
+    /// The agent's session has ended.
     Gone,
 }
 
 /// An agent and its newest session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Agent {
-    /// The agent's id.
+    /// The agent's ID.
     pub id: Id,
-    /// Its short id.
+    /// Its short ID.
     pub key: String,
     /// Its name.
     pub name: String,
     /// Its role.
     pub role: String,
-    /// Free-form status.
+    /// Its free-form status.
     pub status: Option<String>,
-    /// Derived state.
+    /// Its derived state.
     pub state: AgentState,
-    /// What it says that it works on.
+    /// What it says it's working on.
     pub working_on: Option<String>,
-    /// What it does, as far as it is known: the title of its newest task, else what it works on, else the reason of its
-    /// newest lock.
+    /// Our best guess at what it's doing: the title of its newest task, falling back to `working_on` and then to the
+    /// reason for its newest lock.
     pub doing: Option<String>,
-    /// What it can do.
+    /// Its capabilities.
     pub capabilities: Vec<String>,
     /// Its newest session.
     pub session: Id,
-    /// What that session is bound to.
+    /// What keeps that session alive.
     pub kind: SessionKind,
     /// The machine's name.
     pub host: String,
     /// The process.
     pub process: Option<ProcessIdentity>,
-    /// Free-form facts, see [`Register::metadata`].
+    /// Arbitrary metadata. See [`Register::metadata`].
     pub metadata: Option<String>,
-    /// Milliseconds since the last sign of life.
+    /// Milliseconds since its last heartbeat.
     pub heartbeat_age: u64,
-    /// Milliseconds since the last progress.
+    /// Milliseconds since it last made progress.
     pub progress_age: u64,
-    /// Last sign of life.
+    /// The time of its last heartbeat.
     pub last_heartbeat: WallMs,
-    /// Last progress.
+    /// When it last made progress.
     pub last_progress: WallMs,
-    /// Milliseconds that remain of a declared long job.
+    /// Milliseconds remaining in its declared long-running job.
     pub busy_for: Option<u64>,
     /// When the session began.
     pub started_at: WallMs,
     /// When and why the session ended.
     pub ended: Option<(WallMs, String)>,
-    /// Paths that the agent's sessions hold, the newest lock first.
+    /// The paths locked by the agent's sessions, newest lock first.
     pub locks: Vec<LockPath>,
-    /// Number of tasks that the agent's sessions have claimed.
+    /// The number of tasks claimed by the agent's sessions.
     pub tasks: usize,
-    /// What it waits for, in words.
+    /// A description of what it's waiting for.
     pub waiting_for: Option<String>,
 }
 
-/// The identity of an agent, without its holdings and its activity.
+/// An agent's identity, without its locks, tasks or activity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its short id.
+    /// Its short ID.
     pub key: String,
     /// Its name.
     pub name: String,
-    /// The conversation or process group that it belongs to, see [`Register::key`]; empty when that is unknown.
+    /// The conversation or process group it belongs to, or empty if that's unknown. See [`Register::key`].
     pub host_key: String,
     /// Its newest session.
     pub session: Id,
     /// Its role.
     pub role: String,
-    /// What it can do.
+    /// Its capabilities.
     pub capabilities: Vec<String>,
-    /// Whether that session lives.
+    /// Whether that session is alive.
     pub is_live: bool,
-    /// Its last sign of life, or its end.
+    /// The time of its last heartbeat, or when the session ended.
     pub last_seen: WallMs,
-    /// Why that session has ended.
+    /// Why that session ended.
     pub ended_because: Option<String>,
-    /// What a shell agent has lost since its last call, oldest first.
+    /// Notices of what a shell agent has lost since its last call, oldest first.
     pub news: Vec<String>,
 }
 
-/// Why an agent is suspected.
+/// Why an agent appears to be hung.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Suspicion {
-    /// No heartbeat.
+    /// It has stopped sending heartbeats.
     Silent,
-    /// It holds something, and makes no progress.
+    /// It holds something but isn't making progress.
     Stuck,
 }
 
-/// A suspect with its evidence.
+/// An agent that appears to be hung, and the evidence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Suspect {
     /// The agent.
     pub agent: Agent,
-    /// Silent or stuck.
+    /// Whether it's silent or stuck.
     pub verdict: Suspicion,
-    /// The evidence in a sentence.
+    /// A short, human-readable summary of the evidence.
     pub evidence: String,
 }
 
 impl Suspect {
-    /// Suspects an agent that had no heartbeat or made no progress for `threshold` milliseconds.
+    /// Returns a suspect if the agent has gone `threshold` milliseconds without a heartbeat or without progress.
     #[must_use]
     pub fn of(agent: &Agent, threshold: u64) -> Option<Self> {
         let suspect = |verdict, evidence| {
@@ -475,7 +483,7 @@ impl Suspect {
                 format!("no heartbeat for {}", seconds(agent.heartbeat_age)),
             );
         }
-        // Without locks and tasks, an agent has nothing to hang on, and no other waits for it.
+        // An agent with no locks or tasks has nothing to be stuck on, and isn't holding anyone up.
         let nowhere = agent.locks.len() + agent.tasks == 0;
         let excused = nowhere || agent.waiting_for.is_some() || agent.busy_for.is_some();
         if excused || agent.progress_age < threshold {
@@ -489,11 +497,11 @@ impl Suspect {
 }
 
 impl Agent {
-    /// Judges whether it is stuck by a time of the caller's choice, in milliseconds. [`Agent::state`] uses
-    /// [`limits::HUNG_THRESHOLD`] until then.
+    /// Reevaluates whether the agent is stuck, using a custom threshold in milliseconds. By default, [`Agent::state`]
+    /// is based on [`limits::HUNG_THRESHOLD`].
     #[must_use]
     pub fn stuck_after(mut self, threshold: u64) -> Self {
-        // Both hold something, and wait for nothing.
+        // In both of these states, the agent holds something and isn't waiting.
         if matches!(self.state, AgentState::Active | AgentState::Stuck) {
             self.state = if self.progress_age >= threshold {
                 AgentState::Stuck
@@ -505,16 +513,16 @@ impl Agent {
     }
 }
 
-/// Reads of the agent registry.
+/// Read access to the agent registry.
 #[async_trait]
 pub trait AgentRegistry: Send + Sync {
-    /// Returns the live agents by name, and with `all` also those without a live session.
+    /// Returns the live agents, sorted by name. If `all` is set, also returns those without a live session.
     async fn list(&self, all: bool) -> Result<Vec<Agent>>;
 
-    /// Returns an agent by exact name, id, or unique id prefix.
+    /// Looks up an agent by its exact name, its ID or a unique ID prefix.
     async fn find(&self, who: &str) -> Result<Agent>;
 
-    /// Returns the agents without heartbeat or without progress for `threshold` milliseconds, with evidence.
+    /// Returns the agents that have gone `threshold` milliseconds without a heartbeat or without progress.
     ///
     /// # Behavior
     /// - `hung_tells_silent_from_stuck`; `waiting_and_busy_are_never_stuck`.

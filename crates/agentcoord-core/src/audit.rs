@@ -1,8 +1,8 @@
-//! The audit log: append-only decisions and security facts.
+//! The audit log: an append-only record of decisions and security events.
 //!
-//! Write access to the engine is enough to change what is stored, so the log is sealed. A hash of every entry, over the
-//! hash before it, is stored beside the entries ([`chain`]). The last hash is also kept outside of the engine.
-//! [`verify`] finds what does not fit.
+//! Anyone with write access to the backend can change what's stored, so the log is sealed to make it tamper-evident.
+//! Each entry is hashed together with the previous hash, and the hashes are stored alongside the entries (see
+//! [`chain`]). The latest hash is also kept outside the backend. [`verify`] detects any mismatch.
 
 pub mod chain;
 pub mod label;
@@ -22,13 +22,13 @@ use crate::time::WallMs;
 
 pub use record::{AuditRecord, Extent, SealRecord};
 
-/// Appends an entry. The client encodes its bytes once, and they are never re-encoded.
+/// Appends an entry to the audit log. The client encodes it once, and it's never re-encoded.
 ///
 /// # Behavior
 /// - `audit_sequence_has_no_gaps`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendAudit {
-    /// The entry as JSON text: `id`, `time`, `agent`, `decision_type`, `context`, `reason`, `details`.
+    /// The entry, as a JSON object with `id`, `time`, `agent`, `decision_type`, `context`, `reason` and `details`.
     pub entry: String,
 }
 
@@ -44,23 +44,24 @@ impl Verb for AppendAudit {
 /// The outcome of an append.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appended {
-    /// The entry's place in the log, contiguous from 1.
+    /// The entry's position in the log. Positions start at 1 and have no gaps.
     pub seq: u64,
 }
 
-/// Adds seals. Only AgentCoord itself and people may do that.
-/// The engine checks only their place in the log. [`verify`] checks the hashes.
+/// Seals audit entries. Only people and AgentCoord itself can do this.
+///
+/// The backend only checks the seals' position in the log. [`verify`] checks the hashes.
 ///
 /// # Behavior
 /// - `seals_go_on_where_the_last_ones_ended`, `agents_do_not_seal`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealAudit {
-    /// How many entries are sealed already. With any other number nothing happens.
+    /// The number of entries that are already sealed. If this doesn't match the log, the request does nothing.
     pub after: u64,
-    /// The digits of the hashes of the entries that follow, one after the other, within one run of
-    /// [`SEAL_RUN`](limits::SEAL_RUN).
+    /// The concatenated hex hashes of the entries that follow. They must all fall within one run of
+    /// [`SEAL_RUN`](limits::SEAL_RUN) entries.
     pub hashes: String,
-    /// The digits of the [labels](label) of the same entries.
+    /// The concatenated [labels](label) of the same entries.
     pub labels: String,
 }
 
@@ -73,7 +74,7 @@ impl Verb for SealAudit {
         let whole = self.hashes.len().is_multiple_of(chain::HASH_DIGITS) && self.hashes.bytes().all(chain::is_digit);
         if !whole || !(1..=room).contains(&self.count()) {
             let given = format!("{} digits after entry {}", self.hashes.len(), self.after);
-            let allowed = format!("1 to {room} hashes of {} lower-case hex digits", chain::HASH_DIGITS);
+            let allowed = format!("1 to {room} hashes of {} lowercase hex digits", chain::HASH_DIGITS);
             return Err(Error::invalid("hashes", given, allowed));
         }
         let digits = label::LABEL_DIGITS * self.count() as usize;
@@ -82,7 +83,7 @@ impl Verb for SealAudit {
             return Err(Error::invalid(
                 "labels",
                 given,
-                format!("{digits} lower-case hex digits"),
+                format!("{digits} lowercase hex digits"),
             ));
         }
         Ok(())
@@ -90,7 +91,7 @@ impl Verb for SealAudit {
 }
 
 impl SealAudit {
-    /// Returns how many entries it seals.
+    /// Returns the number of entries that this request seals.
     #[must_use]
     pub fn count(&self) -> u64 {
         (self.hashes.len() / chain::HASH_DIGITS) as u64
@@ -107,23 +108,23 @@ pub struct Sealed {
 /// A stored entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditEntry {
-    /// Its place in the log.
+    /// Its position in the log.
     pub seq: u64,
-    /// Wall time of the engine when it was appended, in milliseconds since 1970.
+    /// The backend's wall time when it was appended, in milliseconds since the Unix epoch.
     pub at: WallMs,
-    /// The bytes as they were appended.
+    /// The entry, exactly as it was appended.
     pub entry: String,
 }
 
-/// Reads of the audit log. No request can edit or delete its entries.
+/// Read access to the audit log. No request can edit or delete its entries.
 #[async_trait]
 pub trait AuditLog: Send + Sync {
-    /// Returns entries after `after`, oldest first, at most `limit`.
+    /// Returns up to `limit` entries that follow `after`, oldest first.
     async fn read(&self, after: u64, limit: usize) -> Result<Page<AuditEntry>>;
 
-    /// Returns how far the log and its seals go.
+    /// Returns how many entries the log has, and how many of them are sealed.
     async fn extent(&self) -> Result<Extent>;
 
-    /// Returns what is stored from place `first` to `last`, right or wrong.
+    /// Returns whatever is stored at positions `first` through `last`, whether or not it's valid.
     async fn inspect(&self, first: u64, last: u64) -> Result<Vec<Place>>;
 }

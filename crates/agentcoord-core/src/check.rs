@@ -1,27 +1,27 @@
-//! Checks of user input that several requests share. Each error names the field, what was given and what is allowed.
+//! Input validation shared by several requests. Each error names the field, the given value and the allowed values.
 
 use crate::error::{Error, Result};
 use crate::invisible::is_invisible;
 use crate::limits;
 
-/// Checks a short word, such as a name, role, tag, capability or type: not empty, no hidden characters, no surrounding
-/// blanks.
+/// Validates a name, role, tag, capability or type. It must be non-empty, with no invisible characters and no
+/// surrounding whitespace.
 pub(crate) fn name(field: &'static str, text: &str) -> Result<()> {
     if text.is_empty() || text.len() > limits::NAME_BYTES || text.trim() != text || text.chars().any(char::is_control) {
         let allowed = format!(
-            "1 to {} bytes, no control characters, no blanks around it",
+            "1 to {} bytes, no control characters, no leading or trailing spaces",
             limits::NAME_BYTES
         );
         return Err(Error::invalid(field, text, allowed));
     }
     if text.chars().any(is_invisible) {
         let shown: String = text.chars().flat_map(char::escape_unicode).collect();
-        return Err(Error::invalid(field, shown, "characters that can be seen"));
+        return Err(Error::invalid(field, shown, "visible characters only"));
     }
     Ok(())
 }
 
-/// Checks the name of a person, without the kind before it: `human:eve` would be another spelling of `eve`.
+/// Validates a person's name. It can't have a kind prefix, because `human:eve` would be a second way to spell `eve`.
 pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
     name(field, text)?;
     match text.split_once(':') {
@@ -33,7 +33,7 @@ pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
             Err(Error::invalid(
                 field,
                 text,
-                "a person's name alone, without `human:` before it",
+                "a person's name, without a `human:` or `agent:` prefix",
             ))
         }
         _ => Ok(()),
@@ -45,23 +45,23 @@ pub(crate) fn count(field: &'static str, list: &[String], most: usize) -> Result
     if list.len() > most {
         return Err(Error::invalid(
             field,
-            format!("{} of them", list.len()),
+            format!("{} items", list.len()),
             format!("at most {most}"),
         ));
     }
     Ok(())
 }
 
-/// Checks a list of at most `most` short words.
+/// Validates a list of at most `most` names.
 pub(crate) fn names(field: &'static str, list: &[String], most: usize) -> Result<()> {
     count(field, list, most)?;
     list.iter().try_for_each(|text| name(field, text))
 }
 
-/// Checks a text that must not be empty.
+/// Validates text that can't be empty.
 pub(crate) fn line(field: &'static str, text: &str, most: usize) -> Result<()> {
     if text.trim().is_empty() {
-        return Err(Error::invalid(field, text, "some text"));
+        return Err(Error::invalid(field, text, "non-empty text"));
     }
     note(field, text, most)
 }
@@ -70,7 +70,7 @@ pub(crate) fn line_opt(field: &'static str, text: Option<&str>, most: usize) -> 
     text.map_or(Ok(()), |t| line(field, t, most))
 }
 
-/// Checks a text that may be empty and may have several lines.
+/// Validates text that may be empty or span several lines.
 pub(crate) fn note(field: &'static str, text: &str, most: usize) -> Result<()> {
     if text.len() > most {
         return Err(Error::invalid(
@@ -80,7 +80,7 @@ pub(crate) fn note(field: &'static str, text: &str, most: usize) -> Result<()> {
         ));
     }
     if text.contains('\0') {
-        return Err(Error::invalid(field, text, "text without NUL"));
+        return Err(Error::invalid(field, text, "text without NUL characters"));
     }
     Ok(())
 }
@@ -100,7 +100,7 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     }
 }
 
-/// Checks a duration in milliseconds: more than zero, and at most ten years.
+/// Checks that a duration in milliseconds is greater than zero and at most ten years.
 pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
     match ms {
         Some(ms) if ms == 0 || ms > limits::DURATION => Err(Error::invalid(
@@ -112,7 +112,7 @@ pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
     }
 }
 
-/// Finds the value of a word. The error lists the words of all values.
+/// Parses an enum value from its name. The error lists the valid names.
 pub(crate) fn word<T: Copy>(field: &'static str, given: &str, all: &[T], word: fn(T) -> &'static str) -> Result<T> {
     all.iter().copied().find(|value| word(*value) == given).ok_or_else(|| {
         let words: Vec<_> = all.iter().map(|value| word(*value)).collect();

@@ -1,7 +1,7 @@
-//! The port that an engine implements: run a step, and read rows.
+//! The interface that a backend implements: running steps and reading rows.
 //!
-//! Two engines exist (Redis and the embedded file), and one in memory for tests and documentation. Everything that
-//! users call is built on these few methods once, in [`crate::store`].
+//! There are two real backends, Redis and SQLite, plus an in-memory one for tests and examples. Everything that users
+//! call is implemented once on top of these few methods, in [`crate::store`].
 
 use std::fmt;
 
@@ -16,73 +16,73 @@ use crate::time::Reading;
 use crate::words::words;
 
 words! {
-    /// The kind of an engine.
+    /// The kind of backend.
     EngineKind::word {
-        /// In this process' memory.
+        /// This process's memory.
         Memory = "memory",
         /// Redis or Valkey.
         Redis = "redis",
-        /// The embedded file.
+        /// The embedded SQLite database.
         Files = "files",
     }
 }
 
-/// A store that runs steps atomically.
+/// A backend that runs steps atomically.
 #[async_trait]
 pub trait Engine: fmt::Debug + Send + Sync + 'static {
-    /// Tells the kind of the engine.
+    /// Returns which kind of backend this is.
     fn kind(&self) -> EngineKind;
 
-    /// Tells the epoch in which it was opened. Calls of another epoch are refused.
+    /// Returns the epoch in which the backend was opened. Calls from any other epoch are refused.
     fn epoch(&self) -> Epoch;
 
     /// Runs one mutation and returns its encoded [`Answer`](crate::op::Answer).
     ///
     /// # Errors
-    /// `Unavailable` when it surely did not happen, `OutcomeUnknown` when it may have. Refusals of the rules are
-    /// answers, not errors.
+    /// Returns `Unavailable` if the mutation definitely didn't happen, or `OutcomeUnknown` if it may have. A refusal by
+    /// the rules is a normal response rather than an error.
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.
     async fn step(&self, call: Call) -> Result<Vec<u8>>;
 
-    /// Reads records by key, in the order asked.
+    /// Reads records by key, in the order given.
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>>;
 
-    /// Reads blobs by name, in the order asked.
+    /// Reads blobs by name, in the order given.
     async fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>>;
 
-    /// Reads index entries in order, at most `limit`.
+    /// Reads up to `limit` index entries, in order.
     async fn scan(&self, range: &Range, limit: usize) -> Result<Vec<Entry>>;
 
-    /// Reads the shared state and the engine's clocks.
+    /// Reads the shared state and the backend's clocks.
     async fn state(&self) -> Result<(State, Reading)>;
 
-    /// Reads events after `csn`, oldest first, at most `limit`.
+    /// Reads up to `limit` events that follow `after`, oldest first.
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>>;
 }
 
 /// A notification for waiting callers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wake {
-    /// Look again at this ticket (`<client>-<request>`), approval, inbox or thread (see [`Channel::name`]).
+    /// Recheck this ticket (`<client>-<request>`), approval, inbox or thread. See [`Channel::name`].
     Topic(String),
-    /// Notifications may have been lost: look again at everything.
+    /// Notifications may have been lost, so recheck everything.
     Everything,
 }
 
 /// What a process can subscribe to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Channel {
-    /// The tickets of a client.
+    /// A client's tickets.
     Client(Id),
     /// An approval, by key.
     Approval(String),
     /// New messages for an address, such as `agent:ada`.
     Inbox(String),
-    /// News of a thread, by key.
+    /// Updates to a thread, by key.
     Thread(String),
-    /// New sessions, and work that is due sooner than known, for the leader.
+    /// Notifications for the leader: new sessions, and work that's due earlier than it expects.
     Leader,
 }
 
@@ -90,7 +90,7 @@ pub enum Channel {
 pub const LEADER: &str = "leader";
 
 impl Channel {
-    /// Names the channel by its topic, or by the client that begins its topics.
+    /// Returns the channel's name. This is its topic or, for a client, the ID that all of its topics start with.
     #[must_use]
     pub fn name(&self) -> String {
         match self {
@@ -102,14 +102,14 @@ impl Channel {
         }
     }
 
-    /// Finds the channel of a topic; none for a topic of a newer version.
+    /// Returns the channel that a topic belongs to, or `None` for a topic introduced by a newer version.
     #[must_use]
     pub fn of(topic: &str) -> Option<Self> {
         match topic.split_once('/') {
             Some(("approval", key)) => Some(Self::Approval(key.to_owned())),
             Some(("inbox", address)) => Some(Self::Inbox(address.to_owned())),
             Some(("thread", key)) => Some(Self::Thread(key.to_owned())),
-            // Processes of several versions share a store, so an unknown kind of topic is no error.
+            // Different versions can share a backend, so an unknown kind of topic isn't an error.
             Some(_) => None,
             None if topic == LEADER => Some(Self::Leader),
             None => Ticket::from(topic.to_owned()).client().parse().ok().map(Self::Client),
@@ -117,45 +117,47 @@ impl Channel {
     }
 }
 
-/// Names the topic under which a client is notified of the end of a session that it has registered.
+/// Returns the topic that notifies a client when a session it registered ends.
 #[must_use]
 pub fn end_of(session: &str, client: &Id) -> String {
     format!("{client}-{session}")
 }
 
-/// Receives wake-ups. It must not block, because it is called from threads that do other work.
+/// A callback that receives wake-ups. It must not block, because it's called from threads that have other work to do.
 pub type WakeSink = std::sync::Arc<dyn Fn(Wake) + Send + Sync>;
 
-/// A source of wake-ups. A wake-up is a hint: the state is in the store, and a lost wake-up costs a bounded delay.
+/// A source of wake-ups. They're only hints: the real state is in the backend, so losing one just causes a bounded
+/// delay.
 #[async_trait]
 pub trait Wakes: fmt::Debug + Send + Sync {
-    /// Starts delivery. Once it returns, no later news of the channel is missed.
+    /// Starts delivering a channel's wake-ups. None that are sent after this returns will be missed.
     async fn subscribe(&self, channel: &Channel) -> Result<()>;
 
-    /// Stops delivery.
+    /// Stops delivering a channel's wake-ups.
     async fn unsubscribe(&self, channel: &Channel) -> Result<()>;
 }
 
-/// A log of events that can be followed as it grows. Processes that do not follow it pay nothing for those that do.
+/// An event log that can be followed as it grows. Followers add no overhead for other processes.
 #[async_trait]
 pub trait Feed: fmt::Debug + Send + Sync {
-    /// Starts to follow the log: events that are appended from now on are delivered.
+    /// Starts following the log. Events appended from now on will be delivered.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached.
+    /// Returns `Unavailable` if the backend is unreachable.
     async fn follow(&self) -> Result<Box<dyn Follower>>;
 }
 
-/// A subscription to a log of events.
+/// A subscription to an event log.
 #[async_trait]
 pub trait Follower: fmt::Debug + Send {
-    /// Returns events after `csn`, oldest first, at most `limit`. Waits for the first; empty when none came for some
-    /// seconds.
+    /// Returns up to `limit` events that follow `after`, oldest first. Waits for at least one, but returns an empty
+    /// list if nothing arrives within a few seconds.
     ///
     /// # Errors
-    /// `Unavailable` when the engine cannot be reached (any more); follow anew then.
+    /// Returns `Unavailable` if the backend is unreachable or the connection was lost. Call [`Feed::follow`] again to
+    /// resume.
     ///
     /// # Cancel safety
-    /// Cancel-safe: the caller keeps the position in the log.
+    /// This method is cancel safe, because the caller tracks its own position in the log.
     async fn next(&mut self, after: Csn, limit: usize) -> Result<Vec<Event>>;
 }

@@ -1,4 +1,5 @@
-//! Failures. Outcomes that a caller plans for (contended, nothing to claim, stale on `verify`) are values, not errors.
+//! Errors. Outcomes that a caller should expect (a contended lock, nothing to claim, a stale token in `verify`) are
+//! returned as values instead.
 
 use std::fmt;
 
@@ -7,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::numbers::{Epoch, RequestNo, Token};
 use crate::words::words;
 
-/// The result of every call.
+/// The result type of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Any source error, boxed.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The nouns that errors speak of.
+/// The kinds of record that an error can refer to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Noun {
@@ -21,7 +22,7 @@ pub enum Noun {
     Lock,
     /// An agent.
     Agent,
-    /// A session of an agent.
+    /// An agent's session.
     Session,
     /// A task.
     Task,
@@ -47,25 +48,25 @@ impl fmt::Display for Noun {
     }
 }
 
-/// What a failure says about the operation. It decides whether and how to try again.
+/// What an error implies about the operation, which determines whether and how to retry it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disposition {
-    /// It was refused. The same request gets the same answer again.
+    /// The request was refused, and retrying it will give the same result.
     Permanent,
-    /// It did not happen. It may be tried again later.
+    /// The operation didn't happen, and can be retried later.
     Unavailable,
-    /// It may or may not have happened. Try again under the same request number only.
+    /// The operation may or may not have happened. Only retry it with the same request number.
     OutcomeUnknown,
 }
 
 /// One waiter in a deadlock cycle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waits {
-    /// The agent, by key.
+    /// The waiting agent's key.
     pub agent: String,
-    /// Its name.
+    /// The agent's name.
     pub name: String,
-    /// The path that it waits for, as listings show it.
+    /// The path it's waiting for, as shown in listings.
     pub path: String,
     /// The reason that the agent gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,60 +88,61 @@ fn describe_cycle(cycle: &[Waits]) -> String {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// No such record.
+    /// The record doesn't exist.
     #[error("no {noun} `{id}`")]
     NotFound {
-        /// What was looked for.
+        /// The kind of record.
         noun: Noun,
-        /// What was given.
+        /// The ID or name that was given.
         id: String,
     },
-    /// A field of the request is not acceptable; nothing was written.
+    /// A field of the request is invalid. Nothing was written.
     #[error("invalid {field}: {given} (allowed: {allowed})")]
     Invalid {
-        /// The field.
+        /// The field's name.
         field: &'static str,
-        /// What was given, shortened.
+        /// The value that was given, truncated if it's long.
         given: String,
-        /// What is allowed.
+        /// A description of the valid values.
         allowed: String,
     },
-    /// A short id fits several records.
+    /// A short ID matches more than one record.
     #[error("{noun} `{prefix}` is ambiguous: {}", candidates.join(", "))]
     Ambiguous {
-        /// What was looked for.
+        /// The kind of record.
         noun: Noun,
-        /// What was given.
+        /// The prefix that was given.
         prefix: String,
-        /// Some of the records that fit.
+        /// Some of the matching records.
         candidates: Vec<String>,
     },
-    /// It has another holder.
+    /// Someone else holds the record.
     #[error("{noun} `{id}` is held by {}", holder.as_deref().unwrap_or("another agent"))]
     Held {
-        /// What is held.
+        /// The kind of record.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
         /// The holder's name, if it is known.
         holder: Option<String>,
     },
-    /// Waiting would close a deadlock cycle; the request was not queued.
-    #[error("waiting would be a deadlock: {}", describe_cycle(cycle))]
+    /// Waiting would cause a deadlock, so the request wasn't queued.
+    #[error("waiting would cause a deadlock: {}", describe_cycle(cycle))]
     Deadlock {
-        /// The waiters of the cycle, the caller first: each waits for the next one, the last for the caller.
+        /// The waiters in the cycle, starting with the caller. Each waits for the next, and the last waits for the
+        /// caller.
         cycle: Vec<Waits>,
     },
-    /// The record is in a state in which this cannot be done.
+    /// The record's current state doesn't allow this operation.
     #[error("{noun} `{id}` is {actual}, not {expected}")]
     WrongState {
-        /// What it is.
+        /// The kind of record.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
-        /// The state it is in.
+        /// Its current state.
         actual: String,
-        /// The state that is needed.
+        /// The state that the operation requires.
         expected: String,
     },
     /// You asked for the result of a task that hasn't completed.
@@ -151,70 +153,70 @@ pub enum Error {
         /// What happened to it instead.
         reason: String,
     },
-    /// A rule forbids it.
+    /// A rule forbids the operation.
     #[error("refused: {reason}")]
     Refused {
-        /// The rule, as a short snake_case word.
+        /// The rule's short name, in `snake_case`.
         policy: &'static str,
-        /// The rule in a sentence.
+        /// A human-readable explanation of the rule.
         reason: String,
     },
-    /// The caller's lease, claim or session has ended; nothing was written.
+    /// The caller's lease, claim or session is no longer valid. Nothing was written.
     #[error("stale: {noun} `{id}` is no longer yours{}", owner.as_ref().map(|o| format!(", {o} has it \
      now")).unwrap_or_default())]
     Stale {
-        /// What was lost.
+        /// The kind of record that the caller lost.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
-        /// The present holder, if there is one.
+        /// The current holder, if there is one.
         owner: Option<String>,
-        /// The token that is current now.
+        /// The current token.
         current: Option<Token>,
     },
-    /// The request number fell out of the client's replay window, so its outcome cannot be told any more.
+    /// The request has dropped out of the client's replay window, so its outcome can no longer be determined.
     #[error("request {request} is older than the replay window; its outcome is unknown")]
     TooOld {
-        /// The request.
+        /// The request's number.
         request: RequestNo,
     },
-    /// The engine cannot be used now; the operation did not happen.
+    /// The backend is unavailable. The operation didn't happen.
     #[error("unavailable: {reason}")]
     Unavailable {
-        /// Why, and what to do.
+        /// What went wrong, and what to do about it.
         reason: String,
         /// The cause.
         #[source]
         source: Option<BoxError>,
     },
-    /// The store is in another epoch than the caller believes, or closed for a switch; nothing was written.
-    #[error("the store is no longer in epoch {epoch}: {reason}")]
+    /// The backend isn't in the epoch that the caller expected, or is closed for a backend switch. Nothing was written.
+    #[error("the backend is no longer in epoch {epoch}: {reason}")]
     Fenced {
-        /// The epoch of the caller.
+        /// The caller's epoch.
         epoch: Epoch,
         /// What was found instead.
         reason: String,
     },
-    /// The operation was sent and no answer came.
+    /// The request was sent, but no response arrived.
     #[error("request {request} was sent but its outcome is unknown")]
     OutcomeUnknown {
-        /// The request to ask again.
+        /// The request number to retry with.
         request: RequestNo,
         /// The cause.
         #[source]
         source: Option<BoxError>,
     },
-    /// A stored record cannot be read.
+    /// A stored record couldn't be decoded.
     #[error("stored record `{key}` is unreadable")]
     Corrupt {
-        /// Table and key of the record.
+        /// The record's table and key.
         key: String,
         /// The cause.
         #[source]
         source: Option<BoxError>,
     },
-    /// The engine failed through a fault of its own or of AgentCoord.
-    #[error("engine failure: {reason}")]
+    /// An internal error occurred in the backend or in AgentCoord.
+    #[error("backend failure: {reason}")]
     Backend {
         /// What failed.
         reason: String,
@@ -225,7 +227,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Makes an [`Error::Invalid`], with the given value shortened to fit a line.
+    /// Creates an [`Error::Invalid`], truncating the given value to fit on one line.
     pub fn invalid(field: &'static str, given: impl AsRef<str>, allowed: impl Into<String>) -> Self {
         Self::Invalid {
             field,
@@ -234,12 +236,12 @@ impl Error {
         }
     }
 
-    /// Makes an [`Error::NotFound`]. `id` is what the caller has typed.
+    /// Creates an [`Error::NotFound`]. `id` is the ID as the caller typed it.
     pub fn not_found(noun: Noun, id: impl Into<String>) -> Self {
         Self::NotFound { noun, id: id.into() }
     }
 
-    /// Makes an [`Error::Unavailable`] without a cause. Only for operations that surely did not happen.
+    /// Creates an [`Error::Unavailable`] without a cause. Only use this if the operation definitely didn't happen.
     pub fn unavailable(reason: impl Into<String>) -> Self {
         Self::Unavailable {
             reason: reason.into(),
@@ -247,7 +249,7 @@ impl Error {
         }
     }
 
-    /// Makes an [`Error::Corrupt`] with its cause. `key` names table and key of the record.
+    /// Creates an [`Error::Corrupt`] with a cause. `key` identifies the record's table and key.
     pub fn corrupt(key: impl Into<String>, source: impl Into<BoxError>) -> Self {
         Self::Corrupt {
             key: key.into(),
@@ -255,7 +257,7 @@ impl Error {
         }
     }
 
-    /// Makes an [`Error::Backend`] with its cause.
+    /// Creates an [`Error::Backend`] with a cause.
     pub fn backend(reason: impl Into<String>, source: impl Into<BoxError>) -> Self {
         Self::Backend {
             reason: reason.into(),
@@ -263,7 +265,7 @@ impl Error {
         }
     }
 
-    /// Tells whether the operation was refused, did not happen, or may have happened.
+    /// Returns whether the operation was refused, didn't happen, or may have happened.
     #[must_use]
     pub fn disposition(&self) -> Disposition {
         match self {
@@ -285,7 +287,7 @@ impl Error {
     }
 }
 
-/// Shortens text for an error line: at most 60 characters, control characters escaped, quoted.
+/// Quotes text for an error message, truncating it to 60 characters and escaping control characters.
 fn shorten(text: &str) -> String {
     let mut out: String = text.chars().take(60).flat_map(char::escape_debug).collect();
     if text.chars().nth(60).is_some() {
@@ -294,117 +296,117 @@ fn shorten(text: &str) -> String {
     format!("`{out}`")
 }
 
-/// A refusal, as the rules of both dialects answer it. The caller gets it as an [`Error`].
+/// A refusal, as returned by both the Rust and the Lua rules. It reaches the caller as an [`Error`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Refusal {
     /// See [`Error::NotFound`].
     NotFound {
-        /// What was looked for.
+        /// The kind of record.
         noun: Noun,
-        /// What was given.
+        /// The ID or name that was given.
         id: String,
     },
     /// See [`Error::Held`].
     Held {
-        /// What is held.
+        /// The kind of record.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
         /// The holder's name.
         holder: String,
     },
     /// See [`Error::WrongState`].
     WrongState {
-        /// What it is.
+        /// The kind of record.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
-        /// The state it is in.
+        /// Its current state.
         actual: String,
-        /// The state that is needed.
+        /// The state that the operation requires.
         expected: String,
     },
-    /// See [`Error::Refused`]; the reason text is [`Policy::reason`].
+    /// See [`Error::Refused`]. The explanation comes from [`Policy::reason`].
     Policy {
         /// The rule.
         policy: Policy,
-        /// What broke it, where the caller would have to guess.
+        /// The value that broke the rule, if that wouldn't be obvious to the caller.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         about: Option<String>,
     },
     /// See [`Error::Stale`].
     Stale {
-        /// What was lost.
+        /// The kind of record that the caller lost.
         noun: Noun,
-        /// Which one.
+        /// The record's ID.
         id: String,
-        /// The present holder.
+        /// The current holder.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         owner: Option<String>,
-        /// The token that is current now.
+        /// The current token.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         current: Option<Token>,
     },
     /// See [`Error::TooOld`].
     TooOld {
-        /// The request.
+        /// The request's number.
         request: RequestNo,
     },
-    /// The request number was used before with another body.
+    /// The request number has already been used with a different body.
     Reused {
-        /// The request.
+        /// The request's number.
         request: RequestNo,
     },
 }
 
 words! {
-    /// The rules that refuse.
+    /// The rules under which a request can be refused.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     Policy::word {
-        /// Only people vote on approvals and evict agents.
+        /// Only people can vote on approvals or evict agents.
         HumansOnly = "humans_only",
-        /// A person cannot vote on their own request.
+        /// A person can't vote on their own request.
         OwnRequest = "own_request",
-        /// The voter is not among the eligible voters of the approval.
+        /// The voter isn't one of the approval's eligible voters.
         NotEligible = "not_eligible",
-        /// One vote per principal.
+        /// Each principal can only vote once.
         AlreadyVoted = "already_voted",
-        /// The approval takes signed votes only.
+        /// The approval only accepts signed votes.
         Unsigned = "unsigned",
-        /// Only the requester, or a caller that knows the idempotency key of the request, gets the verdict.
+        /// Only the requester, or a caller that knows the request's idempotency key, can consume the verdict.
         NotRequester = "not_requester",
-        /// The action that the voter saw is not the action of the approval.
+        /// The action that the voter saw differs from the one awaiting approval.
         DigestMismatch = "digest_mismatch",
-        /// An idempotency key was used before with other content.
+        /// The idempotency key has already been used with different content.
         KeyReused = "key_reused",
         /// The agent lacks a capability that the task requires.
         NotCapable = "not_capable",
-        /// A numbered resource (token, sequence) has run out.
+        /// A counter, such as the fencing token or a sequence number, has run out of values.
         Exhausted = "exhausted",
         /// The operation needs a registered session.
         NoSession = "no_session",
-        /// The id is taken by another record.
+        /// Another record already has this ID.
         IdTaken = "id_taken",
-        /// An owner that shares a path cannot take it for itself, nor can an owner below it.
+        /// An owner can't upgrade its shared lock to an exclusive one, and neither can its descendants.
         LockUpgrade = "lock_upgrade",
         /// Sessions, claims and guards are nested too deeply.
         TooDeep = "too_deep",
-        /// The request would have to look at too much: at too many locks and waiters to tell whether it may wait, or at too
-        /// many combinations of capabilities for a claim.
+        /// The request is too expensive to evaluate. Either there are too many locks and waiters to determine whether
+        /// it can safely wait, or a claim has too many combinations of capabilities to search.
         TooComplex = "too_complex",
-        /// Only people revoke locks.
+        /// Only people can revoke locks.
         RevokeHumansOnly = "revoke_humans_only",
-        /// Agents do not seal the audit log.
+        /// Agents can't seal the audit log.
         SealedByNoAgent = "sealed_by_no_agent",
-        /// Only AgentCoord itself settles the requests of other clients.
+        /// Only AgentCoord itself can resolve other clients' requests.
         SystemOnly = "system_only",
     }
 }
 
 impl Policy {
-    /// Refuses, and names what broke the rule.
+    /// Builds a refusal that names the value that broke the rule.
     pub(crate) fn about(self, what: &str) -> Refusal {
         Refusal::Policy {
             policy: self,
@@ -412,35 +414,35 @@ impl Policy {
         }
     }
 
-    /// Explains the rule in a sentence, for people and agents.
+    /// Returns a one-sentence explanation of the rule, for people and agents.
     #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
-            Self::HumansOnly => "only people may do this; an agent may not, under any name",
+            Self::HumansOnly => "only a person can do this; agents cannot, whatever name they use",
             Self::OwnRequest => "the requester of an approval cannot vote on it",
-            Self::NotEligible => "this approval has a list of voters, and you are not on it",
-            Self::AlreadyVoted => "this person has already voted on it; each person has one vote",
+            Self::NotEligible => "you are not on this approval's list of eligible voters",
+            Self::AlreadyVoted => "this person has already voted on this approval",
             Self::Unsigned => "this approval accepts only signed votes; sign yours with `agentcoord approve`",
             Self::NotRequester => {
                 "only the requester, or a request with the same key, can use this approval; you can read it with \
                  `approvals show`"
             }
-            Self::DigestMismatch => "the digest is not that of the pending action; read the action again",
-            Self::KeyReused => "this idempotency key was already used for another request",
+            Self::DigestMismatch => "the digest does not match the pending action; review the action again",
+            Self::KeyReused => "this idempotency key was already used for a different request",
             Self::NotCapable => "the task requires a capability that this agent did not register",
-            Self::Exhausted => "the fencing tokens of this workspace are used up; begin a new one",
-            Self::NoSession => "this operation needs a registered agent",
-            Self::IdTaken => "this id already belongs to another record",
-            Self::LockUpgrade => "a shared lock cannot become an exclusive one; release it first, then lock again",
+            Self::Exhausted => "this workspace has run out of fencing tokens; create a new workspace",
+            Self::NoSession => "this operation requires a registered agent",
+            Self::IdTaken => "this ID already belongs to another record",
+            Self::LockUpgrade => "cannot upgrade a shared lock to an exclusive one; release it, then lock it again",
             Self::TooDeep => {
-                "commands that hold locks, tasks and guards are nested more than 16 deep; release some first"
+                "commands that hold locks, tasks and guards are nested more than 16 levels deep; release some first"
             }
             Self::TooComplex => {
-                "this request needs too many steps; lock fewer paths, do not wait for them, or claim a task by its id"
+                "this request is too complex; lock fewer paths, lock without waiting, or claim a task by its ID"
             }
             Self::RevokeHumansOnly => "only people can revoke locks; ask the holder or a person",
             Self::SealedByNoAgent => "agents cannot seal the audit log; AgentCoord does this automatically",
-            Self::SystemOnly => "only AgentCoord itself can settle the requests of processes that have ended",
+            Self::SystemOnly => "only AgentCoord itself can resolve the requests of processes that have exited",
         }
     }
 }
@@ -486,7 +488,7 @@ impl From<Refusal> for Error {
             Refusal::TooOld { request } => Self::TooOld { request },
             Refusal::Reused { request } => Self::Refused {
                 policy: "request_reused",
-                reason: format!("request {request} was used before with another body"),
+                reason: format!("request {request} was already sent with a different body"),
             },
         }
     }

@@ -1,12 +1,12 @@
-//! Named places in the course of a request and of a switch, where a test can end or stop the process.
+//! Failpoints: named points during a request or a backend switch where a test can kill or pause the process.
 //!
-//! Without a hook a place costs one load. Only tests use them.
+//! Only tests use them. With no hook installed, a failpoint costs a single load.
 
 use std::sync::OnceLock;
 
 static HOOK: OnceLock<fn(&'static str)> = OnceLock::new();
 
-/// Every place, in the order of the protocol; see `docs/internals/failover.md`.
+/// Every failpoint, in protocol order. See `docs/internals/failover.md`.
 pub const ALL: [&str; 17] = [
     "request/intended",
     "request/answered",
@@ -27,18 +27,18 @@ pub const ALL: [&str; 17] = [
     "failback/arrived",
 ];
 
-/// The places in the step from the format of an earlier release to the present one, in files.
+/// The failpoints in the upgrade of a SQLite database from an earlier release's format.
 pub const UPGRADE_OF_FILES: [&str; 3] = ["upgrade/copied", "upgrade/converted", "upgrade/committed"];
-/// The places in the same step in Redis.
+/// The failpoints in the same upgrade on Redis.
 pub const UPGRADE_OF_REDIS: [&str; 2] = ["upgrade/closed", "upgrade/written"];
 
-/// Calls a test's hook at every place that is reached from now on. Only the first hook of a process counts.
+/// Installs a hook that's called at every failpoint from now on. Only the first hook in a process takes effect.
 pub fn hook(hook: fn(&'static str)) {
-    // A second hook would be a mistake of the test. The first one stays.
+    // Installing a second hook would be a bug in the test, so keep the first.
     let _ = HOOK.set(hook);
 }
 
-/// Reports that a place is reached.
+/// Reports that a failpoint has been reached.
 pub fn reached(place: &'static str) {
     if let Some(hook) = HOOK.get() {
         hook(place);

@@ -1,4 +1,4 @@
-//! The retention of final records: the request that deletes the oldest of them.
+//! History retention: the request that deletes the oldest finished records.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,12 +6,13 @@ use crate::error::Result;
 use crate::op::Verb;
 use crate::{check, limits};
 
-/// Deletes final records that are old or too many, oldest first: as many as one step may.
-/// Final are completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended sessions. An
-/// agent is deleted with its last session, and texts with their records. Audit entries stay. The idempotency keys of
-/// tasks and posts stay until they expire.
+/// Deletes finished records that exceed the age or count limit, oldest first, up to one step's worth.
 ///
-/// A task stays for as long as a task that depends on it hasn't been completed or deleted.
+/// Finished records are completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended
+/// sessions. An agent is deleted along with its last session, and blobs along with their records. Audit entries are
+/// never deleted. The idempotency keys of tasks and posts are kept until they expire.
+///
+/// A task is kept until every task that depends on it has been completed or deleted.
 ///
 /// # Behavior
 /// - `a_task_is_kept_while_its_dependents_need_it`.
@@ -20,9 +21,9 @@ use crate::{check, limits};
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
-    /// Records that have been final for so many milliseconds are deleted.
+    /// Deletes records that finished at least this many milliseconds ago.
     pub older_than: u64,
-    /// At most so many final records of each noun stay, the youngest.
+    /// The maximum number of finished records of each kind to keep. The newest are kept.
     pub keep: u64,
 }
 
@@ -47,14 +48,14 @@ impl Verb for PruneHistory {
 
 /// The outcome of a prune.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the nouns")]
+#[allow(missing_docs, reason = "each field counts the deleted records of that kind")]
 pub struct Pruned {
     pub tasks: u64,
     pub threads: u64,
     pub approvals: u64,
     pub sessions: u64,
     pub agents: u64,
-    /// Whether there is more to delete: send the request again.
+    /// Whether there's more to delete. If so, send the request again.
     pub more: bool,
 }
 
@@ -69,7 +70,7 @@ impl Pruned {
         self.more = other.more;
     }
 
-    /// Counts the deleted records of all nouns.
+    /// Returns the total number of deleted records.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.tasks + self.threads + self.approvals + self.sessions + self.agents

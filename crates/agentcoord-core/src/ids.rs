@@ -1,7 +1,7 @@
-//! Identifiers, and the numbers with a meaning of their own.
+//! Identifiers and numeric newtypes.
 //!
-//! The client makes the ids (UUIDv4, written as 32 hex digits). A record's *key* is the shortest free hex prefix of its
-//! id, at least [`SHORT_ID`] digits. It is typed in commands, and the tables are keyed by it.
+//! IDs are client-generated UUIDs, written as 32 hex digits. A record's *key* is the shortest unused prefix of its ID
+//! that has at least [`SHORT_ID`] digits. Keys are what users type in commands, and what the tables are keyed by.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,22 +13,22 @@ pub use crate::numbers::{
     Csn, Epoch, RequestNo, TOKEN_LEAP, TOKEN_LIMIT, TOKENS_OF_EPOCH, TOKENS_OF_MS, TOKENS_OF_TIME, Token,
 };
 
-/// Length, in hex digits, of the shortest key a record may get.
+/// The minimum length of a record's key, in hex digits.
 pub const SHORT_ID: usize = 8;
 
-/// A 128-bit random id in its canonical text form: 32 lower-case hex digits.
+/// A random 128-bit ID in its canonical form: 32 lowercase hex digits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Id(String);
 
 impl Id {
-    /// Makes a new random id (UUIDv4).
+    /// Generates a random ID (UUIDv4).
     #[must_use]
     pub fn random() -> Self {
         Self(uuid::Uuid::new_v4().simple().to_string())
     }
 
-    /// Gives the id as 32 lower-case hex digits.
+    /// Returns the ID as 32 lowercase hex digits.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -36,7 +36,7 @@ impl Id {
 }
 
 impl Default for Id {
-    /// Returns the id of nothing: zeros.
+    /// Returns the nil ID, which is all zeros.
     fn default() -> Self {
         Self("0".repeat(32))
     }
@@ -58,9 +58,9 @@ impl FromStr for Id {
     }
 }
 
-/// A typed id of a record: its short id, a longer prefix of the id, or the whole id.
+/// A record's ID as a user typed it: the short ID, a longer prefix or the full ID.
 ///
-/// Hyphens, blanks and the sign `#` are ignored, and letters are folded to lower case.
+/// Hyphens, spaces and `#` are ignored, and letters are converted to lowercase.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdPrefix(String);
 
@@ -69,7 +69,7 @@ pub(crate) fn is_filler(c: char) -> bool {
 }
 
 impl IdPrefix {
-    /// Checks and normalises a typed id; `field` names it in the error.
+    /// Validates and normalizes an ID that a user typed. `field` identifies it in error messages.
     pub fn parse(field: &'static str, typed: &str) -> Result<Self> {
         let digits: String = typed
             .chars()
@@ -80,13 +80,13 @@ impl IdPrefix {
             return Err(Error::invalid(
                 field,
                 typed,
-                "an id as `agentcoord` lists it, such as 3223e425",
+                "an ID as shown in listings, such as 3223e425",
             ));
         }
         Ok(Self(digits))
     }
 
-    /// Gives the typed digits, in lower case.
+    /// Returns the digits, in lowercase.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -99,25 +99,25 @@ impl From<&Id> for IdPrefix {
     }
 }
 
-/// The ticket of a waiting request: the client and the request number of the call that queued.
+/// Identifies a waiting request by its client and request number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Ticket(String);
 
 impl Ticket {
-    /// Makes the ticket that `(client, request)` has or would have.
+    /// Returns the ticket that `(client, request)` has, or would have if it were queued.
     #[must_use]
     pub fn of(client: &Id, request: RequestNo) -> Self {
         Self(format!("{client}-{request}"))
     }
 
-    /// Gives the ticket as text, `<client>-<request>`.
+    /// Returns the ticket in the form `<client>-<request>`.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Finds the waiting client, as 32 hex digits.
+    /// Returns the waiting client's ID, as 32 hex digits.
     #[must_use]
     pub fn client(&self) -> &str {
         self.0.split('-').next().unwrap_or_default()

@@ -1,10 +1,10 @@
-//! Invisible characters: text that has them can pass for other text, or control a terminal.
+//! Detects invisible characters, which can make text impersonate other text or control a terminal.
 
-/// Checks whether a character is a control character, or an invisible one that changes how others are shown.
+/// Returns whether `c` is a control character, or an invisible character that affects how others are displayed.
 ///
-/// These include the directional overrides, all characters of no width, fillers that look like blanks, line separators
-/// other than line feeds, and the tag characters. The selectors between text and emoji form do not count: they affect
-/// one visible character.
+/// That includes directional overrides, all zero-width characters, fillers that look like spaces, Unicode line
+/// separators and tag characters. The text and emoji variation selectors are allowed, because they only affect one
+/// visible character.
 #[must_use]
 pub fn is_invisible(c: char) -> bool {
     c.is_control()

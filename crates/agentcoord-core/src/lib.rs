@@ -1,8 +1,10 @@
-//! The meaning of coordination: types, async traits, Lua scripts and the pure rules of AgentCoord. No I/O.
+//! AgentCoord's types, async traits and coordination rules. This crate does no I/O.
 //!
-//! The rules exist twice, side by side and nowhere else. Redis runs `lua/<noun>/<verb>.lua`. [`machine`] has the same
-//! rules as pure functions over a small row port, for the memory and the file engine.
-//! Programs use the concrete types of the crate `agentcoord`. This crate is for engines and tests.
+//! The rules have exactly two implementations, both in this crate. Redis runs the scripts in `lua/<noun>/<verb>.lua`.
+//! [`machine`] implements the same rules as pure functions over a small row interface, for the SQLite and in-memory
+//! backends.
+//!
+//! This crate is meant for backends and tests. Applications should use the `agentcoord` crate instead.
 
 pub mod agent;
 pub mod approval;

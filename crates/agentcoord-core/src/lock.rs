@@ -1,4 +1,4 @@
-//! File locks: requests, outcomes, and reads.
+//! Requests, replies and queries for file locks.
 
 mod path;
 mod record;
@@ -22,28 +22,28 @@ use crate::{check, limits};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LockMode {
-    /// No other owner may hold the path, except those above or below this one.
+    /// No other owner can hold the path, except this owner's ancestors and descendants.
     #[default]
     Exclusive,
-    /// Other owners may hold the path too, but only shared.
+    /// Other owners can also hold the path, but only in shared mode.
     Shared,
 }
 
-/// The kind of index entry of a request that waits and takes nothing. It sorts before the kinds of holders and waiters.
+/// The index entry kind for a request that waits without acquiring. It sorts before the kinds for holders and waiters.
 pub(crate) const ONLOOKING: &str = "f";
 
-/// The state of a request that waits for free paths and takes nothing (see [`WaitLock`]).
+/// The state of a request that waits for paths to become free without acquiring them. See [`WaitLock`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Look {
-    /// The paths are not free yet.
+    /// The paths aren't free yet.
     Waiting,
-    /// The paths became free. The caller has not been answered yet.
+    /// The paths have become free, but the caller hasn't received the reply yet.
     Free,
 }
 
 impl LockMode {
-    // The kinds of index entries. Scans of a path read them in the order `f`, `h`, `hs`, `w`, `ws`.
+    // Index entry kinds. Scanning a path returns them in the order `f`, `h`, `hs`, `w`, `ws`.
     pub(crate) fn holding(self) -> &'static str {
         match self {
             Self::Exclusive => "h",
@@ -59,51 +59,55 @@ impl LockMode {
     }
 }
 
-/// Requests one lock on one or more paths: all or none.
+/// Acquires a lock on one or more paths. It gets either all of them or none.
 ///
 /// # Behavior
-/// - `acquire_is_exclusive`: of two sessions only one holds a path.
-/// - `acquire_is_all_or_none`: with one path taken, none of the request's paths is held.
+/// - `acquire_is_exclusive`: only one session can hold a path at a time.
+/// - `acquire_is_all_or_none`: if any path is taken, the request acquires none of them.
 /// - `acquire_is_fair`: a request that conflicts with an older waiter waits behind it.
-/// - `acquire_again_is_the_same_lease`: the same paths in the same lane give the same token.
-/// - `a_command_never_waits_for_its_own_agent`, `a_command_passes_what_waits_for_its_agent`, `siblings_exclude_each_other`.
-/// - `a_covered_lock_carries_the_token_above`: an outside resource sees one holder.
-/// - `tokens_strictly_increase`: every new lock has a higher token than all before it.
+/// - `acquire_again_is_the_same_lease`: requesting the same paths in the same lane returns the same token.
+/// - `a_command_never_waits_for_its_own_agent`, `a_command_passes_what_waits_for_its_agent`,
+///   `siblings_exclude_each_other`.
+/// - `a_covered_lock_carries_the_token_above`: an external resource sees a single holder.
+/// - `tokens_strictly_increase`: every new lock has a higher token than any earlier one.
 /// - `expired_keys_do_not_delay_an_expired_lock`: its path is free for the next request.
 /// - `shared_locks_coexist`, `a_reader_waits_behind_an_older_writer`, `readers_go_together`.
-/// - `a_shared_lock_is_not_upgraded`: an exclusive request of a lane that shares the path is refused.
-/// - `automatic_locks_conflict_within_their_checkout`: an automatic lock and any other one conflict everywhere.
+/// - `a_shared_lock_is_not_upgraded`: a lane that holds a shared lock can't request an exclusive one on the same path.
+/// - `automatic_locks_conflict_within_their_checkout`: an automatic lock conflicts with an explicit one in any
+///   checkout.
 /// - `an_explicit_lock_is_never_an_automatic_one`.
 /// - `a_subtree_conflicts_with_everything_inside`, `a_file_conflicts_with_the_subtrees_above`.
-/// - `a_deadlock_is_answered_when_it_would_arise`: the request that would close the cycle is not queued.
-/// - `acquire_is_idempotent`: repeating a request returns the first answer.
+/// - `a_deadlock_is_answered_when_it_would_arise`: the request that would complete the cycle isn't queued.
+/// - `acquire_is_idempotent`: repeating a request returns the original reply.
 ///
 /// # Errors
-/// `Stale` when the session has ended; `Invalid` for paths that cannot be locked.
+/// Returns `Stale` if the session has ended, or `Invalid` if a path can't be locked.
 ///
 /// # Cancel safety
-/// Dropped before the answer, the outcome is unknown: send [`WithdrawLock`] with the same request number.
+/// If the future is dropped before the reply arrives, the outcome is unknown. Send [`WithdrawLock`] with the same
+/// request number to undo it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcquireLock {
-    /// The paths, sorted, without repeats (see [`AcquireLock::new`]).
+    /// The paths, sorted and deduplicated. See [`AcquireLock::new`].
     pub paths: Vec<LockPath>,
     /// How to hold them.
     pub mode: LockMode,
-    /// The part of the session that requests the lock and will own it.
+    /// The lane within the session that will own the lock.
     pub lane: Lane,
     /// The reason, shown to other sessions.
     pub intent: Option<String>,
-    /// Time to live of the lock in milliseconds; none: it lasts as long as the session.
+    /// The lock's TTL in milliseconds. If `None`, it lasts as long as the session.
     pub ttl: Option<u64>,
-    /// How long to wait in milliseconds: 0 answers at once, none waits without limit.
+    /// How long to wait, in milliseconds. 0 returns immediately, and `None` waits indefinitely.
     pub wait: Option<u64>,
-    /// Marks an automatic lock, such as that of a coding agent's hook, and names the checkout that it protects.
-    /// Automatic locks of different checkouts do not conflict: their changes meet in a merge. Such a lock never waits.
+    /// Marks this as an automatic lock, such as one taken by a coding agent's hook, and identifies the checkout it
+    /// protects. Automatic locks in different checkouts don't conflict, because those changes will be merged later.
+    /// Requests for automatic locks never wait.
     pub checkout: Option<Id>,
 }
 
 impl AcquireLock {
-    /// Makes an exclusive request of the session itself that waits without limit.
+    /// Creates a request for an exclusive lock that's owned by the session itself and waits indefinitely.
     #[must_use]
     pub fn new(mut paths: Vec<LockPath>) -> Self {
         paths.sort();
@@ -126,13 +130,13 @@ impl Verb for AcquireLock {
 
     fn validate(&self) -> Result<()> {
         check::range("paths", self.paths.len() as u64, 1, limits::PATHS as u64)?;
-        // A repeated request finds its lock by comparing the lists of paths.
+        // A repeated request finds its lock by comparing path lists.
         if !self.paths.is_sorted_by(|a, b| a < b) {
-            return Err(Error::invalid("paths", "a list", "sorted paths without repeats"));
+            return Err(Error::invalid("paths", "a list", "sorted paths without duplicates"));
         }
         check::note_opt("intent", self.intent.as_deref(), limits::NOTE_BYTES)?;
         check::duration("ttl", self.ttl)?;
-        // The rules compare the checkouts of holders only, so such a request must not become a waiter.
+        // The rules only compare checkouts for holders, so an automatic lock must never become a waiter.
         if self.checkout.is_some() && self.wait != Some(0) {
             let given = self.wait.map_or_else(|| "no limit".to_owned(), |wait| wait.to_string());
             return Err(Error::invalid(
@@ -145,24 +149,24 @@ impl Verb for AcquireLock {
     }
 }
 
-/// A granted lock, as the rules answer it.
+/// A granted lock, as returned by the rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
-    /// The id of the lock, which releases, renewals and writes under the lock name.
+    /// The lock's ID, used to release it, renew it and fence writes with it.
     pub number: Token,
-    /// The fencing token, for outside resources. It equals the id, unless a lock of an owner above covers all
-    /// paths: then it is the token of that lock.
+    /// The fencing token to pass to external resources. It's the same as the ID, unless an ancestor owner's lock covers
+    /// all the paths, in which case it's that lock's token.
     pub token: Token,
     /// The paths it covers.
     pub paths: Vec<LockPath>,
     /// How they are held.
     pub mode: LockMode,
-    /// The ticket of the granted request. Notices to the holder are sent under this topic.
+    /// The ticket of the granted request, which is also the topic for notifying the holder.
     pub ticket: Ticket,
-    /// Its own deadline, if it has one, as estimated wall time for display.
+    /// The lock's own deadline, if any, as an estimated wall time for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_at: Option<WallMs>,
-    /// True when the owner already held exactly these paths.
+    /// Whether the owner already held exactly these paths.
     pub reacquired: bool,
 }
 
@@ -171,18 +175,18 @@ pub struct Grant {
 pub struct Conflict {
     /// The path.
     pub path: LockPath,
-    /// The agent that holds the path or waits for it, by key.
+    /// The key of the agent that holds or is waiting for the path.
     pub agent: String,
-    /// Its name.
+    /// The agent's name.
     pub name: String,
-    /// True when the agent waits for the path and does not hold it.
+    /// Whether the agent is waiting for the path rather than holding it.
     pub waiting: bool,
     /// The reason that the agent gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub intent: Option<String>,
-    /// Since when.
+    /// When the agent acquired the path or started waiting.
     pub since: WallMs,
-    /// The latest end, unless it is renewed.
+    /// When it will expire, unless it's renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_at: Option<WallMs>,
 }
@@ -192,66 +196,69 @@ pub struct Conflict {
 #[serde(rename_all = "snake_case")]
 #[must_use]
 pub enum Acquire {
-    /// The lock is held now.
+    /// The lock was acquired.
     Granted(Grant),
-    /// The request waits under this ticket.
+    /// The request is waiting in the queue.
     Queued {
         /// The ticket to confirm with after a wake-up.
         ticket: Ticket,
-        /// Milliseconds until the next deadline that may change the outcome; call `tick` then. None: nothing is due.
+        /// Milliseconds until the next deadline that could change the outcome, at which point the caller should send a
+        /// `tick`. `None` if nothing is scheduled.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         tick_in: Option<u64>,
     },
-    /// A lock or an older waiter blocks the request, and the request does not wait.
+    /// The request is blocked by a lock or an older waiter, and didn't ask to wait.
     Contended {
-        /// At most eight of the blockers.
+        /// Up to eight of the blockers.
         conflicts: Vec<Conflict>,
     },
-    /// The request would close a deadlock cycle and was not queued.
+    /// Waiting would cause a deadlock, so the request wasn't queued.
     Deadlock {
-        /// The waiters of the cycle, the caller first: each waits for the next one, the last for the caller.
+        /// The waiters in the cycle, starting with the caller. Each waits for the next, and the last waits for the
+        /// caller.
         cycle: Vec<Waits>,
     },
-    /// The paths are free, and nothing was taken: the answer of [`WaitLock`].
+    /// The paths are free, and nothing was acquired. This is the reply to a [`WaitLock`].
     Free,
-    /// The ticket is gone: it waited too long, or its session ended.
+    /// The ticket is no longer valid, because the wait timed out or the session ended.
     Lapsed {
         /// The ticket.
         ticket: Ticket,
     },
 }
 
-/// Waits until paths are free, without taking them.
-/// The wait ends when no other owner holds the paths and no older request waits for them. Later requests do not queue
-/// behind it.
+/// Waits for paths to become free, without acquiring them.
+///
+/// The wait is over once no other owner holds the paths and no older request is waiting for them. Later requests don't
+/// queue behind it.
 ///
 /// # Behavior
-/// - `a_wait_ends_when_the_path_is_free`: no other owner holds it, and no older request waits for it; nothing is
-///   taken.
-/// - `a_wait_delays_no_later_request`: later requests do not queue behind it.
+/// - `a_wait_ends_when_the_path_is_free`: no other owner holds it and no older request is waiting for it. Nothing is
+///   acquired.
+/// - `a_wait_delays_no_later_request`: later requests don't queue behind it.
 /// - `a_wait_that_would_close_a_cycle_is_a_deadlock`: as with [`AcquireLock`].
 ///
 /// # Errors
-/// As [`AcquireLock`].
+/// The same as for [`AcquireLock`].
 ///
 /// # Cancel safety
-/// As [`AcquireLock`].
+/// The same as for [`AcquireLock`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitLock {
-    /// The paths, sorted, without repeats (see [`WaitLock::new`]).
+    /// The paths, sorted and deduplicated. See [`WaitLock::new`].
     pub paths: Vec<LockPath>,
-    /// How they could be held.
+    /// The mode in which the paths need to be available.
     pub mode: LockMode,
-    /// The part of the session that waits; its own locks and those of the owners above are not in the way.
+    /// The lane within the session that's waiting. Its own locks and its ancestors' locks don't block it.
     pub lane: Lane,
     /// The reason, shown to other sessions.
     pub intent: Option<String>,
-    /// How long to wait in milliseconds: 0 answers at once, none waits without limit.
+    /// How long to wait, in milliseconds. 0 returns immediately, and `None` waits indefinitely.
     pub wait: Option<u64>,
 }
 
 impl WaitLock {
-    /// Makes a wait of the session itself, without limit.
+    /// Creates a request that waits indefinitely, on behalf of the session itself.
     #[must_use]
     pub fn new(paths: Vec<LockPath>) -> Self {
         AcquireLock::new(paths).into()
@@ -311,11 +318,11 @@ impl Verb for WaitLock {
     }
 }
 
-/// Confirms the lock that a wake-up announced. Work under the lock may begin only after this.
+/// Confirms a lock that was offered in a wake-up. The caller must do this before it relies on the lock.
 ///
 /// # Behavior
 /// - `release_grants_to_the_oldest_waiter`: the release itself offers the lock, and the waiter confirms it.
-/// - `unconfirmed_offer_moves_on`: a waiter that does not confirm within the offer time loses the lock to the next.
+/// - `unconfirmed_offer_moves_on`: if a waiter doesn't confirm in time, the lock goes to the next one.
 /// - `a_free_path_is_granted_however_many_wait`, `a_cycle_that_a_release_closes_is_found_at_the_next_look`: a
 ///   waiter without an offer is checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -333,15 +340,15 @@ impl Verb for ConfirmLock {
     }
 }
 
-/// Moves the deadline of a lock.
+/// Sets a new deadline for a lock.
 ///
 /// # Behavior
-/// - `renew_checks_the_owner`: only the holding session may renew.
+/// - `renew_checks_the_owner`: only the session that holds the lock can renew it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenewLock {
-    /// The id of the lock.
+    /// The lock's ID.
     pub number: Token,
-    /// New deadline in milliseconds from now; none removes the deadline.
+    /// The new deadline, in milliseconds from now. `None` removes the deadline.
     pub ttl: Option<u64>,
 }
 
@@ -358,12 +365,13 @@ impl Verb for RenewLock {
 ///
 /// # Behavior
 /// - `release_never_frees_anothers_lock`: a stale token releases nothing.
-/// - `the_system_releases_only_automatic_locks`: it does so for any holder, once the holder's change is committed.
+/// - `the_system_releases_only_automatic_locks`: AgentCoord releases them for any holder, once the holder's change is
+///   committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleaseLock {
-    /// The id of the lock.
+    /// The lock's ID.
     pub number: Token,
-    /// The paths to release; empty means all.
+    /// The paths to release, or empty to release all of them.
     pub paths: Vec<LockPath>,
 }
 
@@ -379,20 +387,22 @@ impl Verb for ReleaseLock {
 /// The outcome of a release or a withdrawal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
-    /// The paths.
+    /// The paths that were released.
     pub paths: Vec<LockPath>,
 }
 
-/// Undoes an acquire that its caller has given up.
-/// Leaves the queue, releases the lock, or voids a request that arrives late.
+/// Undoes an acquire that the caller has abandoned.
+///
+/// Depending on how far the acquire got, this removes it from the queue, releases the lock, or voids the request in
+/// case it arrives late.
 ///
 /// # Behavior
 /// - `withdraw_leaves_the_queue`, `withdraw_gives_the_grant_back`, `withdraw_voids_a_late_request`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WithdrawLock {
-    /// The request number of the acquire, of the same client.
+    /// The acquire's request number. It must come from the same client.
     pub request: RequestNo,
-    /// The request number of a confirm of its ticket that may be under way.
+    /// The request number of a confirm for the same ticket, if one may be in flight.
     pub confirm: Option<RequestNo>,
 }
 
@@ -405,20 +415,20 @@ impl Verb for WithdrawLock {
     }
 }
 
-/// Takes a path from all locks on it. Only a human actor may do that.
+/// Revokes a path from every lock that holds it. Only people can do this.
 ///
 /// # Behavior
 /// - `only_people_revoke_locks`: an agent is refused.
-/// - `a_revoked_lock_passes_on`: the token is stale, the next waiter gets the path, the audit log tells it.
+/// - `a_revoked_lock_passes_on`: the token becomes stale, the next waiter gets the path, and the audit log records it.
 /// - `revoking_a_path_leaves_the_others`: the lock keeps its other paths.
-/// - `a_path_is_revoked_from_all_that_share_it`; after the first 64 locks, later steps go on.
+/// - `a_path_is_revoked_from_all_that_share_it`: the first step handles 64 locks, and later steps handle the rest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeLock {
-    /// The path, as listings show it.
+    /// The path, as shown in listings.
     pub path: LockPath,
     /// The reason, shown to the holders.
     pub reason: String,
-    /// The encoded audit entry of the revocation.
+    /// The encoded audit entry for the revocation.
     pub audit: String,
 }
 
@@ -435,29 +445,29 @@ impl Verb for RevokeLock {
 /// What was revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revoked {
-    /// The locks that have ended, or have lost the path, in this step.
+    /// The locks that this step released or removed the path from.
     pub grants: Vec<RevokedGrant>,
 }
 
-/// A lock that has lost paths by revocation.
+/// A lock that lost paths to a revocation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokedGrant {
-    /// Its token, stale from now on.
+    /// Its token, which is now stale.
     pub token: Token,
-    /// The holding agent, by key.
+    /// The holding agent's key.
     pub agent: String,
     /// The holding agent's name.
     pub name: String,
-    /// The paths that it has lost.
+    /// The paths it lost.
     pub paths: Vec<LockPath>,
 }
 
-/// A held lock, as listings show it.
+/// A held lock, as shown in listings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lock {
-    /// What is stored of it.
+    /// The stored record.
     pub record: LockRecord,
-    /// Own deadline as estimated wall time.
+    /// The lock's own deadline, as an estimated wall time.
     pub deadline_at: Option<WallMs>,
 }
 
@@ -469,13 +479,13 @@ impl Deref for Lock {
     }
 }
 
-/// A request that queues for paths, by its ticket.
+/// A queued lock request, keyed by its ticket.
 pub type Waiter = Keyed<LockTicketRecord>;
 
 /// The holders and waiters of one path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PathState {
-    /// The holders: several when the lock is shared, or when an owner and one above it hold the path.
+    /// The holders. There can be several if the lock is shared, or if both an owner and its ancestor hold the path.
     pub holders: Vec<Lock>,
     /// The waiters, oldest first.
     pub waiters: Vec<Waiter>,
@@ -484,36 +494,37 @@ pub struct PathState {
 /// The outcome of [`FileLocks::verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// True when the token is one of the path's live holders.
+    /// Whether the token belongs to one of the path's current holders.
     pub current: bool,
-    /// The newest live token on the path, when it is held.
+    /// The newest valid token for the path, if it's held.
     pub current_token: Option<Token>,
 }
 
-/// Reads of file locks.
+/// Read access to file locks.
 #[async_trait]
 pub trait FileLocks: Send + Sync {
-    /// Returns every path that is held or waited for, in order of the path. What is over is left out, even if no step
-    /// has settled it.
+    /// Returns every path that has a holder or waiter, sorted by path. Expired entries are left out, even if no step
+    /// has cleaned them up yet.
     async fn list(&self) -> Result<Vec<(LockPath, PathState)>>;
 
     /// Returns the holders and waiters of exactly this path.
     async fn at(&self, path: &LockPath) -> Result<PathState>;
 
-    /// Returns everything that may conflict with a path, in order of the path: the holders and waiters of the path
-    /// itself, of the subtrees above, and, for a subtree, of everything inside.
+    /// Returns everything that could conflict with a path, sorted by path. That includes the holders and waiters of the
+    /// path itself, of the subtrees that contain it and, if it's a subtree, of everything inside it.
     ///
     /// # Behavior
     /// - `a_file_in_a_held_subtree_is_held`
     async fn around(&self, path: &LockPath) -> Result<Vec<(LockPath, PathState)>>;
 
-    /// Returns every lock of one session, also those that it has not confirmed yet.
+    /// Returns all of a session's locks, including any it hasn't confirmed yet.
     async fn of_session(&self, session: &Id) -> Result<Vec<Lock>>;
 
-    /// Checks whether a token still protects a path, by a lock on it or on a subtree that it lies in.
+    /// Checks whether a token still protects a path, through a lock on either the path or a subtree that contains it.
     ///
     /// # Behavior
-    /// - `verify_knows_stale_tokens`: after release, expiry or the session's end the token is not current.
+    /// - `verify_knows_stale_tokens`: a token is no longer current once the lock is released or expires, or its session
+    ///   ends.
     /// - `a_file_in_a_held_subtree_is_held`
     async fn verify(&self, path: &LockPath, token: Token) -> Result<Verified>;
 }

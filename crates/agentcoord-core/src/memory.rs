@@ -1,4 +1,5 @@
-//! The engine in this process' memory: the machine over ordered maps. For tests, examples and as an oracle.
+//! An in-memory backend that runs the state machine over ordered maps. It's used in tests and examples, and as a test
+//! oracle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -85,13 +86,13 @@ impl Rows for MemoryRows {
     }
 }
 
-/// Called after a commit with the topics, such as tickets and approvals, that waiters must look at again.
+/// A callback that runs after each commit, with the topics (such as tickets and approvals) that waiters should recheck.
 pub type OnWake = Box<dyn Fn(&[String]) + Send + Sync>;
 
-/// The memory engine. Clones share the same rows.
+/// The in-memory backend. Clones share the same rows.
 #[derive(Clone)]
 pub struct MemoryEngine {
-    // A std mutex: steps are short and never await.
+    // A std mutex is fine, because steps are short and never await.
     rows: Arc<Mutex<MemoryRows>>,
     clock: Arc<dyn Clock>,
     epoch: Epoch,
@@ -107,7 +108,7 @@ impl std::fmt::Debug for MemoryEngine {
 }
 
 impl MemoryEngine {
-    /// Makes an empty engine, which serves calls of this epoch only.
+    /// Creates an empty backend that only accepts calls from the given epoch.
     #[must_use]
     pub fn new(epoch: Epoch, clock: Arc<dyn Clock>, on_wake: OnWake) -> Self {
         Self {
@@ -118,7 +119,7 @@ impl MemoryEngine {
         }
     }
 
-    /// Copies everything that is stored, for comparisons.
+    /// Returns a copy of everything that's stored, for comparing backends.
     #[must_use]
     pub fn dump(&self) -> MemoryRows {
         self.rows().clone()
@@ -142,11 +143,11 @@ impl Engine for MemoryEngine {
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         if call.epoch != self.epoch {
             return Err(Error::unavailable(format!(
-                "this engine is in epoch {}, the call in {}",
+                "the backend is in epoch {}, but the call is for epoch {}",
                 self.epoch, call.epoch
             )));
         }
-        // A step writes at its end and maps do not fail, so there is nothing to roll back.
+        // A step only writes at the end, and map writes can't fail, so there's never anything to roll back.
         let Stepped { answer, wakes } = machine::run(&mut *self.rows(), &call, &self.clock.read())?;
         if !wakes.is_empty() {
             (self.on_wake)(&wakes);

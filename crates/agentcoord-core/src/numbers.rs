@@ -1,4 +1,4 @@
-//! Numbers with a meaning of their own. They have no text form that could be wrong, so errors can carry them.
+//! Numeric newtypes. They need no parsing or validation, so the error type can depend on them.
 
 use std::fmt;
 
@@ -20,61 +20,65 @@ macro_rules! number {
 }
 
 number! {
-    /// The number of the host's decision about the active engine. It is part of every fencing token.
+    /// Numbers each of the host's decisions about which backend is active. It's part of every fencing token.
     Epoch
 }
 number! {
-    /// The number of a request within its client. Client and number together identify a mutation for ever.
+    /// A request's sequence number within its client. Together, the client and this number permanently identify a
+    /// mutation.
     RequestNo
 }
 number! {
-    /// Commit sequence number: the position of an event in the log, contiguous from 1.
+    /// A commit sequence number: an event's position in the log. Positions start at 1 and have no gaps.
     Csn
 }
 number! {
-    /// A fencing token, below 2^53, strictly increasing within a namespace.
+    /// A fencing token. Tokens are below 2^53, and strictly increase within a namespace.
     ///
-    /// After Kleppmann, "How to do distributed locking" (2016): a resource that remembers the highest token
-    /// it has seen can refuse a holder that was paused past its lease.
+    /// As described in Kleppmann's "How to do distributed locking" (2016), a resource that remembers the highest token
+    /// it has seen can reject a holder that was paused until after its lease expired.
     Token
 }
 
-/// Tokens from the beginning of one epoch to that of the next. An epoch is named after the second in which it began, and
-/// no store gives as many tokens in a second. So a new epoch begins above all tokens, even those that a store has lost.
+/// The distance between the first tokens of consecutive epochs. An epoch is numbered after the second in which it
+/// began, and no backend issues this many tokens per second. A new epoch therefore starts above every earlier token,
+/// even ones that a backend has lost.
 pub const TOKENS_OF_EPOCH: u64 = 1 << 23;
-/// Tokens stay below this, so that they are exact in Lua, JSON and JavaScript.
+/// Tokens stay below this limit so that Lua, JSON and JavaScript can represent them exactly.
 pub const TOKEN_LIMIT: u64 = 1 << 53;
-/// Tokens by which every millisecond moves the last one forward. No store gives as many in that time, and a second of them
-/// is less than [`TOKENS_OF_EPOCH`], so a new epoch begins above them.
+/// How far the token counter advances per millisecond. No backend issues tokens this fast, and a second's worth is less
+/// than [`TOKENS_OF_EPOCH`], so a new epoch still starts above them.
 pub const TOKENS_OF_MS: u64 = 1 << 13;
-/// The longest time that moves tokens at once, in milliseconds: about a year. A clock that was wrong once costs no more.
+/// The most elapsed time that can advance the counter at once, in milliseconds (about a year). This caps the damage
+/// from a single bad clock reading.
 pub const TOKEN_LEAP: u64 = 1 << 35;
-/// Time moves no token beyond this. The rest, 2^43 tokens, is given one by one, so time alone never uses up the tokens.
+/// Elapsed time never advances the counter beyond this. The remaining 2^43 tokens are issued one at a time, so time
+/// alone can't exhaust them.
 pub const TOKENS_OF_TIME: u64 = TOKEN_LIMIT - (1 << 43);
 
 impl Token {
-    /// Computes the first token of an epoch. It may be too large for a token; see [`Token::next`].
+    /// Returns an epoch's first token. The result may be out of range (see [`Token::next`]).
     #[must_use]
     pub fn first(epoch: Epoch) -> Self {
         Self(epoch.0.saturating_mul(TOKENS_OF_EPOCH))
     }
 
-    /// Moves the last token by some milliseconds.
+    /// Advances the last issued token by `ms` milliseconds of elapsed time.
     ///
-    /// Tokens rise with time, so that a store that comes back without its last changes gives none again that it had given
-    /// since: it is later now than it was then.
+    /// Tokens increase with time so that a backend that restarts without its latest changes never reissues a token. By
+    /// then, enough time has passed to move it past any that it lost.
     #[must_use]
     pub fn after(self, ms: u64) -> Self {
-        // Rounded down, so that tokens that were given meanwhile add nothing. A store that was set back has not given
-        // them, and must still get above them by time alone.
+        // Round down, so that tokens issued in the meantime add nothing. A backend that was rolled back has no record
+        // of those, and has to get past them on elapsed time alone.
         let later = (self.0 / TOKENS_OF_MS + ms.min(TOKEN_LEAP)) * TOKENS_OF_MS;
         self.max(Self(later.min(TOKENS_OF_TIME)))
     }
 
-    /// Gives the token after this one in an epoch; none when there are no more (refused, never wrapped).
+    /// Returns the next token in the given epoch, or `None` if tokens have run out. They never wrap around.
     #[must_use]
     pub fn next(self, epoch: Epoch) -> Option<Self> {
-        // An epoch that has given very many tokens reaches into the next one.
+        // An epoch that issues a huge number of tokens spills over into the next epoch's range.
         let next = Self(self.0 + 1).max(Self::first(epoch));
         (next.0 < TOKEN_LIMIT).then_some(next)
     }

@@ -1,4 +1,4 @@
-//! The envelope of every mutation, and the form of its answer.
+//! The envelope that wraps every mutation, and the format of its reply.
 //!
 //! The generic functions here are `#[inline(never)]`, which lets other crates reuse the instances that this crate has
 //! already compiled.
@@ -13,11 +13,11 @@ use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
 use crate::msgpack::decode_prefix;
 use crate::table::head;
 
-/// The actor of a mutation.
+/// Who is performing a mutation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Actor {
-    /// A registered session of an agent, by its id.
+    /// An agent's registered session, by ID.
     Session(Id),
     /// A person, by name.
     Human(String),
@@ -27,50 +27,51 @@ pub enum Actor {
 
 /// One mutation: its epoch, client, request number, actor and body.
 ///
-/// Repeating `(client, request)` returns the first answer; the same number with another body is refused.
-/// The engine stamps `epoch` from the host's mode word when it sends.
+/// Repeating a `(client, request)` pair returns the original reply, and reusing it with a different body is refused.
+/// The backend fills in `epoch` from the host's mode word when it sends the request.
 #[derive(Clone, Debug)]
 pub struct Op<R> {
-    /// The epoch in which the caller believes the engine to be.
+    /// The epoch that the caller believes the backend is in.
     pub epoch: Epoch,
     /// The calling process.
     pub client: Id,
-    /// The number of this request within the client, from 1.
+    /// The client's sequence number for this request, starting at 1.
     pub request: RequestNo,
     /// The actor.
     pub actor: Actor,
-    /// A lock that protects the operation. The operation is refused as stale when the lock has ended.
+    /// A lock that fences the operation. If the lock is no longer held, the operation is refused as stale.
     pub fence: Option<Token>,
     /// The request.
     pub body: R,
 }
 
-/// A mutation that exists in both dialects, under the same name.
+/// A mutation that's implemented in both Rust and Lua, under the same name.
 ///
-/// The body is what travels: a Lua script receives it as `op`, the machine as the value itself.
+/// The value is the request body. A Lua script receives it as `op`, and the state machine receives it directly.
 pub trait Verb: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// `noun/verb`, which is also the path of the Lua script.
     const NAME: &'static str;
-    /// The outcome.
+    /// The reply type.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Checks the input before anything is sent.
+    /// Validates the input before anything is sent.
     fn validate(&self) -> Result<()>;
 
-    /// Returns immutable byte values that the step stores beside the records.
+    /// Returns the blobs that the step stores alongside the records.
     ///
-    /// They are not part of the serialized body, and events name but do not contain them.
+    /// Blobs aren't part of the serialized body, and events only refer to them by name.
     fn blobs(&self) -> Vec<Blob> {
         Vec::new()
     }
 
-    /// Adds the encoded values that came along with the reply. They save a read, and a repeated request does not get them.
+    /// Attaches the extra encoded values that arrived with the reply. They save a read, but aren't returned when a
+    /// request is repeated.
     fn attach(_reply: &mut Self::Reply, _more: &[u8]) -> Result<()> {
         Ok(())
     }
 }
 
-/// An immutable byte value, stored once under a name derived from a record's id.
+/// An immutable byte string, stored once under a name derived from a record's ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Blob {
     /// `noun/id/field`.
@@ -81,7 +82,7 @@ pub struct Blob {
 }
 
 impl Blob {
-    /// Makes the blob of one field of one record. Blobs are immutable, so other bytes need another name.
+    /// Creates the blob for one of a record's fields. Blobs are immutable, so different contents need a different name.
     pub fn new(noun: &str, id: &Id, field: &str, bytes: impl Into<Vec<u8>>) -> Self {
         Self {
             name: Self::name(noun, id, field),
@@ -89,7 +90,7 @@ impl Blob {
         }
     }
 
-    /// Makes the blobs of those fields of one record that have a text.
+    /// Creates a blob for each of the given text fields that's set.
     pub(crate) fn of_texts<const N: usize>(noun: &str, id: &Id, fields: [(&str, &Option<String>); N]) -> Vec<Self> {
         fields
             .into_iter()
@@ -97,14 +98,14 @@ impl Blob {
             .collect()
     }
 
-    /// Names the blob of a field, as `noun/id/field`.
+    /// Returns the name of a field's blob: `noun/id/field`.
     #[must_use]
     pub fn name(noun: &str, id: &Id, field: &str) -> String {
         format!("{noun}/{id}/{field}")
     }
 }
 
-/// A mutation in the form that engines carry: encoded, digested, without its Rust type.
+/// A mutation as backends see it: encoded, hashed and type-erased.
 #[derive(Clone, Debug)]
 pub struct Call {
     /// `noun/verb`.
@@ -117,17 +118,18 @@ pub struct Call {
     pub request: RequestNo,
     /// See [`Op::actor`].
     pub actor: Actor,
-    /// See [`Op::fence`]. Not part of the digest: a repeated request gets the first answer even after the end of the
-    /// lock.
+    /// See [`Op::fence`]. This isn't part of the digest, so a repeated request gets the original reply even if the lock
+    /// is gone by then.
     pub fence: Option<Token>,
-    /// First 16 hex digits of the SHA-256 over verb, body and blobs.
+    /// The first 16 hex digits of the SHA-256 of the verb, body and blobs.
     pub digest: String,
     /// The body, as a MessagePack map.
     pub body: Vec<u8>,
     /// The blobs.
     pub blobs: Vec<Blob>,
-    /// True when the request is repeated because its answer was lost. An earlier copy may still arrive, so this answer
-    /// is final: the replay slot keeps it even when nothing has changed, and the earlier copy gets it too.
+    /// Whether the request is being repeated because its reply was lost. An earlier copy may still arrive, so this
+    /// reply has to be final. It's stored in the replay slot even if nothing changed, and the earlier copy gets the
+    /// same reply.
     pub again: bool,
 }
 
@@ -162,7 +164,7 @@ fn digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
     hash.update(verb);
     hash.update(body);
     for blob in blobs {
-        // With their lengths, the same bytes cannot be divided in another way and have the same digest.
+        // Hash the lengths too, so that splitting the same bytes differently gives a different digest.
         hash.update((blob.name.len() as u64).to_be_bytes());
         hash.update(&blob.name);
         hash.update((blob.bytes.len() as u64).to_be_bytes());
@@ -171,33 +173,33 @@ fn digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
     hex(&hash.finalize()[..8])
 }
 
-/// The answer of a step.
+/// A step's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer<R> {
-    /// The verb's outcome.
+    /// The verb succeeded.
     Done {
-        /// The last commit sequence number when the step ended.
+        /// The latest commit sequence number at the end of the step.
         csn: Csn,
-        /// The outcome.
+        /// The verb's reply.
         reply: R,
     },
-    /// A rule refused; nothing was written.
+    /// A rule refused the request. Nothing was written.
     Refused(Refusal),
 }
 
-/// The first byte of an answer that brings along more: an array of the answer, a value and a list. Every other answer is
-/// a map.
+/// The first byte of a response that carries extra data, which is an array of the response, a value and a list. All
+/// other responses are maps.
 const WITH_MORE: u8 = 0x93;
 
-/// Puts an encoded value and a list of them behind an encoded answer. [`Verb::attach`] gets these.
+/// Appends an encoded value and a list of encoded values to a response. They're passed to [`Verb::attach`].
 pub(crate) fn with_more(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> {
     [&[WITH_MORE][..], answer, value, &head(list.len()), &list.concat()].concat()
 }
 
 impl<R: DeserializeOwned> Answer<R> {
-    /// Decodes the bytes that a step has returned, and returns the rest of them: what the answer brings along. `what` names
-    /// the answer in the error.
+    /// Decodes the bytes that a step returned, and returns the response along with any extra data that follows it.
+    /// `what` identifies the response in error messages.
     #[inline(never)]
     pub fn read<'a>(bytes: &'a [u8], what: &str) -> Result<(Self, &'a [u8])> {
         let decoded = match bytes.split_first() {
@@ -208,7 +210,7 @@ impl<R: DeserializeOwned> Answer<R> {
     }
 }
 
-/// Decodes the answer of a step. A refusal becomes an error.
+/// Decodes a step's response, turning a refusal into an error.
 #[inline(never)]
 pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
     match Answer::read(bytes, V::NAME)? {
@@ -218,20 +220,20 @@ pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
     }
 }
 
-/// Encodes a value as MessagePack with field names, the form of bodies and answers.
+/// Encodes a value as MessagePack with field names. Request bodies and responses use this format.
 #[inline(never)]
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
-    rmp_serde::to_vec_named(value).map_err(|e| Error::backend("a value cannot be encoded", e))
+    rmp_serde::to_vec_named(value).map_err(|e| Error::backend("could not encode a value", e))
 }
 
-/// Encodes a value as MessagePack without field names: fields go by their order. The form of the state and
-/// of events, which are encoded with almost every step; that of records is [`Shape`](crate::table::Shape).
+/// Encodes a value as MessagePack with positional fields. The state and events use this format, because nearly every
+/// step encodes them. For records, see [`Shape`](crate::table::Shape).
 #[inline(never)]
 pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
-    rmp_serde::to_vec(value).map_err(|e| Error::backend("a value cannot be encoded", e))
+    rmp_serde::to_vec(value).map_err(|e| Error::backend("could not encode a value", e))
 }
 
-/// Decodes either form of MessagePack; `what` names the value in the error.
+/// Decodes either MessagePack format. `what` identifies the value in error messages.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
     match decode_prefix(bytes) {
@@ -240,13 +242,13 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
     }
 }
 
-/// Writes bytes as lower-case hex digits.
+/// Formats bytes as lowercase hex.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|b| format!("{b:02x}")).collect()
 }
 
-/// Computes the SHA-256 of some bytes, as 64 lower-case hex digits.
+/// Returns the SHA-256 of `bytes`, as 64 lowercase hex digits.
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))

@@ -1,17 +1,17 @@
-//! Owners of locks, and their relations.
+//! Lock owners and their hierarchy.
 //!
-//! An owner is a path, and an owner above another one is a prefix of it:
+//! An owner is written as a path, and its ancestors are the prefixes of that path:
 //!
 //! ```text
 //! 5f..e1/                              a session
-//! 5f..e1/3225ab01:1179638537/          a claim of that session
-//! 5f..e1/3225ab01:1179638537/80..3c/   a session below the claim, such as that of `locks run`
-//! 5f..e1/.indexer/                     a lane that a program has named
+//! 5f..e1/3225ab01:1179638537/          a claim held by that session
+//! 5f..e1/3225ab01:1179638537/80..3c/   a session under the claim, such as one for `locks run`
+//! 5f..e1/.indexer/                     a named lane
 //! 5f..e1/.indexer/#7/                  a guard in that lane
 //! ```
 //!
-//! The order of the separator characters matters. In the index, what a session, claim or lane holds itself, through its
-//! guards and its lanes, comes before what the sessions below it hold.
+//! The sort order of the separator characters matters. In the index, the locks that a session, claim or lane holds
+//! itself (including through its guards and lanes) come before those held by its descendant sessions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -28,10 +28,10 @@ use crate::ids::{Id, Token};
 pub struct Lane(String);
 
 impl Lane {
-    /// Returns a lane that a program names. Tasks of the program exclude each other when each uses a lane of its own.
+    /// Returns a named lane. A program's tasks can exclude each other by each using their own lane.
     ///
     /// # Errors
-    /// `Invalid` for a name that is empty, too long, or has a `/` or characters that cannot be seen.
+    /// Returns `Invalid` if the name is empty or too long, or contains a `/` or invisible characters.
     pub fn named(name: &str) -> Result<Self> {
         check::name("lane", name)?;
         if name.contains('/') {
@@ -40,36 +40,36 @@ impl Lane {
         Ok(Self(format!(".{name}/")))
     }
 
-    /// Returns the lane of a claim, by the task's short id and the claim's token. Its locks end with the claim.
+    /// Returns a claim's lane, given the task's short ID and the claim's token. Its locks are released with the claim.
     #[must_use]
     pub fn of_claim(task: &str, token: Token) -> Self {
         Self(format!("{task}:{token}/"))
     }
 
-    /// Returns a guard in this lane. Guards exclude each other, but a guard does not block the guards below it.
+    /// Returns a guard in this lane. Guards exclude each other, but a guard doesn't block the guards nested under it.
     #[must_use]
     pub fn guard(&self, number: u64) -> Self {
         Self(format!("{}#{number}/", self.0))
     }
 
-    /// Returns the lane as part of a path; empty for the session itself.
+    /// Returns the lane as a path fragment, which is empty for the session itself.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Finds the claim that this lane belongs to, by the task's short id and the claim's token.
+    /// Returns the task's short ID and the claim's token, if this lane belongs to a claim.
     pub(crate) fn claim(&self) -> Option<(&str, Token)> {
         let (task, token) = self.0.split('/').next()?.split_once(':')?;
         let token = token.parse().ok()?;
-        // A lane that a program names begins with a dot, so no name passes for a claim.
+        // Named lanes start with a dot, so they can't be mistaken for claims.
         task.bytes()
             .all(|byte| byte.is_ascii_hexdigit())
             .then_some((task, Token(token)))
     }
 }
 
-/// An owner in the form that processes pass on: a session, and a lane in it. Its text is `SESSION/LANE/`.
+/// An owner in the form that's passed between processes: a session and a lane within it, written as `SESSION/LANE/`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
     /// The session.
@@ -97,7 +97,7 @@ impl FromStr for Owner {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let refuse = || Error::invalid("owner", text, "a session's id, a slash, and a lane if there is one");
+        let refuse = || Error::invalid("owner", text, "a session ID, a slash and an optional lane");
         let (session, lane) = text.split_once('/').ok_or_else(refuse)?;
         let is_lane = lane.is_empty() || (lane.ends_with('/') && !lane.contains("//") && !lane.starts_with('/'));
         if !is_lane || lane.chars().any(char::is_control) {
@@ -110,17 +110,17 @@ impl FromStr for Owner {
     }
 }
 
-/// Lists the owners above a path, from the root on; the path itself is the last.
+/// Returns a path's ancestors starting from the root, followed by the path itself.
 pub(crate) fn lineage(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..=at])
 }
 
-/// Cuts the guards off a path. What is left is a session, claim or lane.
+/// Strips the guards from a path, leaving a session, claim or lane.
 pub(crate) fn lane_of(path: &str) -> &str {
     path.find("/#").map_or(path, |at| &path[..=at])
 }
 
-/// Lists the sessions in a path, without claims, lanes and guards.
+/// Returns the sessions in a path, skipping claims, lanes and guards.
 pub(crate) fn sessions(path: &str) -> impl Iterator<Item = &str> {
     path.split('/')
         .filter(|part| part.len() == 32 && !part.contains([':', '.', '#']))

@@ -1,9 +1,9 @@
-//! Pages of listings, and the cursors between them.
+//! Pagination for listings.
 
 use crate::error::{Error, Result};
 use crate::table::Entry;
 
-/// Base in which a cursor writes a number of zeros as one character, and the largest such number.
+/// A cursor encodes the length of a run of zeros as one digit in this base, so a run can be at most `MOST_ZEROS` long.
 const ZEROS_BASE: u32 = 36;
 const MOST_ZEROS: usize = 35;
 
@@ -12,18 +12,19 @@ const MOST_ZEROS: usize = 35;
 pub struct Page<T> {
     /// The items.
     pub items: Vec<T>,
-    /// Where to go on; none at the end.
+    /// The cursor for the next page, or `None` if this is the last one.
     pub cursor: Option<String>,
 }
 
-/// Writes the place where a listing stopped, as a word that a shell does not change: `:` separates the parts, `+c`
-/// stands for 12 zeros, because padded numbers have many, and `%20` for a space.
+/// Encodes the position where a listing stopped as a string that needs no shell quoting. `:` separates the parts, and
+/// other special bytes are percent-encoded. Padded numbers have many zeros, so runs of them are compressed: `+c` stands
+/// for 12 zeros.
 pub(crate) fn cursor(entry: &Entry) -> String {
     let (mut text, mut rest) = (String::new(), &entry.0[..]);
     while let Some((first, after)) = rest.split_first() {
         let zeros = rest.iter().take(MOST_ZEROS).take_while(|byte| **byte == b'0').count();
         rest = after;
-        // The short form has two characters, so it saves nothing for two zeros.
+        // The short form takes two characters, so it only pays off for three or more zeros.
         match char::from_digit(zeros as u32, ZEROS_BASE).filter(|_| zeros > 2) {
             Some(number) => {
                 text.extend(['+', number]);

@@ -1,10 +1,10 @@
-//! The persisted schema: records, the state and events, as MessagePack arrays of their fields in order. What is inside of a
-//! field, like the votes of an approval, has named fields.
+//! The persisted schema. Records, the shared state and events are stored as MessagePack arrays of their fields, in
+//! order. Values nested inside a field, such as an approval's votes, use named fields.
 //!
-//! Changing it: fields are only added, at the end, optional, with the meaning of their absence documented. Old writers meet new
-//! data during an upgrade: a field that an old script drops when it rewrites a record must be harmless to lose, else
-//! raise [`SCHEMA`], which keeps old clients out. Both dialects write these forms, so a change here is a change in
-//! `lua/` too; the differential test compares them.
+//! To change the schema, only add optional fields at the end, and document what their absence means. During an upgrade,
+//! old writers will see new data, and an old script drops unknown fields when it rewrites a record. If losing the field
+//! would do harm, bump [`SCHEMA`] to lock old clients out. The Lua scripts write the same formats, so make the same
+//! change in `lua/`. The differential test compares the two.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,14 +21,14 @@ pub use crate::table::{Counts, Shape};
 pub use crate::task::{DependencyRecord, FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 use crate::time::{LeaseClock, LeaseMs, NEVER, Reading, WallMs};
 
-/// Version of the schema; kept in the namespace's meta record and in the file engine's header.
+/// The schema version, which is stored in the namespace's meta record and in the SQLite database's header.
 pub const SCHEMA: u32 = 1;
 
-/// The same schema in a store that was converted from the first released format. Programs of that release refuse this
-/// number; they would take [`SCHEMA`] for their own.
+/// The version number for the same schema in a backend that was converted from the first released format. That release
+/// refuses this number, whereas it would mistake [`SCHEMA`] for its own.
 pub const SCHEMA_AFTER_FIRST: u32 = 2;
 
-/// Passes the records of all tables to a macro.
+/// Passes every table's record type to a macro.
 macro_rules! with_all_records {
     ($then:ident) => {
         $then!(
@@ -56,18 +56,18 @@ macro_rules! with_all_records {
 }
 pub(crate) use with_all_records;
 
-/// The small shared state of a namespace. `counts`, `next_due` and `next_calendar` are derived.
+/// A namespace's small piece of shared state. `counts`, `next_due` and `next_calendar` are derived.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
-    /// Commit sequence number of the last event.
+    /// The last event's commit sequence number.
     pub csn: Csn,
     /// The last fencing token.
     pub token: Token,
-    /// Last number given to a ticket, task, thread or approval; their order.
+    /// The last sequence number given to a ticket, task, thread or approval. It determines their order.
     pub seq: u64,
-    /// Last audit sequence number.
+    /// The last audit sequence number.
     pub audit: u64,
-    /// Audit entries that are sealed.
+    /// The number of sealed audit entries.
     pub sealed: u64,
     /// The lease clock.
     pub clock: LeaseClock,
@@ -96,12 +96,12 @@ impl Default for State {
 }
 
 impl State {
-    /// Moves the lease clock and the last token to a reading of the clocks. Every step begins with this.
+    /// Advances the lease clock and the last token to a new clock reading. Every step starts by calling this.
     ///
-    /// The tokens also move with the time between two epochs, in which the lease clock stands still.
+    /// Tokens also advance with the time between two epochs, even though the lease clock is paused then.
     pub fn advance(&mut self, reading: &Reading, epoch: Epoch) {
-        // A store that was set back may have lost all tokens of the last epoch. So time counts from the first one of
-        // it.
+        // A backend that was rolled back may have lost every token from the last epoch, so count from at least that
+        // epoch's first token.
         self.token = self
             .token
             .max(Token::first(self.clock.epoch))
@@ -110,41 +110,41 @@ impl State {
     }
 }
 
-/// One committed mutation: its request, its actor, and every touched record as it was afterwards.
+/// A committed mutation: its request, its actor and the new version of every record it changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Position in the log.
+    /// Its position in the log.
     pub csn: Csn,
-    /// Wall time of the engine.
+    /// The backend's wall time.
     pub at: WallMs,
     /// The calling process.
     pub client: Id,
-    /// Its request.
+    /// The client's request number.
     pub request: RequestNo,
     /// The actor.
     pub actor: Actor,
     /// `noun/verb`.
     pub verb: String,
-    /// The topics that concern waiters of this event; see [`Channel`](crate::engine::Channel).
+    /// The topics that this event wakes up. See [`Channel`](crate::engine::Channel).
     pub wakes: Vec<String>,
-    /// The touched records.
+    /// The records that changed.
     pub images: Vec<Image>,
-    /// Names of the texts that were stored. The texts themselves are not copied into the log.
+    /// The names of the blobs that were stored. Their contents aren't copied into the log.
     #[serde(default)]
     pub texts: Vec<String>,
-    /// Names of the texts that were deleted.
+    /// The names of the blobs that were deleted.
     #[serde(default)]
     pub gone: Vec<String>,
 }
 
-/// A touched record in an event.
+/// A record that an event changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image {
     /// Its table.
     pub table: Table,
     /// Its key.
     pub key: String,
-    /// Its encoded form afterwards; empty when it was deleted.
+    /// The encoded record after the change, or empty if it was deleted.
     #[serde(with = "serde_bytes")]
     pub record: Vec<u8>,
 }

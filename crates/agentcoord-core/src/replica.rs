@@ -1,7 +1,7 @@
-//! A replica of another engine's state: its events, applied to rows in order.
+//! Replicates another backend's state by applying its events in order.
 //!
-//! An event carries the new form of every record that its step touched, and the shared state after it. Applying it
-//! therefore needs no rule: records are put, and what is derived from them follows.
+//! An event carries the new version of every record that its step changed, and the resulting shared state. Applying one
+//! doesn't involve the rules at all: we just write the records and update the data derived from them.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use crate::record::{Event, State};
 use crate::snapshot::entries_of;
 use crate::table::Entry;
 
-/// An event as it stands in the log of its engine, and the shared state after it. Both are encoded.
+/// An event from a backend's log and the resulting shared state, both encoded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Logged {
-    /// Its place in the log.
+    /// Its position in the log.
     pub csn: Csn,
     /// The [`Event`].
     #[serde(with = "serde_bytes")]
@@ -32,46 +32,46 @@ impl Logged {
     /// Decodes the event.
     ///
     /// # Errors
-    /// `Corrupt`.
+    /// Returns `Corrupt` if the event can't be decoded.
     pub fn event(&self) -> Result<Event> {
         decode(&self.event, &format!("event {}", self.csn))
     }
 }
 
-/// An answer with the part of the log that made it, or that it may have seen.
+/// A response, together with the part of the log that produced it or that it may have observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WithLog<T> {
-    /// The answer.
+    /// The response.
     pub answer: T,
-    /// The last event that was known before. The events begin after it.
+    /// The last event that was already known. `events` starts right after it.
     pub after: Csn,
-    /// The events up to what the answer saw, without a gap.
+    /// Every event up to the last one that the response observed, with no gaps.
     pub events: Vec<Logged>,
 }
 
-/// Events that are missing between others.
+/// A range of events that's missing from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("changes {from} to {to} are missing")]
 pub struct Gap {
-    /// The first one.
+    /// The first missing event.
     pub from: Csn,
-    /// The last one.
+    /// The last missing event.
     pub to: Csn,
 }
 
 impl Gap {
-    /// Finds the gap that is the cause of a failure, if one is.
+    /// Returns the gap that caused an error, if that was the cause.
     #[must_use]
     pub fn behind(error: &Error) -> Option<Self> {
         std::error::Error::source(error)?.downcast_ref().copied()
     }
 }
 
-/// Selects the found events that continue a log that ends with `last`, in order. Journals and logs overlap, so earlier
-/// ones are skipped.
+/// Returns the events in `found` that follow `last`, in order. Journals and logs overlap, so earlier events are
+/// skipped.
 ///
 /// # Errors
-/// The first gap. Events after it cannot be applied.
+/// Returns the first gap, since no events after it can be applied.
 pub fn continuation<T>(last: Csn, found: BTreeMap<Csn, T>) -> std::result::Result<Vec<T>, Gap> {
     let mut next = last.0 + 1;
     let mut events = Vec::new();
@@ -91,11 +91,11 @@ pub fn continuation<T>(last: Csn, found: BTreeMap<Csn, T>) -> std::result::Resul
     Ok(events)
 }
 
-/// Applies the event that follows the last one. `blob` finds a text that the event has stored. When it finds none, a
-/// later event has deleted the text.
+/// Applies the next event. `blob` looks up a blob that the event stored, and returns `None` if a later event has
+/// deleted it.
 ///
 /// # Errors
-/// `Corrupt` for an event that cannot be decoded, or is not the next one.
+/// Returns `Corrupt` if the event can't be decoded or isn't the next in sequence.
 pub fn apply(
     rows: &mut dyn Rows,
     logged: &Logged,
@@ -104,12 +104,12 @@ pub fn apply(
     let event = logged.event()?;
     let state: State = decode(&logged.state, &format!("the state after event {}", logged.csn))?;
     let last = rows.state()?.csn;
-    // An event has only the records that its step has changed. After a gap, the others would stay old, and nothing
-    // would show it.
+    // An event only has the records that its step changed, so applying one after a gap would silently leave other
+    // records out of date.
     if event.csn.0 != last.0 + 1 || state.csn != event.csn {
         return Err(Error::corrupt(
             format!("event {}", event.csn),
-            format!("the replica ends with {last}"),
+            format!("the replica's last event is {last}"),
         ));
     }
     for image in &event.images {
@@ -146,7 +146,7 @@ pub fn apply(
     for name in &event.gone {
         rows.delete_blob(name)?;
     }
-    // Followers of the log go on under the same numbers when the files take over.
+    // Keep the same event numbers, so that followers can continue after a failover to SQLite.
     rows.append(&event)?;
     rows.set_state(&state)
 }

@@ -1,4 +1,4 @@
-//! Requests as such: what is stored to answer a repeated one, and settling one that will not be repeated.
+//! Request bookkeeping: the records used to reply to a repeated request, and the verb that voids an abandoned one.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,13 +8,14 @@ use crate::op::{Verb, encode_compact};
 use crate::table::{Entry, Record, Shape, Table, index, record};
 use crate::time::LeaseMs;
 
-/// Settles a request that will not be repeated: either it has happened, or it never will.
-/// A copy that arrives later finds its replay slot taken and does nothing. Only AgentCoord itself may settle requests.
+/// Resolves a request that won't be retried, so that it has either already happened or never will.
+///
+/// A copy that arrives later finds its replay slot taken and does nothing. Only AgentCoord itself can send this.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoidRequest {
-    /// The client of the request.
+    /// The client that sent the request.
     pub client: Id,
-    /// The number of the request.
+    /// The request's number.
     pub request: RequestNo,
 }
 
@@ -27,18 +28,18 @@ impl Verb for VoidRequest {
     }
 }
 
-/// The outcome of settling a request.
+/// The outcome of a [`VoidRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Voided {
-    /// Whether it had happened, or its slot shows that it cannot happen any more. Otherwise it is void from now on.
+    /// Whether the request had already happened, or its slot shows that it no longer can. If `false`, it's now void.
     pub settled: bool,
 }
 
 record! {
-    /// A user-level idempotency key: the record that it named, and the digest of the request.
+    /// A user-supplied idempotency key, with the record it refers to and the digest of the original request.
     ///
-    /// Other small facts that expire are kept here too, because every release can store and expire these records: a
-    /// person's leave for an agent, and how far a prune has come.
+    /// Every release knows how to store and expire these records, so they also hold other small, expiring facts: an
+    /// agent's snooze, and the progress of a prune.
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
 }
 
@@ -47,7 +48,7 @@ impl KeyRecord {
         format!("task/{key}")
     }
 
-    /// The key of the record that expires when a person's leave for this agent ends.
+    /// Returns the key of the record that expires when this agent's snooze runs out.
     pub(crate) fn of_leave(agent: &str) -> String {
         format!("leave/{agent}")
     }
@@ -62,7 +63,7 @@ impl Record for KeyRecord {
 }
 
 record! {
-    /// A client with replay slots. They are deleted when `expires` passes without use.
+    /// A client that has replay slots. The slots are deleted if the client is still idle at `expires`.
     ClientRecord { expires: LeaseMs; }
 }
 
@@ -74,20 +75,20 @@ impl Record for ClientRecord {
     }
 }
 
-/// A replay slot: the answer of the last mutation in it.
+/// A replay slot, which holds the reply to the last mutation that used it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingRecord {
     /// The request's number.
     pub request: RequestNo,
     /// The digest of its body.
     pub digest: String,
-    /// Its answer, as it was encoded. Empty: the request was made void before it arrived.
+    /// The encoded reply, or empty if the request was voided before it arrived.
     #[serde(with = "serde_bytes")]
     pub answer: Vec<u8>,
 }
 
 impl RingRecord {
-    /// Makes the key of a client's slot for a request. A later request takes the slot over.
+    /// Returns the key of the slot that a client's request uses. Later requests eventually reuse the slot.
     #[must_use]
     pub fn key(client: &Id, request: RequestNo) -> String {
         format!("{client}/{}", request.0 % crate::limits::REPLAY_WINDOW)
@@ -98,7 +99,7 @@ impl Shape for RingRecord {
     const FIELDS: &'static [&'static str] = &["request", "digest", "answer"];
     const USUAL: usize = Self::FIELDS.len();
 
-    /// Encodes the answer as a string, as scripts write it: Redis' Lua reads no byte strings of MessagePack.
+    /// Encodes the reply as a string, like the scripts do, because Lua in Redis can't decode MessagePack's binary type.
     fn stored(&self) -> Result<Vec<u8>> {
         let mut bytes = encode_compact(self)?;
         let head = match self.answer.len() {
@@ -106,9 +107,9 @@ impl Shape for RingRecord {
             0x100..=0xffff => 3,
             _ => 5,
         };
-        // The answer is the last field, so its head is found from the end.
+        // The reply is the last field, so we can locate its header by counting back from the end.
         let at = bytes.len() - self.answer.len() - head;
-        // `bin 8`, `bin 16` and `bin 32` become `str 8`, `str 16` and `str 32`, which have the same lengths.
+        // Turn `bin 8`, `bin 16` and `bin 32` into `str 8`, `str 16` and `str 32`, whose headers are the same size.
         bytes[at] = match bytes[at] {
             0xc4 => 0xd9,
             0xc5 => 0xda,

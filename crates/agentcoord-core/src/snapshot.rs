@@ -1,7 +1,7 @@
-//! The whole state of a namespace as data, to carry it to another engine and to rebuild what is derived.
+//! A namespace's entire state as plain data, for moving it to another backend or rebuilding derived data.
 //!
-//! Only primary records are carried. Index entries and counters are derived from them on arrival, so a carried state
-//! cannot bring a wrong index along.
+//! Only primary records are included. Index entries and counters are derived from them at the destination, so a
+//! snapshot can't carry over a bad index.
 
 use std::collections::BTreeSet;
 
@@ -13,18 +13,18 @@ use crate::record::{Counts, State, with_all_records};
 use crate::table::{Entry, Record, Table};
 use crate::time::NEVER;
 
-/// Every primary record of a namespace.
+/// All of a namespace's primary records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The shared state; its derived fields are recomputed by [`Snapshot::derive`].
+    /// The shared state. [`Snapshot::derive`] recomputes its derived fields.
     pub state: State,
-    /// Encoded records: table, key, bytes.
+    /// The encoded records, as `(table, key, bytes)`.
     pub records: Vec<(Table, String, serde_bytes::ByteBuf)>,
-    /// Blobs: name, bytes.
+    /// The blobs, as `(name, bytes)`.
     pub blobs: Vec<(String, serde_bytes::ByteBuf)>,
 }
 
-/// What is derived from records.
+/// The data that's derived from records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Derived {
     /// All index entries.
@@ -34,10 +34,10 @@ pub struct Derived {
 }
 
 impl Derived {
-    /// Adds what one record derives.
+    /// Adds one record's index entries and counts.
     ///
     /// # Errors
-    /// `Corrupt` when the record cannot be decoded.
+    /// Returns `Corrupt` if the record can't be decoded.
     pub fn add(&mut self, table: Table, key: &str, record: &[u8]) -> Result<()> {
         let mut entries = Vec::new();
         derive(table, key, record, &mut entries, &mut self.counts)?;
@@ -46,10 +46,10 @@ impl Derived {
     }
 }
 
-/// Derives the index entries of one record.
+/// Derives one record's index entries.
 ///
 /// # Errors
-/// `Corrupt` when the record cannot be decoded.
+/// Returns `Corrupt` if the record can't be decoded.
 pub fn entries_of(table: Table, key: &str, record: &[u8]) -> Result<Vec<Entry>> {
     let mut entries = Vec::new();
     derive(table, key, record, &mut entries, &mut Counts::default())?;
@@ -73,10 +73,10 @@ fn derive(table: Table, key: &str, record: &[u8], entries: &mut Vec<Entry>, coun
 }
 
 impl Snapshot {
-    /// Derives the index entries and counters of all records, and sets the derived fields of the state to match.
+    /// Derives the index entries and counters for all records, and updates the state's derived fields to match.
     ///
     /// # Errors
-    /// `Corrupt` when a record cannot be decoded.
+    /// Returns `Corrupt` if a record can't be decoded.
     pub fn derive(&mut self) -> Result<Derived> {
         let mut derived = Derived::default();
         for (table, key, record) in &self.records {
@@ -87,7 +87,8 @@ impl Snapshot {
             let entry = derived.entries.iter().find(|e| e.parts().first() == Some(&index));
             entry.and_then(|e| e.parts().get(1)?.parse().ok()).unwrap_or(NEVER)
         };
-        // Computed and not carried: a hint that is too late would leave expired locks and sessions in force.
+        // Recompute these rather than trust them, because a hint that's too late would keep expired locks and sessions
+        // alive.
         self.state.next_due = first("due").min(first("idle"));
         self.state.next_calendar = first("cal");
         Ok(derived)

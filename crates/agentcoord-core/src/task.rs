@@ -1,4 +1,4 @@
-//! The task queue: requests, outcomes, and reads.
+//! Requests, replies and queries for the task queue.
 
 mod assign;
 mod backoff;
@@ -40,7 +40,8 @@ use crate::page::Page;
 use crate::time::WallMs;
 use crate::{check, limits};
 
-/// Checks that a list is sorted without repeats. Queues and lines are found by the words as they are stored.
+/// Checks that a list is sorted and has no duplicates, because queues of tasks and waiters are keyed by the list as
+/// it's stored.
 fn sorted(field: &'static str, words: &[String]) -> Result<()> {
     if words.is_sorted_by(|a, b| a < b) {
         return Ok(());
@@ -48,7 +49,7 @@ fn sorted(field: &'static str, words: &[String]) -> Result<()> {
     Err(Error::invalid(
         field,
         words.join(", "),
-        "sorted words without duplicates, as the constructors make them",
+        "a sorted list without duplicates, as the constructors produce",
     ))
 }
 
@@ -57,9 +58,9 @@ macro_rules! claim_verb {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         pub struct $name {
-            /// The task's short id.
+            /// The task's short ID.
             pub key: String,
-            /// The token of the claim.
+            /// The claim's token.
             pub token: Token,
             $($(#[$fdoc])* pub $field: $ty,)*
         }
@@ -78,15 +79,15 @@ macro_rules! claim_verb {
 }
 
 claim_verb! {
-    /// Reports that work has begun.
+    /// Reports that work on a claimed task has started.
     StartTask, "task/start" {} |_this| Ok(())
 }
 claim_verb! {
-    /// Reports progress.
+    /// Reports progress on a claimed task.
     ProgressTask, "task/progress" {
-        /// A line for people.
+        /// A short, human-readable note.
         note: Option<String>,
-        /// 0 to 100.
+        /// How complete the task is, from 0 to 100.
         percent: Option<u8>,
     } |this| {
         check::note_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
@@ -94,14 +95,14 @@ claim_verb! {
     }
 }
 claim_verb! {
-    /// Moves the deadline of the claim.
+    /// Sets a new deadline for a claim.
     ExtendTask, "task/extend" {
-        /// New deadline in milliseconds from now.
+        /// The new deadline, in milliseconds from now.
         lease: u64,
     } |this| check::duration("lease", Some(this.lease))
 }
 claim_verb! {
-    /// Puts the task back into its place in the queue.
+    /// Returns a claimed task to its original place in the queue.
     ///
     /// # Behavior
     /// - `released_task_keeps_its_place`.
@@ -119,7 +120,7 @@ claim_verb! {
     SnoozeTask, "task/snooze" {
         /// How long the task can't be claimed, in milliseconds. Zero makes this a plain release.
         delay: u64,
-        /// Why. It becomes the task's note.
+        /// The reason, which becomes the task's note.
         reason: Option<String>,
     } |this| {
         check::note_opt("reason", this.reason.as_deref(), limits::NOTE_BYTES)?;
@@ -130,28 +131,28 @@ claim_verb! {
     }
 }
 
-/// Completes a task.
+/// Marks a claimed task as completed.
 ///
 /// # Behavior
-/// - `only_the_claimer_may_change_a_task`: another token or session is `Stale` and nothing is written.
+/// - `only_the_claimer_may_change_a_task`: any other token or session gets `Stale`, and nothing is written.
 /// - `completing_twice_is_refused`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompleteTask {
-    /// The task's short id.
+    /// The task's short ID.
     pub key: String,
-    /// The task's id, which names the stored result.
+    /// The task's full ID, which its result is stored under.
     pub id: Id,
-    /// The token of the claim.
+    /// The claim's token.
     pub token: Token,
-    /// Whether a result is stored beside it.
+    /// Whether it has a result blob.
     pub has_result: bool,
-    /// The result, as JSON text; stored as a blob.
+    /// The result as JSON, which is stored as a blob.
     #[serde(skip)]
     pub result: Option<String>,
 }
 
 impl CompleteTask {
-    /// Makes the completion of a claimed task. The result is JSON text.
+    /// Creates a request to complete a claimed task. `result` must be JSON.
     #[must_use]
     pub fn new(key: String, id: Id, token: Token, result: Option<String>) -> Self {
         Self {
@@ -178,16 +179,16 @@ impl Verb for CompleteTask {
     }
 }
 
-/// Cancels a task, even a claimed one. The holder of the claim is notified under its ticket.
+/// Cancels a task, even if it's claimed. The claim's holder is notified through its ticket.
 ///
 /// # Behavior
 /// - `a_cancelled_claim_is_over_and_its_holder_is_told`.
 /// - `what_depends_on_a_lost_task_stays_blocked`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CancelTask {
-    /// The task, as typed.
+    /// The task's ID, as the user typed it.
     pub key: String,
-    /// Why.
+    /// The reason for cancelling it.
     pub reason: Option<String>,
 }
 
@@ -204,24 +205,24 @@ impl Verb for CancelTask {
 /// The outcome of a change to a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskChanged {
-    /// The task's short id.
+    /// The task's short ID.
     pub key: String,
-    /// The state it is in now.
+    /// The task's new status.
     pub status: TaskStatus,
 }
 
-/// A task, as listings show it. Long texts are read apart (see [`TaskDetail`]).
+/// A task, as shown in listings. Its large fields are fetched separately (see [`TaskDetail`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
-    /// Its short id.
+    /// Its short ID.
     pub key: String,
-    /// What is stored of it.
+    /// The stored record.
     pub record: TaskRecord,
-    /// Deadline of the claim as estimated wall time.
+    /// The claim's deadline, as an estimated wall time.
     pub deadline_at: Option<WallMs>,
-    /// The next attempt after a failure, as estimated wall time.
+    /// When the task will be retried after a failure, as an estimated wall time.
     pub next_attempt_at: Option<WallMs>,
-    /// True when it is pending and no live session meets all its requirements.
+    /// Whether the task is pending but no live session has all the capabilities it requires.
     pub stranded: bool,
 }
 
@@ -233,64 +234,64 @@ impl Deref for Task {
     }
 }
 
-/// A task with its long texts.
+/// A task together with its large fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TaskDetail {
     /// The task.
     pub task: Task,
-    /// Long text.
+    /// The description.
     pub description: Option<String>,
-    /// JSON text.
+    /// The payload, as JSON.
     pub payload: Option<String>,
-    /// JSON text.
+    /// The result, as JSON.
     pub result: Option<String>,
-    /// What it depends on.
+    /// The tasks it depends on.
     pub depends_on: Vec<Dependency>,
-    /// Why its attempts failed, oldest first.
+    /// Its failed attempts, oldest first.
     pub failed_attempts: Vec<FailedAttemptRecord>,
 }
 
 /// Which tasks to list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TaskFilter {
-    /// In any of these states; empty: all.
+    /// Only tasks with one of these statuses. If empty, any status matches.
     pub statuses: Vec<TaskStatus>,
-    /// With any of these tags; empty: all.
+    /// Only tasks with one of these tags. If empty, any task matches.
     pub tags: Vec<String>,
-    /// Claimed by the agent of this name.
+    /// Only tasks claimed by the agent with this name.
     pub claimed_by: Option<String>,
-    /// With this text in the title, whatever its case.
+    /// Only tasks whose title contains this text, ignoring case.
     pub text: Option<String>,
-    /// At most this many; 0 for all that one page looks at.
+    /// The maximum number of tasks to return, or 0 for as many as one page scans.
     pub limit: usize,
-    /// Where the last page ended.
+    /// The cursor from the previous page.
     pub cursor: Option<String>,
 }
 
-/// Reads of the task queue.
+/// Read access to the task queue.
 #[async_trait]
 pub trait TaskQueue: Send + Sync {
-    /// Returns the short ids of tasks, in the order in which they were typed.
+    /// Resolves ID prefixes to short IDs, in the order given.
     ///
     /// # Errors
-    /// `NotFound` names the first missing task.
+    /// Returns `NotFound` for the first task that doesn't exist.
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>>;
 
-    /// Returns a task by short id or a longer form.
+    /// Looks up a task by its short ID or any longer form.
     async fn find(&self, id: &IdPrefix) -> Result<Task>;
 
-    /// Returns a task with its long texts.
+    /// Returns a task together with its large fields.
     async fn show(&self, id: &IdPrefix) -> Result<TaskDetail>;
 
-    /// Returns tasks in the order they would be claimed, state by state. A page looks at 10,000 tasks at most: it may
-    /// be short of the limit, or empty, and still have a cursor.
+    /// Returns tasks grouped by status, in the order they would be claimed. Each page scans at most 10,000 tasks, so it
+    /// can be short or even empty and still have a cursor.
     ///
     /// # Behavior
     /// - `listings_page_and_filter`.
-    /// - `pending_tasks_are_listed_in_claim_order_under_change`: a cursor stays good while tasks come and go.
+    /// - `pending_tasks_are_listed_in_claim_order_under_change`: a cursor stays valid while tasks come and go.
     /// - `a_task_that_no_live_agent_can_take_is_marked`.
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>>;
 
-    /// Returns every task that a session has claimed, or was offered and has not confirmed yet.
+    /// Returns every task that a session has claimed, including offers it hasn't confirmed yet.
     async fn of_session(&self, session: &Id) -> Result<Vec<Task>>;
 }

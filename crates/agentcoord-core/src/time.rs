@@ -1,9 +1,11 @@
-//! The two times of the system. Nothing here reads a clock: readings are passed in.
+//! The two kinds of time that AgentCoord uses. Nothing here reads a clock, because readings are always passed in.
 //!
-//! *Lease time* is a millisecond counter of the namespace that jumps of wall clocks do not disturb. Callers send a
-//! reading of their boot clock, and the counter moves by the difference (see [`LeaseClock::at`]). All deadlines of
-//! locks, claims, sessions, offers, approvals and idempotency keys are lease times. *Wall time* (milliseconds since 1970,
-//! UTC) is for display and for calendar dates: start times of tasks, audit times.
+//! *Lease time* is a per-namespace millisecond counter that isn't affected by wall clock jumps. Callers send a reading
+//! of their boot clock, and the counter advances by the difference (see [`LeaseClock::at`]). The deadlines of locks,
+//! claims, sessions, offers, approvals and idempotency keys are all in lease time.
+//!
+//! *Wall time* (milliseconds since the Unix epoch) is used for display and for calendar dates, such as task start times
+//! and audit timestamps.
 
 use std::time::Duration;
 
@@ -12,64 +14,65 @@ use serde::{Deserialize, Serialize};
 use crate::ids::Epoch;
 use crate::limits;
 
-/// Milliseconds of the namespace's lease clock.
+/// Milliseconds on the namespace's lease clock.
 pub type LeaseMs = u64;
 /// Milliseconds since 1970-01-01T00:00:00Z.
 pub type WallMs = u64;
 
-/// "Nothing is due": later than any time, exact in a double.
+/// Means that nothing is due. It's later than any real time, and a double can represent it exactly.
 pub const NEVER: u64 = (1 << 53) - 1;
 
 /// One reading of the clocks that a step uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
-    /// Wall clock of the engine.
+    /// The backend's wall clock.
     pub wall: WallMs,
-    /// Wall clock of the caller. It differs from that of the engine when they run on two machines.
+    /// The caller's wall clock, which can differ from the backend's if they're on different machines.
     pub own_wall: WallMs,
-    /// The boot that `boot` counts from.
+    /// Identifies the boot that `boot` counts from.
     pub boot_id: String,
-    /// Time since the boot of the caller's machine in milliseconds, including the time in which it slept.
+    /// Milliseconds since the caller's machine booted, including time spent asleep.
     pub boot: u64,
 }
 
-/// Reads the clocks of the machine. The engines have the real one; tests use one that is moved by hand.
+/// Reads the machine's clocks. Backends use the real ones, while tests use one that they advance manually.
 pub trait Clock: std::fmt::Debug + Send + Sync {
     /// Returns a reading of all clocks at once.
     fn read(&self) -> Reading;
 }
 
-/// The longest step of the engine's wall clock that lease time follows when the caller's clock disagrees, in milliseconds.
+/// The largest jump in the backend's wall clock that lease time follows if the caller's clock disagrees, in
+/// milliseconds.
 pub const WALL_STEP_LIMIT: u64 = 15_000;
 
-/// The longest gap of a wall clock that the deletion of history follows when no boot clock measured it, in milliseconds.
+/// The largest wall clock gap that history pruning trusts if no boot clock measured it, in milliseconds.
 pub const WALL_GAP_LIMIT: u64 = 24 * 3_600_000;
 
-/// The namespace's lease clock as it was at the last step.
+/// The namespace's lease clock, as of the last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseClock {
-    /// Lease time at the last step.
+    /// The lease time at the last step.
     pub now: LeaseMs,
-    /// Wall clock of the engine at the last step.
+    /// The backend's wall clock at the last step.
     pub wall: WallMs,
-    /// Boot id of the last caller.
+    /// The last caller's boot ID.
     pub boot_id: String,
-    /// Boot clock of the last caller.
+    /// The last caller's boot clock.
     pub boot: u64,
-    /// The wall time by which history is deleted. It moves with the lease clock, so that one caller with a wrong wall clock
-    /// deletes nothing.
+    /// The wall time used for pruning history. It advances with the lease clock, so that a single caller with a bad
+    /// wall clock can't cause deletions.
     pub sure: WallMs,
     /// The epoch of the last step.
     pub epoch: Epoch,
-    /// Until then clients may be reconnecting, because that epoch has begun after another one.
+    /// The end of the grace period in which clients may still be reconnecting after an epoch change.
     pub reconnect_until: LeaseMs,
 }
 
 impl LeaseClock {
-    /// Returns the time since the last step, in milliseconds; 0 when there was none.
+    /// Returns the milliseconds since the last step, or 0 if there hasn't been one.
     ///
-    /// With the same boot id as before, it is the boot clock's difference. With another boot id, it is as much as the wall
-    /// clocks of the engine and of the caller agree on, so that one clock that was set ends no leases.
+    /// If the boot ID hasn't changed, this comes from the boot clock. Otherwise, it's as much time as the backend's and
+    /// the caller's wall clocks agree on, so that resetting one clock doesn't expire leases.
     #[must_use]
     pub fn passed(&self, reading: &Reading) -> u64 {
         // Without an earlier step there is no reading to compare with.
@@ -84,10 +87,10 @@ impl LeaseClock {
         since(reading.wall).min(since(reading.own_wall).max(WALL_STEP_LIMIT))
     }
 
-    /// Moves the clock to a new reading; it never goes back.
+    /// Advances the clock to a new reading. It never goes backward.
     ///
-    /// It stands still between the last step of an epoch and the first step of the next, because the engine may have been
-    /// away.
+    /// The clock is paused between the last step of one epoch and the first step of the next, because the backend may
+    /// have been down.
     #[must_use]
     pub fn at(&self, reading: &Reading, epoch: Epoch) -> Self {
         let (same_boot, same_epoch) = (self.boot_id == reading.boot_id, self.epoch == epoch);
@@ -102,7 +105,7 @@ impl LeaseClock {
             now,
             wall: reading.wall,
             boot_id: reading.boot_id.clone(),
-            // With an older reading, the next step would count the time since then twice.
+            // If we kept an older reading, the next step would count the time since then twice.
             boot: if same_boot {
                 self.boot.max(reading.boot)
             } else {
@@ -122,7 +125,7 @@ impl LeaseClock {
         }
     }
 
-    /// Computes until when an offer stands that is made now.
+    /// Returns when an offer made now would expire.
     #[must_use]
     pub fn offer_until(&self) -> LeaseMs {
         (self.now + limits::OFFER).max(self.reconnect_until)

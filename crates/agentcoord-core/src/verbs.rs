@@ -1,9 +1,11 @@
-//! The table of all verbs. The machine, the library of scripts and `docs/internals/verbs.md` are made from it.
+//! The table of all verbs. The state machine's dispatch, the Lua script library and `docs/internals/verbs.md` are all
+//! generated from it.
 
-/// Passes all verbs to a macro as `noun/verb: Request`. The request type is in the module of the noun, the rule is the
-/// function `machine::noun::verb`, and the script is `lua/noun/verb.lua`.
+/// Passes every verb to a macro, as `noun/verb: Request`. The request type lives in the noun's module, the Rust rule is
+/// `machine::noun::verb`, and the script is `lua/noun/verb.lua`.
 ///
-/// A verb with `(allow_oom)` may run when Redis is out of memory: releasing something must not fail then.
+/// Verbs marked `(allow_oom)` can run even when Redis is out of memory, so that releasing something never fails for
+/// that reason.
 macro_rules! with_all_verbs {
     ($then:ident) => {
         $then! {

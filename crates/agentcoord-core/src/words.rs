@@ -1,6 +1,7 @@
-//! Enums with a word for each value, which records, indexes and outputs have in common.
+//! Enums whose variants each have a string name that's shared by records, indexes and output.
 
-/// Declares such an enum, and the method that returns the word. With `ALL`, it lists the values too.
+/// Declares such an enum, with a method that returns each variant's name. Pass `ALL` to also get a list of the
+/// variants.
 macro_rules! words {
     ($(#[$doc:meta])* $name:ident::$word:ident $(, $all:ident)? {
         $($(#[$vdoc:meta])* $variant:ident = $text:literal,)+
@@ -12,7 +13,7 @@ macro_rules! words {
         }
 
         impl $name {
-            /// Names the value, the same in records, indexes and outputs.
+            /// Returns the name used for this value in records, indexes and output.
             #[must_use]
             pub fn $word(self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }

@@ -1,4 +1,4 @@
-//! Records of agents and their sessions.
+//! Stored records for agents and their sessions.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,8 @@ use crate::table::{Counts, Entry, Record, Table, index, record};
 use crate::time::{LeaseClock, LeaseMs, WallMs};
 
 record! {
-    /// An agent. `base` is the configured name, `name` the one it goes by, `session` its newest main session.
+    /// An agent. `base` is its configured name, `name` is the name it goes by, and `session` is its newest main
+    /// session.
     AgentRecord {
         id: Id, base: String, key: String, name: String, role: String, capabilities: Vec<String>,
         session: Id, created_at: WallMs;
@@ -27,11 +28,16 @@ impl Record for AgentRecord {
 }
 
 record! {
-    /// A session. `parent` is the [owner](crate::owner) above it. `due` is the lease time of the next look at its
-    /// pulse. `doubt` is the look that has found a process silent. An ended session with `settling` still has holdings
-    /// to be passed on. `capabilities` are sorted; absent: none. `client` is notified when the session ends; shell
-    /// agents have none. `news` is delivered with the next call of a shell agent. `evicted`: by a person, so its tasks have
-    /// lost no worker by a crash.
+    /// A session.
+    ///
+    /// - `parent` is its parent [owner](crate::owner).
+    /// - `due` is the lease time at which its heartbeat will next be checked.
+    /// - `doubt` records the check that found a process silent.
+    /// - `settling` means that the session has ended but still has holdings to release.
+    /// - `capabilities` is sorted, and absent if there are none.
+    /// - `client` is notified when the session ends. Shell agents don't have one.
+    /// - `news` is delivered on a shell agent's next call.
+    /// - `evicted` means that a person evicted it, so its tasks don't count the loss as a crash.
     SessionRecord {
         agent: String, name: String, kind: SessionKind, host: String, ttl: u64, due: LeaseMs, started_at: WallMs;
         parent: String, process: ProcessIdentity, status: String, working_on: String, busy_until: LeaseMs,
@@ -40,36 +46,37 @@ record! {
     }
 }
 
-/// The check that has found a process silent.
+/// The check that found a process silent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubt {
-    /// Its lease time.
+    /// The lease time of the check.
     pub at: LeaseMs,
-    /// Its time by the engine's wall clock.
+    /// The time of the check on the backend's wall clock.
     pub wall: WallMs,
 }
 
 impl SessionRecord {
-    /// Builds the path of the session as an [owner](crate::owner) of locks, below the owner in which it began.
+    /// Returns the session's [owner](crate::owner) path, nested under its parent's.
     #[must_use]
     pub fn owner(&self, id: &str) -> String {
         format!("{}{id}/", self.parent.as_deref().unwrap_or_default())
     }
 
-    /// Checks whether it has neither ended nor expired. `beat` is its last sign of life.
+    /// Returns whether the session has neither ended nor expired. `beat` is the time of its last heartbeat.
     #[must_use]
     pub fn is_live(&self, beat: LeaseMs, clock: &LeaseClock) -> bool {
         self.ended_at.is_none() && self.expires(beat, clock).is_none_or(|at| at > clock.now)
     }
 
-    /// Computes when it ends without another sign of life; none for a process that no check has found silent.
+    /// Returns when the session will expire without another heartbeat, or `None` for a process that hasn't been found
+    /// silent yet.
     ///
-    /// Heartbeats can also be missing because the store was away. So half of the time to live passes after that check, in
-    /// which a process sends a heartbeat. The engine's clock measures it: requests that have waited for the store let lease
+    /// Heartbeats also go missing when the backend is down, so a process gets half of its TTL after that check to send
+    /// one. We measure this on the backend's clock, because requests that were held up by the outage can make lease
     /// time jump.
     fn expires(&self, beat: LeaseMs, clock: &LeaseClock) -> Option<LeaseMs> {
         let left = match self.kind {
-            // A shell agent sends no heartbeats that could have been lost.
+            // Shell agents don't send heartbeats, so none can have been lost.
             SessionKind::Shell => 0,
             SessionKind::Process => {
                 let doubt = self.doubt.as_ref().filter(|doubt| doubt.at > beat)?;
@@ -80,11 +87,12 @@ impl SessionRecord {
         Some((beat + self.ttl).max(clock.now + left))
     }
 
-    /// Checks its last sign of life. Returns the session with the time of the next check; none when it has expired.
+    /// Checks the session's last heartbeat. Returns the session with its next check scheduled, or `None` if it has
+    /// expired.
     #[must_use]
     pub fn looked_at(mut self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
         let heard_until = beat + self.ttl / 2;
-        // This step proves that the store answers, so a heartbeat can arrive from here on.
+        // This step proves that the backend is up, so heartbeats can get through from now on.
         if self.expires(beat, clock).is_none() && heard_until <= clock.now {
             self.doubt = Some(Doubt {
                 at: clock.now,
@@ -125,7 +133,7 @@ impl Record for SessionRecord {
 }
 
 record! {
-    /// The last sign of life and the last progress of a session.
+    /// The times of a session's last heartbeat and last progress.
     PulseRecord { beat: LeaseMs, progress: LeaseMs; }
 }
 

@@ -1,4 +1,4 @@
-//! Records of approvals.
+//! Stored records for approvals.
 
 use super::{ApprovalStatus, Vote};
 use crate::ids::Id;
@@ -8,41 +8,41 @@ use crate::time::{LeaseMs, WallMs};
 record! {
     /// An approval.
     ApprovalRecord {
-        /// Its id.
+        /// Its ID.
         id: Id,
-        /// Its place among all approvals.
+        /// Its position among all approvals.
         seq: u64,
         /// The kind of action.
         action_type: String,
-        /// What is to be done.
+        /// A description of the action.
         description: String,
-        /// What is approved, as a digest; see [`digest`](super::digest).
+        /// A digest of what's being approved. See [`digest`](super::digest).
         digest: String,
-        /// Its state.
+        /// Its status.
         status: ApprovalStatus,
         /// The requester: `agent:<name>` or `human:<name>`.
         requested_by: String,
         /// When it was requested.
         requested_at: WallMs,
-        /// The end of the time to decide, as voters see and sign it.
+        /// The deadline for a decision, as voters see and sign it.
         expires_at: WallMs,
-        /// The same time by the lease clock. The approval expires by this one.
+        /// The same deadline on the lease clock. This is the one that's enforced.
         deadline: LeaseMs,
-        /// Votes for yes that are needed.
+        /// The number of yes votes needed to approve it.
         quorum: u32,
-        /// Votes for no that end it.
+        /// The number of no votes needed to reject it.
         rejections: u32,
-        /// Eligible voters; empty: every person.
+        /// The eligible voters. If empty, any person can vote.
         eligible: Vec<String>,
         /// The votes so far.
         votes: Vec<Vote>;
         /// The session that requested it.
         session: Id,
-        /// Idempotency key of the request.
+        /// The request's idempotency key.
         key: String,
-        /// Whether a payload is stored beside it.
+        /// Whether it has a payload blob.
         has_payload: bool,
-        /// Whether a diff is stored beside it.
+        /// Whether it has a diff blob.
         has_diff: bool,
         /// Whether every vote must carry a signature.
         signed: bool,
@@ -54,10 +54,10 @@ record! {
 }
 
 impl ApprovalRecord {
-    /// Finds the vote that decided it; none when it was cancelled or has expired.
+    /// Returns the vote that decided the approval, or `None` if it's pending, cancelled or expired.
     #[must_use]
     pub fn deciding_vote(&self) -> Option<&Vote> {
-        // A decided approval takes no more votes, so the last one has decided it.
+        // A decided approval doesn't accept more votes, so the last one must have decided it.
         matches!(self.status, ApprovalStatus::Approved | ApprovalStatus::Rejected)
             .then(|| self.votes.last())
             .flatten()

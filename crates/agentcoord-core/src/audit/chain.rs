@@ -1,8 +1,9 @@
-//! The hash chain over the audit log. An export of the log is enough to compute it.
+//! The audit log's hash chain, which can be recomputed from an export of the log.
 //!
-//! The hash of entry `n` is the SHA-256 of these bytes: the hash of entry `n - 1` in 64 lower-case hex digits, a space,
-//! `n` in decimal, a space, the time of the entry in decimal milliseconds, a line feed, and the entry as it was appended.
-//! Before the first entry the hash is 64 zeros. So a hash stands for its entry, its place and time, and all before it.
+//! The hash of entry `n` is the SHA-256 of the following, concatenated: the hash of entry `n - 1` as 64 lowercase hex
+//! digits, a space, `n` in decimal, a space, the entry's time in decimal milliseconds, a line feed, and the entry
+//! exactly as it was appended. The chain starts from a hash of 64 zeros. Each hash therefore covers its entry's
+//! content, position and time, and every earlier entry.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,9 +13,9 @@ use sha2::{Digest, Sha256};
 use crate::error::{Error, Result};
 use crate::time::WallMs;
 
-/// Bytes of a hash.
+/// The length of a hash in bytes.
 const BYTES: usize = 32;
-/// Hex digits of a hash.
+/// The length of a hash in hex digits.
 pub const HASH_DIGITS: usize = 2 * BYTES;
 
 const DIGITS: &[u8; 16] = b"0123456789abcdef";
@@ -31,7 +32,7 @@ fn value(digit: u8) -> Option<u8> {
     }
 }
 
-/// The hash of an entry and all before it.
+/// A hash that covers an entry and all earlier ones.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Hash([u8; BYTES]);
 
@@ -39,7 +40,7 @@ impl Hash {
     /// The hash before the first entry.
     pub const ZERO: Self = Self([0; BYTES]);
 
-    /// Computes the hash of the entry that follows.
+    /// Computes the next entry's hash.
     #[must_use]
     pub fn then(&self, seq: u64, at: WallMs, entry: &str) -> Self {
         let mut sha = Sha256::new();
@@ -84,27 +85,27 @@ impl FromStr for Hash {
             }
             (text.len() == HASH_DIGITS).then_some(Self(hash))
         };
-        read().ok_or_else(|| Error::invalid("hash", text, "64 lower-case hex digits"))
+        read().ok_or_else(|| Error::invalid("hash", text, "64 lowercase hex digits"))
     }
 }
 
-/// A position in the chain: how many entries, and the hash of the last of them. Written as `<seq> <hash>`.
+/// A position in the chain: an entry count and the last entry's hash. It's formatted as `<seq> <hash>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// The entry; 0 before the first one.
+    /// The last entry's sequence number, or 0 at the start of the chain.
     pub seq: u64,
     /// Its hash.
     pub hash: Hash,
 }
 
 impl Head {
-    /// Before the first entry.
+    /// The start of the chain, before the first entry.
     pub const START: Self = Self {
         seq: 0,
         hash: Hash::ZERO,
     };
 
-    /// Moves on by one entry. `at` is the time of the engine when the entry was appended.
+    /// Advances by one entry. `at` is the backend's time when the entry was appended.
     #[must_use]
     pub fn then(&self, at: WallMs, entry: &str) -> Self {
         let seq = self.seq + 1;
@@ -129,7 +130,7 @@ impl FromStr for Head {
             let (seq, hash) = (seq.parse().ok()?, hash.parse().ok()?);
             Some(Self { seq, hash })
         });
-        parsed.ok_or_else(|| Error::invalid("head", text, "a number, a space and 64 lower-case hex digits"))
+        parsed.ok_or_else(|| Error::invalid("head", text, "a number, a space and 64 lowercase hex digits"))
     }
 }
 

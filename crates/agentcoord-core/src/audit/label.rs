@@ -1,23 +1,24 @@
-//! Labels of audit entries: what searches compare, in a few digits beside each hash. So a search reads only the entries
-//! that it may be looking for.
+//! Audit entry labels: a few digits, stored next to each hash, that summarize the fields that searches filter on. They
+//! let a search read only the entries that might match.
 //!
-//! The first 12 digits are the entry's own time up to the minute, as in `202601311200` for `2026-01-31T12:00:00Z`. Then
-//! come the first 4 digits of the SHA-256 of its author's name, which is what follows the last colon of `agent`, and those of
-//! its `decision_type`. A time in another form counts as later than all others, so that no search misses the entry.
+//! The first 12 digits are the entry's own timestamp to the minute, such as `202601311200` for `2026-01-31T12:00:00Z`.
+//! Next come the first 4 digits of the SHA-256 of the author's name (the part of `agent` after the last colon), then
+//! the same for `decision_type`. A timestamp in any other format is treated as later than all others, so that no search
+//! misses the entry.
 //!
-//! The index has a summary of the labels of each full run of seals, so that a search can leave out whole runs.
+//! The index also summarizes the labels in each full run of seals, so that a search can skip whole runs.
 
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
 use crate::op::hex;
 
-/// Hex digits of a label.
+/// The length of a label in hex digits.
 pub const LABEL_DIGITS: usize = 20;
-/// Stands for a time in another form.
+/// The placeholder for a timestamp in an unrecognized format.
 const LAST: &str = "ffffffffffff";
 
-/// Computes the label of an entry from the bytes that were appended.
+/// Computes an entry's label from the bytes that were appended.
 #[must_use]
 pub fn of(entry: &str) -> String {
     #[derive(Default, Deserialize)]
@@ -35,7 +36,7 @@ pub fn of(entry: &str) -> String {
     minute(&time).unwrap_or(LAST.to_owned()) + &name(&agent) + &word(&decision_type)
 }
 
-/// What a search looks for. The default is every entry.
+/// A search filter. The default matches every entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sought {
     since: String,
@@ -44,8 +45,8 @@ pub struct Sought {
 }
 
 impl Sought {
-    /// Looks for entries since a time such as `2026-01-31T12:00:00Z`, of an author with or without the `agent:` or
-    /// `human:` before the name, and of a type.
+    /// Creates a filter by start time (such as `2026-01-31T12:00:00Z`), author and type. The author's `agent:` or
+    /// `human:` prefix is optional.
     #[must_use]
     pub fn new(since: Option<&str>, author: Option<&str>, kind: Option<&str>) -> Self {
         Self {
@@ -55,13 +56,13 @@ impl Sought {
         }
     }
 
-    /// Checks whether an entry with this label may be one of them. Only the entry itself tells for sure.
+    /// Returns whether an entry with this label might match. The caller has to check the entry itself to be sure.
     #[must_use]
     pub fn may_be(&self, label: &str) -> bool {
         self.may_be_in(parts(label))
     }
 
-    /// Looks for the entries that have this label.
+    /// Creates a filter for entries with this label.
     pub(crate) fn like(label: &str) -> Self {
         let [since, author, kind] = parts(label).map(str::to_owned);
         Self {
@@ -71,7 +72,7 @@ impl Sought {
         }
     }
 
-    /// Checks whether a run with this [`summary`] may have one of them.
+    /// Returns whether a run with this [`summary`] might contain a match.
     pub(crate) fn may_be_in(&self, [latest, authors, kinds]: [&str; 3]) -> bool {
         latest >= self.since.as_str()
             && self.author.as_ref().is_none_or(|author| authors.contains(author))
@@ -79,7 +80,7 @@ impl Sought {
     }
 }
 
-/// Sums labels up: the latest time, then their authors and their types, each once, with spaces between them.
+/// Summarizes labels as their latest time, distinct authors and distinct types. The two lists are space-separated.
 pub(super) fn summary(labels: &str) -> [String; 3] {
     let (mut latest, mut authors, mut kinds) = ("", Vec::new(), Vec::new());
     for at in (0..labels.len()).step_by(LABEL_DIGITS) {
@@ -98,7 +99,7 @@ fn parts(label: &str) -> [&str; 3] {
     [0..12, 12..16, 16..LABEL_DIGITS].map(|part| label.get(part).unwrap_or_default())
 }
 
-/// Reads the digits of a time up to the minute; none when the time has another form.
+/// Returns a timestamp's digits down to the minute, or `None` if its format isn't recognized.
 fn minute(time: &str) -> Option<String> {
     let form = "0000-00-00T00:00:";
     let has_form = |(digit, form): (char, char)| {

@@ -1,4 +1,4 @@
-//! Records of the audit log.
+//! Stored records for the audit log.
 
 use super::label::{self, LABEL_DIGITS};
 use crate::limits::SEAL_RUN;
@@ -6,7 +6,7 @@ use crate::table::{Entry, Record, Table, index, record};
 use crate::time::WallMs;
 
 record! {
-    /// An audit entry: the bytes as the client encoded them, and when the engine took them in.
+    /// An audit entry, exactly as the client encoded it, and the time when the backend received it.
     AuditRecord { entry: String, at: WallMs; }
 }
 
@@ -17,18 +17,19 @@ impl Record for AuditRecord {
 }
 
 record! {
-    /// The seals of one run of audit entries: the hash of each, so that a wrong entry can be named. It only grows.
+    /// The seals for one run of audit entries. Every entry's hash is kept, so that a bad entry can be pinpointed. The
+    /// record is only ever appended to.
     ///
-    /// Run `n` begins with entry `(n - 1) * SEAL_RUN + 1`. `hashes` has the digits of each, one after the other, and
-    /// `labels` those of each [label](super::label). Earlier programs leave the labels out, also when they add to a run, so
-    /// labels count only when there are as many as hashes.
+    /// Run `n` starts at entry `(n - 1) * SEAL_RUN + 1`. `hashes` and `labels` hold each entry's hash and
+    /// [label](super::label), concatenated. Older releases don't write labels, even when they extend a run, so labels
+    /// are only used if there's one for every hash.
     SealRecord { hashes: String; labels: String }
 }
 
 impl Record for SealRecord {
     const TABLE: Table = Table::Seal;
 
-    // Only a full run has a summary. An earlier program could add to any other run, and would leave its summary behind.
+    // Only full runs get a summary. An older release could extend a partial run without updating its summary.
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         let labels = self
             .labels
@@ -42,11 +43,11 @@ impl Record for SealRecord {
     }
 }
 
-/// How far the log and its seals go.
+/// How much of the log exists, and how much is sealed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Extent {
-    /// Entries; also the sequence number of the last one.
+    /// The number of entries, which is also the last entry's sequence number.
     pub entries: u64,
-    /// How many of them, from the first one on, are sealed.
+    /// The number of entries that are sealed, counting from the first.
     pub sealed: u64,
 }

@@ -1,5 +1,5 @@
-//! Finds the first entry that differs from what was sealed, and names the kind of change. Pure: the caller provides
-//! what is stored.
+//! Finds the first entry that differs from what was sealed, and identifies the kind of tampering. This module does no
+//! I/O, so the caller supplies the stored data.
 
 use std::fmt;
 
@@ -8,58 +8,58 @@ use super::label;
 use super::record::{AuditRecord, Extent};
 use crate::words::words;
 
-/// What is stored at one place of the log.
+/// What's stored at one position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// The place.
+    /// The position.
     pub seq: u64,
     /// The entry.
     pub stored: Stored,
-    /// Its seal; none when it is not sealed, or the seal is gone.
+    /// Its seal, or `None` if it hasn't been sealed or the seal is missing.
     pub seal: Option<Hash>,
-    /// Its label; none when it is not sealed, or an earlier program has sealed a part of its run. Empty when the
-    /// summary of the run hides the entry from searches.
+    /// Its label, or `None` if it hasn't been sealed or an older release sealed part of its run. The label is empty if
+    /// the run's summary would hide the entry from searches.
     pub label: Option<String>,
 }
 
-/// What is stored where an entry should be.
+/// What was found where an entry should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stored {
-    /// An entry, right or wrong.
+    /// An entry, which may or may not be the right one.
     Entry(AuditRecord),
     /// Nothing.
     Nothing,
-    /// Bytes that are no entry.
+    /// Bytes that can't be decoded as an entry.
     Unreadable,
 }
 
-/// A head that was kept outside of the engine.
+/// A head that was saved outside the backend.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
     /// The head.
     pub head: Head,
-    /// Where it was kept, for people.
+    /// A human-readable description of where it was saved.
     pub kept: String,
 }
 
 words! {
-    /// What became of an entry.
+    /// What happened to an entry.
     Tampering::word {
-        /// Its text, its time or its label was changed.
+        /// Its text, time or label was changed.
         Edited = "edited",
-        /// It is gone, though later ones are there.
+        /// It's missing, although later entries exist.
         Dropped = "dropped",
-        /// It stands at another place.
+        /// It was moved to a different position.
         Reordered = "reordered",
-        /// Another entry stands at its place as well as at its own.
+        /// Its position holds a copy of another entry.
         Duplicated = "duplicated",
-        /// Something that was never sealed stands at its place, and it has moved.
+        /// An entry that was never sealed has taken its position, displacing it.
         Inserted = "inserted",
         /// The log ends before it.
         Truncated = "truncated",
-        /// It and its seals fit each other, but not what was kept outside.
+        /// It matches its seals, but not the hash that was saved outside the backend.
         Recomputed = "recomputed",
-        /// Its seal is gone.
+        /// Its seal is missing.
         Unsealed = "unsealed",
     }
 }
@@ -67,11 +67,11 @@ words! {
 /// The first bad entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its place. For [`Tampering::Recomputed`] the first place that no witness outside confirms.
+    /// Its position. For [`Tampering::Recomputed`], this is the first position that no external witness confirms.
     pub seq: u64,
-    /// What became of it.
+    /// What happened to it.
     pub what: Tampering,
-    /// In a sentence.
+    /// A human-readable explanation.
     pub why: String,
 }
 
@@ -91,12 +91,12 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Why a walk along the log has stopped.
+/// Why verification stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The first bad entry, and all there is to say about it.
+    /// The first bad entry was found and fully diagnosed.
     Found(Finding),
-    /// An entry that is not the one that was sealed here. What it is instead takes a [`Search`].
+    /// An entry doesn't match its seal, and it takes a [`Search`] to find out why.
     Misfit(Box<Search>),
 }
 
@@ -106,23 +106,24 @@ impl From<Finding> for Stop {
     }
 }
 
-/// A walk along the log, from its first entry on.
+/// Verifies the log in order, starting from the first entry.
 #[derive(Debug)]
 pub struct Verifier {
     extent: Extent,
     head: Head,
-    /// The witnesses that are still to come, the next one last.
+    /// The witnesses that haven't been reached yet, in reverse order.
     witnesses: Vec<Witness>,
-    /// The last place that a witness has confirmed.
+    /// The last position that a witness confirmed.
     confirmed: u64,
-    /// Heads that one host has kept over time.
+    /// The heads that this host has saved over time.
     history: Vec<Head>,
-    /// The last place where the log still agrees with this host.
+    /// The last position at which the log matches this host's history.
     known: u64,
 }
 
 impl Verifier {
-    /// Begins a walk along a log of this extent. Read the witnesses before the extent: a log only grows.
+    /// Starts verifying a log of the given extent. Read the witnesses before the extent, so that a growing log doesn't
+    /// look truncated.
     #[must_use]
     pub fn new(extent: Extent, mut witnesses: Vec<Witness>) -> Self {
         witnesses.retain(|witness| witness.head.seq > 0);
@@ -137,24 +138,24 @@ impl Verifier {
         }
     }
 
-    /// Adds the heads that this host has kept over time. They confirm nothing, but when a witness is one of them and
-    /// disagrees, they tell from where on.
+    /// Adds the heads that this host has saved over time. They don't confirm anything on their own, but if a mismatched
+    /// witness is one of them, they narrow down where the log diverged.
     #[must_use]
     pub fn with_history(mut self, history: Vec<Head>) -> Self {
         self.history = history;
         self
     }
 
-    /// Tells how far the walk has come; all up to here is right.
+    /// Returns how far verification has gotten. Everything up to this point is valid.
     #[must_use]
     pub fn head(&self) -> Head {
         self.head
     }
 
-    /// Checks the places that follow, in order.
+    /// Checks the next positions, in order.
     ///
     /// # Errors
-    /// What does not fit.
+    /// Returns the first mismatch.
     pub fn check(&mut self, places: Vec<Place>) -> Result<(), Stop> {
         for Place {
             seq,
@@ -181,15 +182,15 @@ impl Verifier {
                     return Err(Finding::new(
                         seq,
                         Tampering::Unsealed,
-                        "the entry was sealed, and its seal is missing",
+                        "the entry was sealed, but its seal is missing",
                     )
                     .into());
                 }
                 None => {}
             }
-            // The hashes do not cover labels.
+            // The hashes don't cover labels, so check those separately.
             if label.is_some_and(|label| label != label::of(&record.entry)) {
-                let why = "its label is that of another entry, so searches can miss it";
+                let why = "the entry's label does not match its content, so searches can miss it";
                 return Err(Finding::new(seq, Tampering::Edited, why).into());
             }
             self.head = next;
@@ -198,7 +199,7 @@ impl Verifier {
         Ok(())
     }
 
-    /// Compares the head with the witnesses of this place. One that disagrees is enough.
+    /// Compares the head with the witnesses for this position. A single mismatch fails verification.
     fn compare_witnesses(&mut self) -> Result<(), Finding> {
         let (mut is_confirmed, to) = (false, self.head.seq);
         if self.history.contains(&self.head) {
@@ -206,8 +207,8 @@ impl Verifier {
         }
         while let Some(witness) = self.witnesses.pop_if(|witness| witness.head.seq == to) {
             if witness.head != self.head {
-                // When this host has kept the witness itself, its earlier heads narrow the place down. About a witness
-                // from elsewhere they prove nothing.
+                // If this host saved the witness itself, its earlier heads narrow down the position. They prove nothing
+                // about a witness from elsewhere.
                 let known = if self.history.contains(&witness.head) {
                     self.known
                 } else {
@@ -228,10 +229,10 @@ impl Verifier {
         Ok(())
     }
 
-    /// Ends the walk after the last entry.
+    /// Finishes verification after the last entry.
     ///
     /// # Errors
-    /// The first entry beyond, when there should be more.
+    /// Returns the first missing entry if the log should be longer.
     pub fn end(mut self) -> Result<Head, Finding> {
         let Extent { entries, sealed } = self.extent;
         if let Some(witness) = self.witnesses.pop() {
@@ -249,17 +250,17 @@ impl Verifier {
     }
 }
 
-/// A search through the whole log for the origin of an entry, and for the entry that belongs at its place.
+/// Searches the whole log to find where a mismatched entry came from, and where the expected entry went.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
     before: Head,
     record: AuditRecord,
     seal: Hash,
-    /// The hash before the place that is looked at next; none after a gap in the seals.
+    /// The hash preceding the next position to examine, or `None` after a gap in the seals.
     previous: Option<Hash>,
-    /// Where the entry belongs, and whether it stands there too.
+    /// Where the mismatched entry belongs, and whether it's also stored there.
     own_place: Option<(u64, bool)>,
-    /// Where the entry stands that belongs here.
+    /// Where the expected entry was found.
     expected_at: Option<u64>,
 }
 
@@ -275,13 +276,13 @@ impl Search {
         }
     }
 
-    /// Names the place in question, which is the first one after the part that is right.
+    /// Returns the position of the mismatch, which is the first one after the verified part of the log.
     #[must_use]
     pub fn seq(&self) -> u64 {
         self.before.seq + 1
     }
 
-    /// Looks at the places that follow, from the first one on.
+    /// Examines the next positions. The first call must start at the beginning of the log.
     pub fn look(&mut self, places: Vec<Place>) {
         for Place { seq, stored, seal, .. } in places {
             let previous = std::mem::replace(&mut self.previous, seal);
@@ -290,30 +291,30 @@ impl Search {
             if previous.is_some_and(belongs) {
                 self.own_place = Some((seq, there == self.record));
             }
-            // The seal shows which entry belongs here, so that entry is found wherever it stands.
+            // The seal identifies the entry that belongs here, so we can recognize it wherever it ended up.
             if seq != self.seq() && self.before.then(there.at, &there.entry).hash == self.seal {
                 self.expected_at = Some(seq);
             }
         }
     }
 
-    /// Concludes what became of the entry, after all places were looked at.
+    /// Determines what happened to the entry. Call this once every position has been examined.
     #[must_use]
     pub fn conclude(self) -> Finding {
         let seq = self.seq();
         let (what, why) = match (self.own_place, self.expected_at) {
-            // The walk has confirmed all earlier places, so the entry at its own place is the original.
+            // All earlier positions have been verified, so the earlier copy is the original.
             (Some((own, _)), _) if own < seq => (
                 Tampering::Duplicated,
-                format!("there is a copy of entry {own} in this place"),
+                format!("this position holds a copy of entry {own}"),
             ),
             (Some((own, true)), _) => (
                 Tampering::Duplicated,
-                format!("there is a copy of entry {own} in this place"),
+                format!("this position holds a copy of entry {own}"),
             ),
             (Some((own, _)), Some(at)) => (
                 Tampering::Reordered,
-                format!("entry {own} is in this place, and this entry is in place {at}"),
+                format!("this entry was moved to position {at}, and entry {own} is in its place"),
             ),
             (Some((own, _)), None) => (
                 Tampering::Dropped,
@@ -321,7 +322,7 @@ impl Search {
             ),
             (None, Some(at)) => (
                 Tampering::Inserted,
-                format!("an entry that was never sealed is in this place; this entry is in place {at}"),
+                format!("this entry was moved to position {at}, and an entry that was never sealed is in its place"),
             ),
             (None, None) => (
                 Tampering::Edited,

@@ -1,13 +1,14 @@
-//! Addresses of messages: as typed, as stored, and as mentioned in a text.
+//! Message addresses: how they're typed, stored and mentioned in text.
 //!
-//! An address is `agent:ada`, `role:reviewer` or `human:eve`. A bare `ada` is the agent of that name, or else the role
-//! of that name, if a live session has it. The step that posts the message resolves it.
+//! An address looks like `agent:ada`, `role:reviewer` or `human:eve`. A bare `ada` refers to the agent with that name
+//! or, failing that, to a role with that name that a live session has. Addresses are resolved by the step that posts
+//! the message.
 
 use crate::check;
 use crate::error::Result;
 use crate::limits;
 
-/// Takes the `@` off an address, and the blanks around it.
+/// Strips the leading `@` and any surrounding whitespace from an address.
 #[must_use]
 pub fn plain(typed: &str) -> String {
     let typed = typed.trim();
@@ -23,9 +24,10 @@ pub fn split(address: &str) -> (Option<&str>, &str) {
     }
 }
 
-/// Finds the names that a text mentions, as in `@ada: look at this`. It does not check that they exist.
+/// Returns the names mentioned in `text`, as in `@ada: look at this`, without checking that they exist.
 ///
-/// A mention begins a word and is not part of a path: `a@b.org`, `@scope/package` and `@git/index` are none.
+/// A mention must start a word and can't be part of a path, so `a@b.org`, `@scope/package` and `@git/index` don't
+/// count.
 #[must_use]
 pub fn mentions(text: &str) -> Vec<String> {
     let in_word = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
@@ -39,7 +41,7 @@ pub fn mentions(text: &str) -> Vec<String> {
         }
         let rest = &text[at + 1..];
         let end = rest.find(|c: char| !in_word(c)).unwrap_or(rest.len());
-        // A name may have dots inside, but the last one ends the sentence.
+        // A name can contain dots, but a trailing one is punctuation.
         let name = rest[..end].trim_end_matches('.');
         let is_path = rest[end..].starts_with(['/', '@']);
         if name.is_empty() || is_path || name.len() > limits::NAME_BYTES || found.iter().any(|f| f == name) {

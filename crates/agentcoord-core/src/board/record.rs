@@ -1,4 +1,4 @@
-//! Records of the board.
+//! Stored records for the board.
 
 use super::{ThreadPriority, ThreadStatus};
 use crate::ids::Id;
@@ -8,17 +8,17 @@ use crate::time::WallMs;
 record! {
     /// A thread. Its messages are numbered from 1 to `count`.
     ThreadRecord {
-        /// Its id.
+        /// Its ID.
         id: Id,
-        /// Its place among all threads.
+        /// Its position among all threads.
         seq: u64,
-        /// One line.
+        /// A one-line title.
         title: String,
-        /// Its state.
+        /// Its status.
         status: ThreadStatus,
         /// How urgent it is.
         priority: ThreadPriority,
-        /// What it is about.
+        /// Its tags.
         tags: Vec<String>,
         /// The agent or person that opened it.
         posted_by: String,
@@ -40,14 +40,15 @@ impl Record for ThreadRecord {
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         out.push(index::id(Table::Thread, key));
-        // Counted down from a number beyond all others, so that newer threads come first in the index.
+        // Count down from a very large number, so that newer threads sort first in the index.
         let (status, urgency, newest) = (self.status.word(), self.priority as u64, (1 << 50) - self.seq);
         out.push(index::thread(status, urgency, newest, key));
         if let Some(at) = self.resolved_at.filter(|_| self.status == ThreadStatus::Resolved) {
             out.push(index::last(Table::Thread, at, key));
         }
         for (at, tag) in self.tags.iter().enumerate() {
-            // Tags may repeat. A step writes an entry that comes to 1, so a second one would keep it out of the index.
+            // Tags can repeat. A step only writes an entry whose net count is 1, so a duplicate would keep it out of
+            // the index.
             if !self.tags[..at].contains(tag) {
                 out.push(index::tagged(tag, status, urgency, newest, key));
             }
@@ -65,13 +66,13 @@ impl Record for ThreadRecord {
 }
 
 record! {
-    /// A message; its text is the blob `message/<id>/text`. `seq` is its place on the whole board, `to` the addresses
-    /// that received it.
+    /// A message. Its text is in the blob `message/<id>/text`. `seq` is its position on the whole board, and `to` lists
+    /// the addresses that received it.
     MessageRecord { id: Id, author: String, posted_at: WallMs; seq: u64, to: Vec<String> }
 }
 
 impl MessageRecord {
-    /// Makes the key of message `number` in a thread. Numbers begin at 1.
+    /// Returns the key of a thread's message. Message numbers start at 1.
     #[must_use]
     pub fn key(thread: &str, number: u64) -> String {
         format!("{thread}/{number}")
@@ -89,7 +90,7 @@ impl Record for MessageRecord {
 }
 
 record! {
-    /// The read mark of an inbox: the place of the last message that was delivered.
+    /// An inbox's read marker: the position of the last message that was delivered.
     InboxRecord { read: u64; }
 }
 

@@ -1,26 +1,26 @@
-//! Lock paths: files, subtrees and names, in one canonical form.
+//! The canonical form of lock paths: files, subtrees and names.
 
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::limits;
 
-/// What a lock protects: a path relative to the worktree root with `/` between its parts, or an `@name`.
+/// What a lock protects: either a `/`-separated path relative to the worktree root, or an `@name`.
 ///
-/// The form is canonical: `./a`, `x/../a` and `a` are the same path. The client library resolves symbolic links before
-/// it makes a `LockPath`.
+/// Paths are normalized, so `./a`, `x/../a` and `a` are equal. The client library resolves symbolic links before it
+/// creates a `LockPath`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LockPath(String);
 
 impl LockPath {
-    /// Checks a path and brings it to its canonical form.
+    /// Validates and normalizes a path.
     ///
-    /// A trailing `/` means the subtree: `src/` is everything below `src`, and `src` itself.
+    /// A trailing `/` denotes a subtree, so `src/` covers `src` and everything under it.
     ///
     /// # Errors
-    /// `Invalid` when it is empty, absolute, leads out of the root, is the root, contains control characters, or is
-    /// longer than 4,096 bytes or 64 parts.
+    /// Returns `Invalid` if the path is empty, is absolute, escapes the root, is the root itself, contains control
+    /// characters, or exceeds 4,096 bytes or 64 components.
     pub fn parse(text: &str) -> Result<Self> {
         let refuse = |allowed: &str| Err(Error::invalid("path", text, allowed));
         if text.is_empty() {
@@ -30,11 +30,11 @@ impl LockPath {
             return refuse("at most 4096 bytes");
         }
         if text.chars().any(char::is_control) {
-            return refuse("a path without NUL and other control characters");
+            return refuse("a path without control characters");
         }
         if let Some(name) = text.strip_prefix('@') {
             if name.is_empty() || name.starts_with('/') || name.contains("//") || name.ends_with('/') {
-                return refuse("@name, as in @git/index");
+                return refuse("an @name, such as @git/index");
             }
             return Ok(Self(text.to_owned()));
         }
@@ -54,36 +54,35 @@ impl LockPath {
             }
         }
         if parts.is_empty() {
-            return refuse("a file or directory below the worktree root");
+            return refuse("a file or directory under the worktree root");
         }
         if parts.len() > limits::PATH_DEPTH {
-            return refuse("at most 64 parts");
+            return refuse("at most 64 path components");
         }
-        // `a/.` and `a/b/..` can only be directories, as `a/` is.
+        // Like `a/`, the paths `a/.` and `a/b/..` can only be directories.
         let subtree = matches!(text.rsplit('/').next(), Some("" | "." | ".."));
         Ok(Self(parts.join("/") + if subtree { "/" } else { "" }))
     }
 
-    /// Checks whether the path is a directory with everything below it.
+    /// Returns whether the path covers a directory and everything under it.
     #[must_use]
     pub fn is_subtree(&self) -> bool {
         self.0.ends_with('/')
     }
 
-    /// Gives the canonical text. Equal texts are the same lock.
+    /// Returns the canonical form. Equal strings refer to the same lock.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Checks whether locks on the two paths exclude each other: they are equal, or one is a subtree that the other
-    /// lies in.
+    /// Returns whether locks on the two paths would conflict, because they're equal or one contains the other.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.covering().contains(other) || other.covering().contains(self)
     }
 
-    /// Lists the paths that cover this one when they are locked: the subtrees that it lies in, the outermost first, and
+    /// Returns the paths whose locks would cover this one: the subtrees that contain it, outermost first, and the path
     /// itself.
     #[must_use]
     pub fn covering(&self) -> Vec<Self> {
@@ -98,7 +97,7 @@ impl LockPath {
         if !self.is_subtree() {
             covering.push(self.clone());
         }
-        // A subtree also has the directory itself, so `a/` covers `a`.
+        // A subtree includes the directory itself, so `a/` covers `a`.
         covering.push(Self(format!("{file}/")));
         covering
     }

@@ -1,4 +1,4 @@
-//! Records of locks.
+//! Stored records for locks.
 
 use super::{LockMode, LockPath, Look, ONLOOKING};
 use crate::ids::{Id, Ticket, Token};
@@ -12,15 +12,15 @@ fn subtrees(paths: &[LockPath]) -> i64 {
 record! {
     /// A lock.
     LockRecord {
-        /// The id of the lock, by which its holder renews and releases it.
+        /// The lock's ID, which its holder uses to renew and release it.
         number: Token,
-        /// The fencing token, which resources outside see. It may be that of a lock of an owner above.
+        /// The fencing token that external resources see. It may be inherited from an ancestor owner's lock.
         token: Token,
         /// The holding session.
         session: Id,
         /// The path of its [owner](crate::owner).
         owner: String,
-        /// The holding agent, by key.
+        /// The holding agent's key.
         agent: String,
         /// The holding agent's name.
         name: String,
@@ -28,17 +28,17 @@ record! {
         mode: LockMode,
         /// The paths.
         paths: Vec<LockPath>,
-        /// Since when.
+        /// When it was acquired.
         since: WallMs,
         /// The ticket of the granted request.
         ticket: Ticket;
-        /// Why.
+        /// The reason for the lock.
         intent: String,
         /// Its own deadline.
         deadline: LeaseMs,
-        /// Set while the lock is not confirmed: the time until which the waiter may confirm.
+        /// The deadline for the waiter to confirm the lock. Only set until it's confirmed.
         offer: LeaseMs;
-        /// The checkout that an automatic lock protects, see [`AcquireLock::checkout`](super::AcquireLock::checkout).
+        /// The checkout that an automatic lock protects. See [`AcquireLock::checkout`](super::AcquireLock::checkout).
         checkout: Id
     }
 }
@@ -53,7 +53,7 @@ impl Record for LockRecord {
             out.push(index::held(&self.owner, path.as_str(), kind, number, key));
         }
         out.push(index::owned(self.session.as_str(), Table::Lock, key));
-        // An offer ends first: the time to live begins with the confirmation.
+        // The offer's deadline takes precedence, because the TTL only starts once the lock is confirmed.
         if let Some(at) = self.offer.or(self.deadline) {
             out.push(index::due(at, Table::Lock, key));
         }
@@ -66,47 +66,47 @@ impl Record for LockRecord {
 }
 
 record! {
-    /// A request that queues for paths.
+    /// A queued lock request.
     LockTicketRecord {
-        /// Its place in all queues.
+        /// Its position in every queue that it's in.
         seq: u64,
         /// The waiting session.
         session: Id,
         /// The path of its [owner](crate::owner).
         owner: String,
-        /// The waiting agent, by key.
+        /// The waiting agent's key.
         agent: String,
         /// The waiting agent's name.
         name: String,
-        /// How it wants the paths.
+        /// The requested mode.
         mode: LockMode,
         /// The paths.
         paths: Vec<LockPath>,
-        /// Since when.
+        /// When it started waiting.
         since: WallMs;
-        /// Why.
+        /// The reason for the request.
         intent: String,
-        /// Lease of the lock in milliseconds, once it is granted.
+        /// The TTL that the lock will have once it's granted, in milliseconds.
         ttl: u64,
-        /// The end of the wait.
+        /// When the wait times out.
         deadline: LeaseMs,
-        /// The lock that it has been granted and must confirm.
+        /// The lock that it has been offered and must confirm.
         offered: Token,
-        /// Set when it only waits and takes nothing, see [`WaitLock`](super::WaitLock).
+        /// Set if the request waits without acquiring. See [`WaitLock`](super::WaitLock).
         look: Look;
-        /// The checkout of a request for an automatic lock. It does not wait, so it is never stored.
+        /// The checkout for an automatic lock. Those requests never wait, so this is never actually stored.
         checkout: Id
     }
 }
 
 impl LockTicketRecord {
-    /// Checks whether it takes the paths. A request that only waits until they are free delays no other one.
+    /// Returns whether the request will acquire the paths. One that only waits for them doesn't hold up other requests.
     #[must_use]
     pub fn takes(&self) -> bool {
         self.look.is_none()
     }
 
-    /// Checks whether it still waits for its turn. With an offer it does not.
+    /// Returns whether the request is still in the queue. It leaves the queue once it has an offer.
     #[must_use]
     pub fn waits(&self) -> bool {
         self.offered.is_none() && self.look != Some(Look::Free)
@@ -125,7 +125,7 @@ impl Record for LockTicketRecord {
                 out.push(index::path(path.as_str(), kind, self.seq, key));
             }
         }
-        // An offer that comes in the last moment of the wait still counts.
+        // An offer that arrives just before the timeout still counts.
         if let Some(at) = self.deadline
             && self.offered.is_none()
         {
@@ -140,10 +140,11 @@ impl Record for LockTicketRecord {
 }
 
 record! {
-    /// Work that a step has left to later ones: freed paths with waiters that are still to be looked at, an owner with
-    /// locks that are still to end, or a revoked path with locks that still have it. `from` is the index position that
-    /// was reached within the first path. Of a revoked path, `news` is for the holders, and `last` the highest number of
-    /// a lock that loses it.
+    /// Work deferred to later steps: freed paths whose waiters haven't been checked yet, an owner whose locks haven't
+    /// all been released, or a revoked path that some locks still hold.
+    ///
+    /// `from` is the index position reached within the first path. For a revoked path, `news` is the notice for its
+    /// holders, and `last` is the highest-numbered lock that loses it.
     #[derive(Default)]
     HandoverRecord { paths: Vec<LockPath>; from: String, owner: String; news: String, last: Token }
 }

@@ -1,4 +1,4 @@
-//! Summarises a shell command.
+//! Summarizes a shell command.
 //!
 //! Any argument can be a password, and every program has its own way of taking one. So rather than look for secrets,
 //! this keeps only what's known to be useful: programs, their subcommands, and the arguments of everyday tools.

@@ -28,7 +28,7 @@ const ELLIPSIS: char = '…';
 pub struct Redacted(String);
 
 impl Redacted {
-    /// Cuts text that's already safe. Cutting first could leave a piece of a token that's too short to recognise.
+    /// Cuts text that's already safe. Cutting first could leave a piece of a token that's too short to recognize.
     fn truncated(mut text: String, max_chars: usize) -> Self {
         if let Some((end, _)) = text.char_indices().nth(max_chars) {
             text.truncate(end);
@@ -52,7 +52,7 @@ impl fmt::Display for Redacted {
     }
 }
 
-/// Whether `text` contains everything that's visible in `summary`, and so could be what it summarises.
+/// Whether `text` contains everything that's visible in `summary`, and so could be what it summarizes.
 #[must_use]
 pub fn could_be(summary: &str, text: &str) -> bool {
     let mut visible = summary

@@ -1,4 +1,4 @@
-//! Summarises text in a natural language, such as a prompt.
+//! Summarizes text in a natural language, such as a prompt.
 
 use super::word::{is_label, scrub};
 use super::{MASK, Redacted};

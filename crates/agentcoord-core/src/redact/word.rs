@@ -1,4 +1,4 @@
-//! Recognises a secret within a single word, by its shape or by the label in front of it.
+//! Recognizes a secret within a single word, by its shape or by the label in front of it.
 
 use super::MASK;
 use super::url::origin;

@@ -1,4 +1,4 @@
-//! What a person decides about a claim.
+//! Manually assigning a task.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,19 +9,19 @@ use crate::ids::{Id, IdPrefix};
 use crate::limits;
 use crate::op::Verb;
 
-/// A person gives a task to an agent, or back to the queue.
+/// Lets a person assign a task to an agent, or return it to the queue.
 ///
-/// If another agent has claimed it, that claim ends, and the attempt does not count.
+/// If another agent has claimed the task, it loses the claim and the attempt doesn't count.
 ///
 /// # Behavior
 /// - `a_person_gives_a_task_to_another_agent_or_back`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AssignTask {
-    /// The task's id, as typed.
+    /// The task's ID, as the user typed it.
     pub key: String,
-    /// The session of the agent that gets it; none: the queue.
+    /// The session to assign it to, or `None` to return it to the queue.
     pub to: Option<Id>,
-    /// The lease in milliseconds, if the task has none.
+    /// The lease to use if the task doesn't have its own, in milliseconds.
     pub fallback: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! The pauses between the attempts of a task.
+//! Delays between a task's attempts.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use crate::error::Result;
 use crate::time::millis;
 use crate::{check, limits};
 
-/// The range of [`FailTask::chance`](super::FailTask::chance).
+/// The upper bound of [`FailTask::chance`](super::FailTask::chance).
 pub(super) const CHANCES: u32 = 1_000;
 
-/// The pauses of a task after failures.
+/// How long a task waits before it's retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backoff {
-    /// The pause after the first failure, in milliseconds. Each further failure doubles it. 0: no pause.
+    /// The delay after the first failure, in milliseconds. It doubles with each further failure. 0 disables the delay.
     pub first: u64,
-    /// The longest pause, in milliseconds.
+    /// The maximum delay, in milliseconds.
     pub most: u64,
-    /// The random part of a pause, up or down, in per cent.
+    /// How much the delay randomly varies in either direction, as a percentage.
     pub jitter: u32,
 }
 
@@ -39,7 +39,7 @@ impl From<Duration> for Backoff {
 }
 
 impl Backoff {
-    /// Makes a backoff with this first pause, in milliseconds, and defaults for the rest.
+    /// Creates a backoff with the given initial delay in milliseconds, and defaults for everything else.
     #[must_use]
     pub fn from_pause(first: u64) -> Self {
         Self {
@@ -55,17 +55,18 @@ impl Backoff {
         check::range("backoff.jitter", self.jitter.into(), 0, 100)
     }
 
-    /// Computes the pause after a failed attempt, in milliseconds. `chance` places it in its random range, 0 to 1,000.
+    /// Returns the delay after a failed attempt, in milliseconds. `chance`, from 0 to 1,000, picks a point in the
+    /// jitter range.
     #[must_use]
     pub fn pause(&self, attempt: u32, chance: u32) -> u64 {
-        // A shift by 64 would overflow. After 40 doublings every pause is longer than the longest that is allowed.
+        // Shifting by 64 would overflow, and after 40 doublings any delay exceeds the maximum anyway.
         let doubled = self.first.saturating_mul(1 << attempt.saturating_sub(1).min(40));
         let pause = doubled.min(self.most);
         let spread = pause * u64::from(self.jitter) / 100;
         pause - spread + 2 * spread * u64::from(chance) / u64::from(CHANCES)
     }
 
-    /// Computes the longest pause that may follow a failed attempt, in milliseconds.
+    /// Returns the longest possible delay after a failed attempt, in milliseconds.
     #[must_use]
     pub fn longest_pause(&self, attempt: u32) -> u64 {
         self.pause(attempt, CHANCES)

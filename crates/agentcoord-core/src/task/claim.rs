@@ -18,34 +18,36 @@ pub(super) fn check_wish(tags: &[String], lease: Option<u64>, wait: Option<u64>)
     check::range("wait", wait.unwrap_or(0), 0, limits::DURATION)
 }
 
-/// Claims the best matching task, or one named task.
+/// Claims the best matching task, or a specific one.
 ///
 /// # Behavior
 /// - `claim_is_exclusive`: one claimer per attempt.
-/// - `claim_takes_priority_then_age`: highest priority first, first in first out inside a priority.
+/// - `claim_takes_priority_then_age`: highest priority first, then first in, first out.
 /// - `claim_matches_any_tag_and_all_requirements`.
 /// - `a_claim_prefers_a_task_whose_files_are_free`: no other agent has locked them or claimed a task that touches them.
 /// - `a_task_is_passed_over_a_bounded_number_of_times`, so that none starves.
-/// - `a_claim_takes_the_best_task_when_all_files_are_in_use`, and looks at a bounded number of tasks.
+/// - `a_claim_takes_the_best_task_when_all_files_are_in_use`, and only examines a bounded number of tasks.
 /// - `claim_by_id_names_the_owner_when_taken`.
-/// - `a_claim_that_missed_its_task_asks_again`: it keeps no task from others, and misses none that arrived
-///   meanwhile.
+/// - `a_claim_that_missed_its_task_asks_again`: it doesn't keep tasks from others, or miss any that arrived in the
+///   meantime.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimTask {
-    /// A certain task, as typed: it is claimed at once, whatever its tags. None: the best matching one.
+    /// A specific task to claim immediately, regardless of its tags. If `None`, the best match is claimed.
     pub id: Option<String>,
-    /// The task must carry any of these; empty: any task. Sorted, without repeats (see [`ClaimTask::new`]).
+    /// The task must have at least one of these tags, unless the list is empty. The list must be sorted and
+    /// deduplicated (see [`ClaimTask::new`]).
     pub tags: Vec<String>,
-    /// Lease of the claim in milliseconds; none: the task's own lease, else `fallback`.
+    /// The claim's lease, in milliseconds. Defaults to the task's own lease, and then to `fallback`.
     pub lease: Option<u64>,
-    /// Lease of the claim in milliseconds when neither `lease` nor the task has one; none: as long as the session.
+    /// The lease to use if neither the claim nor the task sets one, in milliseconds. If this is also `None`, the claim
+    /// lasts as long as the session.
     pub fallback: Option<u64>,
-    /// How long to wait for a task in milliseconds: 0 answers at once, none waits without limit.
+    /// How long to wait for a task, in milliseconds. 0 returns immediately, and `None` waits indefinitely.
     pub wait: Option<u64>,
 }
 
 impl ClaimTask {
-    /// Makes a claim for any task with any of the tags, waiting without limit.
+    /// Creates a request that waits indefinitely for a task with any of the given tags.
     #[must_use]
     pub fn new(mut tags: Vec<String>) -> Self {
         tags.sort();
@@ -67,9 +69,7 @@ impl Verb for ClaimTask {
     fn validate(&self) -> Result<()> {
         if let Some(id) = &self.id {
             IdPrefix::parse("id", id)?;
-            let alone = |field, given: String| {
-                Error::invalid(field, given, "none: a task given by its id is claimed without a wait")
-            };
+            let alone = |field, given: String| Error::invalid(field, given, "none when claiming a task by its ID");
             if !self.tags.is_empty() {
                 return Err(alone("tags", self.tags.join(", ")));
             }
@@ -86,16 +86,16 @@ impl Verb for ClaimTask {
     }
 }
 
-/// A claim, as the rules answer it. Later calls must present its token.
+/// A claim, as returned by the rules. Later calls must present its token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClaimRef {
-    /// The task's short id.
+    /// The task's short ID.
     pub key: String,
-    /// The attempt, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// The fencing token of the claim.
+    /// The claim's fencing token.
     pub token: Token,
-    /// The task, when it came along with the answer. Comparisons ignore it.
+    /// The task, if it was included in the reply. This is ignored when comparing claims.
     #[serde(skip)]
     pub claimed_task: Option<Box<ClaimedTask>>,
 }
@@ -108,24 +108,24 @@ impl PartialEq for ClaimRef {
 
 impl Eq for ClaimRef {}
 
-/// A task that comes along with the answer to its claim, so that the worker need not read it. The replay slot keeps the
-/// answer without the tasks, so a repeated request does not get them.
+/// A task that's included in the reply to its claim, which saves the worker a read. The replay slot stores the reply
+/// without it, so a repeated request won't include the task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimedTask {
-    /// The lease time of the claim.
+    /// The lease time when the task was claimed.
     pub now: LeaseMs,
     /// The task as it was claimed.
     pub task: TaskRecord,
 }
 
 impl ClaimedTask {
-    /// Decodes what has come along with an answer: the time, and the tasks in the order of their claims.
+    /// Decodes a reply's extra data: the time, followed by the tasks in the order they were claimed.
     pub fn read(more: &[u8]) -> Result<Vec<Self>> {
         let (now, tasks): (LeaseMs, Vec<TaskRecord>) = decode(&[&head(2)[..], more].concat(), "claimed tasks")?;
         Ok(tasks.into_iter().map(|task| Self { now, task }).collect())
     }
 
-    /// Adds to each claim of an answer the task that has come along.
+    /// Attaches each included task to the corresponding claim.
     pub(super) fn attach<'a>(claims: impl IntoIterator<Item = &'a mut ClaimRef>, more: &[u8]) -> Result<()> {
         for (claim, task) in claims.into_iter().zip(Self::read(more)?) {
             claim.claimed_task = Some(Box::new(task));
@@ -141,20 +141,20 @@ impl ClaimedTask {
 pub enum Claim {
     /// The caller has claimed the task.
     Claimed(ClaimRef),
-    /// Nothing matches; the request waits under this ticket.
+    /// No task matches yet, so the request is waiting in the queue.
     Queued {
         /// The ticket to confirm with after a wake-up.
         ticket: Ticket,
-        /// Milliseconds until `tick` may help; none: nothing is due.
+        /// Milliseconds until a `tick` could change the outcome, or `None` if nothing is scheduled.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         tick_in: Option<u64>,
     },
-    /// Nothing matches and the request did not want to wait.
+    /// No task matches, and the request didn't ask to wait.
     Nothing {
-        /// Tasks that are pending but do not match.
+        /// The number of pending tasks that don't match.
         pending: u64,
     },
-    /// The ticket is gone: it waited too long, or its session ended.
+    /// The ticket is no longer valid, because the wait timed out or the session ended.
     Lapsed {
         /// The ticket.
         ticket: Ticket,
@@ -170,7 +170,7 @@ impl Claim {
     }
 }
 
-/// Confirms the claim of the task that a wake-up announced.
+/// Confirms the claim on a task that was offered in a wake-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfirmTask {
     /// The ticket from [`Claim::Queued`].
@@ -190,12 +190,12 @@ impl Verb for ConfirmTask {
     }
 }
 
-/// Undoes a claim that its caller has given up.
+/// Undoes a claim that the caller has abandoned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WithdrawTask {
-    /// The request number of the claim, of the same client.
+    /// The claim's request number. It must come from the same client.
     pub request: RequestNo,
-    /// The request number of a confirm of its ticket that may be under way.
+    /// The request number of a confirm for the same ticket, if one may be in flight.
     pub confirm: Option<RequestNo>,
 }
 
@@ -211,7 +211,7 @@ impl Verb for WithdrawTask {
 /// The outcome of a withdrawal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Withdrawn {
-    /// The task that went back to its queue.
+    /// The task that was returned to the queue, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
 }

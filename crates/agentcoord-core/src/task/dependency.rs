@@ -7,21 +7,21 @@ use crate::table::{Counts, Entry, Keyed, Record, Table, index, record};
 use crate::words::words;
 
 words! {
-    /// The state of a dependency. It follows the state of the task that is waited for.
+    /// The state of a dependency, which follows the status of the task being waited for.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     DependencyState::word {
-        /// The task has not ended.
+        /// The task hasn't finished yet.
         Open = "open",
-        /// The task has ended without being completed. It may be redriven.
+        /// The task finished without completing. It can still be retried.
         Lost = "lost",
-        /// The task is completed.
+        /// The task has completed.
         Done = "done",
     }
 }
 
 impl DependencyState {
-    /// Derives the state of the dependencies on a task in this state.
+    /// Returns the state of a dependency on a task with this status.
     #[must_use]
     pub fn of(status: TaskStatus) -> Self {
         match status {
@@ -39,19 +39,19 @@ impl DependencyState {
 /// A task that another one depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dependency {
-    /// Its short id.
+    /// Its short ID.
     pub key: String,
-    /// Its state; none: it does not exist any more.
+    /// Its status, or `None` if it has been deleted.
     pub status: Option<TaskStatus>,
     /// The state of the dependency.
     pub state: DependencyState,
 }
 
-/// A task that ended without being completed, and the blocked tasks that can't start because of it.
+/// A task that finished without completing, and the blocked tasks that can't start because of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Blocker {
-    /// Its short id.
+    /// Its short ID.
     pub key: String,
     /// The task, or `None` if it has been deleted.
     pub task: Option<TaskRecord>,
@@ -71,12 +71,12 @@ pub struct Dependent {
 }
 
 record! {
-    /// A dependency of a task on another one.
+    /// One task's dependency on another.
     DependencyRecord { dependency: String, dependent: String, state: DependencyState; }
 }
 
 impl DependencyRecord {
-    /// Makes the key of a dependency of one task on another. There is one for each pair.
+    /// Returns the key of the record for this pair of tasks.
     #[must_use]
     pub fn key(dependency: &str, dependent: &str) -> String {
         format!("{dependency}/{dependent}")

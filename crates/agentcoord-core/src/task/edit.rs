@@ -21,7 +21,7 @@ use crate::{check, limits};
 #[non_exhaustive]
 #[must_use]
 pub struct EditTask {
-    /// The task's full id, which its description is stored under.
+    /// The task's full ID, which its description is stored under.
     pub id: Id,
     /// The new title.
     pub title: Option<String>,

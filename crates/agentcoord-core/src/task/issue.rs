@@ -1,26 +1,26 @@
-//! Issues of a tracker, such as that of GitHub, from which tasks come.
+//! Issues that were imported as tasks from a tracker such as GitHub.
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::Id;
 
-/// The issue that a task comes from, as the last import has seen it.
+/// The issue that a task comes from, as of the last import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issue {
     /// Its number in the tracker.
     pub number: u32,
-    /// The repository of the tracker, such as `github.com/ann/shop`; none when the import did not name it.
+    /// The issue's repository, such as `github.com/ann/shop`, or `None` if the import didn't specify one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
     /// Whether it was closed.
     pub closed: bool,
-    /// The digest of what the task has from it.
+    /// A digest of the content that the task took from the issue.
     pub digest: String,
 }
 
 impl Issue {
-    /// Computes the id of an issue's task. It follows from the number, so all imports of an issue mean one task, and no
-    /// index is needed to find it.
+    /// Returns the ID of an issue's task. It's derived from the issue number, so every import of an issue maps to the
+    /// same task, and finding that task doesn't need an index.
     #[must_use]
     pub fn task_id(number: u32) -> Id {
         let digits = crate::op::sha256(format!("issue/{number}").as_bytes());

@@ -1,4 +1,4 @@
-//! Records of tasks.
+//! Stored records for tasks.
 
 use super::{Backoff, Issue, TaskStatus};
 use crate::ids::{Id, Ticket, Token};
@@ -7,92 +7,92 @@ use crate::table::{Counts, Entry, Record, Table, index, pad, record, words};
 use crate::time::{LeaseMs, WallMs};
 
 record! {
-    /// A task. The fields from `session` to `deadline` are set while it is claimed.
+    /// A task. The fields from `session` to `deadline` are set while it's claimed.
     #[derive(Default)]
     TaskRecord {
-        /// Its id.
+        /// Its ID.
         id: Id,
-        /// One line.
+        /// A one-line title.
         title: String,
-        /// Its state.
+        /// Its status.
         status: TaskStatus,
-        /// 1 to 5.
+        /// Its priority, from 1 to 5.
         priority: u8,
-        /// Its place among all tasks of one priority.
+        /// Its position among tasks with the same priority.
         seq: u64,
-        /// What it is about.
+        /// Its tags.
         tags: Vec<String>,
-        /// Capabilities it requires.
+        /// The capabilities it requires.
         requires: Vec<String>,
-        /// Attempts so far.
+        /// The number of attempts so far.
         attempt: u32,
-        /// Attempts allowed.
+        /// The maximum number of attempts.
         max_attempts: u32,
-        /// How many workers were lost during its attempts.
+        /// The number of times it has lost its worker.
         crashes: u32,
         /// The agent or person that created it.
         created_by: String,
         /// When it was created.
         created_at: WallMs;
-        /// The lease of its claims in milliseconds, unless a claim has its own.
+        /// The lease for claims that don't set their own, in milliseconds.
         lease: u64,
         /// The claiming session.
         session: Id,
-        /// The claiming agent, by key. A finished task keeps that of its last claim.
+        /// The claiming agent's key. A finished task keeps the one from its last claim.
         agent: String,
-        /// The claiming agent's name. A finished task keeps that of its last claim.
+        /// The claiming agent's name. A finished task keeps the one from its last claim.
         name: String,
-        /// The fencing token of the claim.
+        /// The claim's fencing token.
         token: Token,
-        /// The ticket of the claim. Its holder is notified under it when the claim ends.
+        /// The claim's ticket, which is used to notify the holder when it loses the claim.
         ticket: Ticket,
         /// When it was claimed.
         claimed_at: WallMs,
-        /// Deadline of the claim.
+        /// The claim's deadline.
         deadline: LeaseMs,
-        /// When it came to a final state.
+        /// When it finished.
         completed_at: WallMs;
-        /// Set while the claim is not confirmed: the time until which it may be.
+        /// The deadline for confirming the claim. Only set until it's confirmed.
         offer: LeaseMs,
-        /// Set while the task is still to be offered to waiting claims: the index position to go on from.
+        /// The index position to resume from. Only set while the task has yet to be offered to waiting claims.
         search: String,
-        /// Idempotency key of its creation.
+        /// The idempotency key it was created with.
         key: String,
-        /// Whether a description is stored beside it.
+        /// Whether it has a description blob.
         has_description: bool,
-        /// Whether a payload is stored beside it.
+        /// Whether it has a payload blob.
         has_payload: bool,
-        /// Whether a result is stored beside it.
+        /// Whether it has a result blob.
         has_result: bool,
         /// Whether it depends on other tasks.
         has_dependencies: bool,
         /// The last error.
         error: String,
-        /// Last progress note.
+        /// The last progress note.
         note: String,
-        /// Last progress in per cent.
+        /// The last reported progress, as a percentage.
         percent: u8,
-        /// The pauses after failures; none: the default.
+        /// The delays between retries. If `None`, the default applies.
         backoff: Backoff,
-        /// The wall time before which it cannot be claimed.
+        /// The earliest wall time at which it can be claimed.
         not_before: WallMs,
-        /// The next attempt after a failure.
+        /// When it will be retried after a failure.
         retry_at: LeaseMs,
-        /// How many records of failed and lost attempts it has.
+        /// The number of records it has for failed and lost attempts.
         failed_attempts: u32,
-        /// How many dependencies are not completed yet.
+        /// The number of dependencies that haven't completed yet.
         waits_for: u32,
-        /// How many of them ended without being completed. Unless they are redriven, the task stays blocked.
+        /// How many of those finished without completing. The task stays blocked unless they're retried.
         lost: u32,
-        /// Set while some dependents are still to be updated to the state of the task.
+        /// Set while some dependents haven't yet been updated with this task's status.
         dependents_due: LeaseMs,
-        /// The paths that the work on it will change, sorted. Without them it is claimed in its turn.
+        /// The paths that the work will change, sorted. A task without any is always claimed in queue order.
         touches: Vec<LockPath>,
-        /// How often a claim has preferred a younger task because others used these paths.
+        /// How many times a claim has skipped it for a newer task, because these paths were in use.
         passed_over: u32,
-        /// The issue that it comes from.
+        /// The issue it comes from.
         issue: Issue,
-        /// The name of its description among its texts, if that was changed; none: `description`.
+        /// The name of the blob that holds its description, if that has been edited. Defaults to `description`.
         text: String
     }
 }
@@ -102,7 +102,7 @@ impl TaskRecord {
         self.text.as_deref().unwrap_or("description")
     }
 
-    /// Makes the place in a queue: priority 5 first, then first in first out.
+    /// Returns the task's sort key in a queue: highest priority first, then first in, first out.
     #[must_use]
     pub fn order(&self) -> String {
         format!("{}{}", 5u8.saturating_sub(self.priority), pad(self.seq))
@@ -110,7 +110,7 @@ impl TaskRecord {
 }
 
 impl TaskStatus {
-    /// Finds the counter of the tasks in this state.
+    /// Returns the counter for tasks with this status.
     pub fn counter(self, counts: &mut Counts) -> &mut i64 {
         match self {
             Self::Blocked => &mut counts.blocked,
@@ -126,7 +126,7 @@ impl TaskStatus {
     }
 }
 
-/// Lists the queues or lines of some tags; the empty tag stands for all tasks, or any.
+/// Returns the tags whose queues a waiter belongs in. With no tags, that's the empty tag, which matches any task.
 fn any_of(tags: &[String]) -> impl Iterator<Item = &str> {
     std::iter::once("")
         .filter(|_| tags.is_empty())
@@ -160,7 +160,7 @@ impl Record for TaskRecord {
         }
         if self.status == TaskStatus::Scheduled {
             match (self.retry_at, self.not_before) {
-                // A pause is only kept when the start time has come.
+                // A retry delay is only ever set once the start time has passed.
                 (Some(at), _) => out.push(index::due(at, Table::Task, key)),
                 (None, Some(at)) => out.push(index::calendar(at, Table::Task, key)),
                 (None, None) => {}
@@ -177,9 +177,11 @@ impl Record for TaskRecord {
 }
 
 record! {
-    /// A request that waits for a task. `capabilities` are those of the agent at the time of the request, sorted. With
-    /// `offered` it has been assigned that task and must confirm. With `away` it has missed one. Either way it stands
-    /// in no line.
+    /// A request that's waiting for a task.
+    ///
+    /// `capabilities` is a sorted copy of the agent's capabilities at the time of the request. `offered` is a task that
+    /// it has been offered and must confirm, and `away` means that it missed an offer. In both cases, it's no longer in
+    /// any queue.
     TaskTicketRecord {
         seq: u64, session: Id, agent: String, name: String, tags: Vec<String>, capabilities: Vec<String>, since: WallMs;
         lease: u64, deadline: LeaseMs, offered: String, away: bool, fallback: u64
@@ -187,7 +189,7 @@ record! {
 }
 
 impl TaskTicketRecord {
-    /// Checks whether a task that becomes ready may be assigned to it.
+    /// Returns whether the request can be offered a task that becomes ready.
     #[must_use]
     pub fn is_in_line(&self) -> bool {
         self.offered.is_none() && self.away != Some(true)
@@ -202,14 +204,14 @@ impl Record for TaskTicketRecord {
         if self.is_in_line() {
             let capabilities = words(&self.capabilities);
             for tag in any_of(&self.tags) {
-                // A task that requires nothing finds the longest-waiting claim here, in one scan for all capabilities.
+                // This lets a task with no requirements find the longest-waiting claim in a single scan.
                 out.push(index::wanted(tag, "", self.seq, key));
                 if !capabilities.is_empty() {
                     out.push(index::wanted(tag, &capabilities, self.seq, key));
                 }
             }
         }
-        // An offer that comes in the last moment of the wait still counts.
+        // An offer that arrives just before the timeout still counts.
         if let Some(at) = self.deadline.filter(|_| self.offered.is_none()) {
             out.push(index::due(at, Table::TaskTicket, key));
         }
@@ -225,15 +227,15 @@ impl Record for TaskTicketRecord {
 record! {
     /// A failed or lost attempt.
     FailedAttemptRecord {
-        /// When.
+        /// When it failed.
         at: WallMs,
-        /// Which attempt.
+        /// The attempt number.
         attempt: u32,
-        /// Why.
+        /// Why it failed.
         reason: String;
-        /// Whether its worker was lost. Otherwise the worker reported the failure.
+        /// Whether the worker was lost, as opposed to reporting the failure itself.
         crashed: bool,
-        /// The agent, by key.
+        /// The agent's key.
         agent: String,
         /// The agent's name.
         name: String
@@ -241,7 +243,7 @@ record! {
 }
 
 impl FailedAttemptRecord {
-    /// Makes the key of a task's failed attempt `number`, from 1.
+    /// Returns the key of a task's failed attempt. Numbers start at 1.
     #[must_use]
     pub fn key(task: &str, number: u32) -> String {
         format!("{task}/{number}")

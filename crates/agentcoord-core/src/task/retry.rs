@@ -1,4 +1,4 @@
-//! Failed and lost attempts, and what follows them.
+//! Failing and retrying tasks.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,30 +12,30 @@ use crate::{check, limits};
 /// Reports that an attempt failed.
 ///
 /// # Behavior
-/// - `failed_task_is_retried_until_attempts_are_used_up`, each time after a longer pause.
+/// - `failed_task_is_retried_until_attempts_are_used_up`, with a longer delay each time.
 /// - `every_attempts_reason_is_kept`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailTask {
-    /// The task's short id.
+    /// The task's short ID.
     pub key: String,
-    /// The token of the claim.
+    /// The claim's token.
     pub token: Token,
-    /// Why.
+    /// Why the attempt failed.
     pub reason: String,
-    /// Whether another attempt may help.
+    /// Whether the task is worth retrying.
     pub retry: bool,
-    /// The place of the next pause in its random range, 0 to 1,000. [`FailTask::new`] fills it, because rules make no
-    /// random numbers.
+    /// A random number from 0 to 1,000 that determines the jitter of the retry delay. [`FailTask::new`] picks it,
+    /// because the rules can't generate random numbers.
     pub chance: u32,
-    /// The audit entry that is written when this failure ends the task.
+    /// The audit entry to write if the task won't be retried.
     pub audit: String,
 }
 
 impl FailTask {
-    /// Makes a failure; `audit` is the audit entry for the case that it ends the task.
+    /// Creates a failure report. `audit` is the audit entry to write if the task won't be retried.
     #[must_use]
     pub fn new(key: String, token: Token, reason: String, retry: bool, audit: String) -> Self {
-        // The first digits of a random id are random, so no other source is needed.
+        // The leading digits of a UUID are random, so we don't need another source of randomness.
         let digits = u32::from_str_radix(&Id::random().as_str()[..8], 16).unwrap_or_default();
         let chance = (u64::from(digits) * u64::from(CHANCES + 1)) >> 32;
         Self {
@@ -61,7 +61,7 @@ impl Verb for FailTask {
     }
 }
 
-/// Puts a failed, cancelled or dead task back into its queue, with all its attempts renewed.
+/// Retries a failed, cancelled or dead task by returning it to the queue with a fresh set of attempts.
 ///
 /// It also frees a blocked task from lost dependencies that have been deleted, since those can never be retried. Only
 /// earlier releases delete a task that others are waiting for.
@@ -70,7 +70,7 @@ impl Verb for FailTask {
 /// - `stall_counter_starts_anew_after_a_redrive`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedriveTask {
-    /// The task, as typed.
+    /// The task's ID, as the user typed it.
     pub key: String,
 }
 

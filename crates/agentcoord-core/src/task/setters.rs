@@ -1,4 +1,4 @@
-//! The setters of [`NewTask`]. Values are validated when the task is created.
+//! Builder methods for [`NewTask`]. Values are validated when the task is created.
 
 use std::time::{Duration, SystemTime};
 
@@ -19,10 +19,10 @@ impl NewTask {
     /// Sets the data for the worker, which is stored as JSON.
     ///
     /// # Errors
-    /// `Invalid` for a value that JSON can't represent.
+    /// Returns `Invalid` if the value can't be represented as JSON.
     pub fn payload(mut self, payload: impl Serialize) -> Result<Self> {
         let json = serde_json::to_string(&payload)
-            .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be written as JSON"))?;
+            .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be serialized as JSON"))?;
         self.payload = Some(json);
         Ok(self)
     }
@@ -84,7 +84,8 @@ impl NewTask {
         self
     }
 
-    /// Sets how long a claim on the task lasts unless it's extended. By default, it lasts as long as the worker's session.
+    /// Sets how long a claim on the task lasts unless it's extended. By default, it lasts as long as the worker's
+    /// session.
     #[must_use]
     pub fn lease(mut self, lease: Duration) -> Self {
         self.lease = Some(millis(lease));
@@ -113,7 +114,7 @@ impl NewTask {
     }
 }
 
-/// Any time before 1970 has passed just as surely as 1970 has.
+/// Clamps times before 1970 to 0, since they're in the past either way.
 fn unix_millis(time: SystemTime) -> u64 {
     time.duration_since(SystemTime::UNIX_EPOCH).map_or(0, millis)
 }

@@ -1,4 +1,4 @@
-//! Work that was done outside of the queue.
+//! Completing tasks whose work was done outside the queue.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,13 +9,13 @@ use crate::ids::IdPrefix;
 use crate::limits;
 use crate::op::Verb;
 
-/// Completes a task that no agent has begun, because its work was done elsewhere.
+/// Completes a task that no agent has started, because its work was done elsewhere.
 ///
 /// # Behavior
 /// - `a_settled_task_releases_what_waits_for_it`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettleTask {
-    /// The task's id, as typed.
+    /// The task's ID, as the user typed it.
     pub key: String,
     /// Where or how it was done.
     pub note: Option<String>,

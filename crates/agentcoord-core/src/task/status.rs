@@ -1,4 +1,4 @@
-//! The states of a task, as values and words.
+//! Task statuses and their names.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,40 +7,40 @@ use crate::error::Result;
 use crate::words::words;
 
 words! {
-    /// The states of a task. A task is in exactly one.
+    /// The status of a task.
     #[derive(Default, Hash, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     TaskStatus::word, ALL {
-        /// Waits for other tasks.
+        /// Waiting for other tasks.
         Blocked = "blocked",
-        /// Waits for a time.
+        /// Waiting for its start time or its next retry.
         Scheduled = "scheduled",
         /// Ready to be claimed.
         #[default]
         Pending = "pending",
         /// Claimed by an agent.
         Claimed = "claimed",
-        /// Claimed, and the claimer reported that work has begun.
+        /// Claimed, and the worker has reported that it has started.
         InProgress = "in_progress",
         /// Done.
         Completed = "completed",
-        /// The worker reported that it cannot be done.
+        /// The worker reported that it can't be done.
         Failed = "failed",
         /// Cancelled.
         Cancelled = "cancelled",
-        /// Attempts or crashes are used up.
+        /// Out of attempts, or has lost its worker too many times.
         Dead = "dead",
     }
 }
 
 impl TaskStatus {
-    /// Checks whether the state ends a task, unless the task is redriven.
+    /// Returns whether this is a terminal status, which a task only leaves if it's explicitly retried.
     #[must_use]
     pub fn is_final(self) -> bool {
         matches!(self, Self::Completed | Self::Failed | Self::Cancelled | Self::Dead)
     }
 
-    /// Reads a word. The error lists all states.
+    /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
         check::word("status", word, &Self::ALL, Self::word)
     }

@@ -1,4 +1,4 @@
-//! Ends of several tasks and claims of the next ones, in one step.
+//! Finishing several tasks and claiming the next ones in a single step.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,39 +9,39 @@ use crate::error::{Refusal, Result};
 use crate::limits;
 use crate::op::{Blob, Verb};
 
-/// Ends tasks and claims the next ones. For many tasks, this costs less than half as much as separate steps.
+/// Finishes a batch of tasks and claims the next ones. For large batches, this more than halves the cost per task.
 ///
 /// # Behavior
-/// - `a_turn_ends_and_claims_tasks_in_one_step`, and a repeated turn returns the first answer.
-/// - `a_refused_end_changes_nothing_and_stops_no_other`: each end has its own answer.
+/// - `a_turn_ends_and_claims_tasks_in_one_step`, and repeating it returns the original reply.
+/// - `a_refused_end_changes_nothing_and_stops_no_other`: each task gets its own result.
 /// - `a_turn_without_an_end_that_counts_claims_nothing`.
 /// - `a_turn_claims_the_best_tasks_in_order`, at most as many as it asks for. It never waits.
-/// - `tasks_of_one_turn_touch_different_files`, if there are such tasks: a process may work on all of them at once.
-/// - `an_end_counts_though_the_claim_of_its_turn_is_too_complex`: then nothing is claimed.
+/// - `tasks_of_one_turn_touch_different_files`, where possible, because a process may work on all of them at once.
+/// - `an_end_counts_though_the_claim_of_its_turn_is_too_complex`: in that case, nothing is claimed.
 /// - `a_search_for_many_tasks_counts_each_that_it_reads`, so a turn for fewer tasks can succeed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnTasks {
-    /// The tasks that end, in order; at most [`limits::TURN`].
+    /// The tasks to finish, in order. There can be at most [`limits::TURN`].
     pub ends: Vec<EndTask>,
-    /// What to claim after that.
+    /// What to claim afterward.
     pub claim: Option<NextTasks>,
 }
 
-/// How a task ends.
+/// How an attempt turned out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EndTask {
-    /// It is completed.
+    /// The task was completed.
     Complete(CompleteTask),
-    /// Its attempt has failed.
+    /// The attempt failed.
     Fail(FailTask),
 }
 
 impl EndTask {
-    /// Checks the input, as the verb of this end does.
+    /// Validates the input in the same way as the corresponding verb.
     ///
     /// # Errors
-    /// `Invalid`.
+    /// Returns `Invalid` if a field is invalid.
     pub fn validate(&self) -> Result<()> {
         match self {
             Self::Complete(body) => body.validate(),
@@ -49,7 +49,7 @@ impl EndTask {
         }
     }
 
-    /// Measures its result in bytes; 0 without one.
+    /// Returns the size of the result in bytes, or 0 if there isn't one.
     #[must_use]
     pub fn result_bytes(&self) -> usize {
         match self {
@@ -59,19 +59,19 @@ impl EndTask {
     }
 }
 
-/// Claims of the best matching tasks.
+/// A request to claim several of the best matching tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextTasks {
     /// As in [`ClaimTask`].
     pub tags: Vec<String>,
     /// As in [`ClaimTask`].
     pub lease: Option<u64>,
-    /// How many tasks to claim at most; no more than [`limits::TURN`].
+    /// The maximum number of tasks to claim, up to [`limits::TURN`].
     pub most: usize,
 }
 
 impl NextTasks {
-    /// Makes the claim of at most so many tasks with any of the tags.
+    /// Creates a request for up to `most` tasks with any of the given tags.
     #[must_use]
     pub fn new(tags: Vec<String>, most: usize) -> Self {
         Self {
@@ -107,11 +107,11 @@ impl Verb for TurnTasks {
     }
 }
 
-/// The outcome of a turn.
+/// The outcome of a [`TurnTasks`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turned {
-    /// The answer to each end, in order.
+    /// The result for each entry in the request's `ends`, in order.
     pub ends: Vec<Result<TaskChanged, Refusal>>,
-    /// The claimed tasks, the best first. All these claims have the ticket of the request.
+    /// The claimed tasks, best match first. They all share the request's ticket.
     pub claims: Vec<ClaimRef>,
 }

@@ -1,4 +1,4 @@
-//! Changing what a task is about.
+//! Replacing a task's descriptive fields.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb};
 use crate::{check, limits};
 
-/// Changes the title, the tags, the description and the issue of a task in any state.
+/// Replaces the title, tags, description and issue of a task in any state.
 ///
 /// This replaces all four. To change only some of them, use [`EditTask`](super::EditTask).
 ///
@@ -18,25 +18,25 @@ use crate::{check, limits};
 /// - `a_task_that_gets_a_tag_goes_to_the_agent_that_waits_for_it`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTask {
-    /// The task's id, as typed.
+    /// The task's ID, as the user typed it.
     pub key: String,
-    /// The task's full id: the description is stored under it.
+    /// The task's full ID, which its description is stored under.
     pub id: Id,
     /// The new title.
     pub title: String,
     /// The new tags, sorted.
     pub tags: Vec<String>,
-    /// The issue that it comes from.
+    /// The issue it comes from.
     pub issue: Option<Issue>,
-    /// The name of the new description among the task's texts. A stored text never changes, so each has its own name.
+    /// The name that the new description is stored under. Blobs are immutable, so each description needs its own name.
     pub text: Option<String>,
-    /// The new description; stored as a blob.
+    /// The new description, which is stored as a blob.
     #[serde(skip)]
     pub description: Option<String>,
 }
 
 impl UpdateTask {
-    /// Makes the request that turns a task into what this one would be if it were created.
+    /// Creates a request that updates an existing task to match `task`.
     #[must_use]
     pub fn new(key: String, task: NewTask) -> Self {
         let NewTask {

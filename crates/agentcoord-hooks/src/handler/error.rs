@@ -156,8 +156,8 @@ mod tests {
     #[test]
     fn message_mentions_each_cause_once() {
         for (reason, expected) in [
-            ("cannot write", "engine failure: cannot write: disk full"),
-            ("the disk full error", "engine failure: the disk full error"),
+            ("cannot write", "backend failure: cannot write: disk full"),
+            ("the disk full error", "backend failure: the disk full error"),
         ] {
             let error = HookError::from(CallerError::Backend(Error::backend(reason, "disk full")));
 
