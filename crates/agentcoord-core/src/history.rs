@@ -1,7 +1,10 @@
 //! History retention: the request that deletes the oldest finished records.
 
+mod outcome;
+
 use serde::{Deserialize, Serialize};
 
+pub use self::outcome::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::error::Result;
 use crate::op::Verb;
 use crate::{check, limits};

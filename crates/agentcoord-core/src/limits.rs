@@ -79,6 +79,12 @@ pub const EVENT_WINDOW: u64 = 100_000;
 pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
 /// Maximum finished records kept of each kind (`retained` setting).
 pub const RETAINED: u64 = 100_000;
+/// How long an agent's latest outcome, such as a refused edit, is remembered in order to spot repeats.
+pub const OUTCOME_TTL: u64 = 3_600_000; // ms
+/// Identical refusals in a row that are added to the event log. Further repeats are dropped.
+pub const OUTCOME_REPEATS: u32 = 20;
+/// Longest description of an outcome.
+pub const OUTCOME_BYTES: usize = 32_768; // bytes
 
 // Redis
 

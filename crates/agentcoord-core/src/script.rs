@@ -365,6 +365,8 @@ mod tests {
             ("WORK_PER_STEP", limits::WORK_PER_STEP as u64),
             ("DEPENDENCIES", limits::DEPENDENCIES as u64),
             ("PRUNE_READS", limits::PRUNE_READS as u64),
+            ("OUTCOME_TTL", limits::OUTCOME_TTL),
+            ("OUTCOME_REPEATS", limits::OUTCOME_REPEATS.into()),
             ("SEAL_RUN", limits::SEAL_RUN),
             ("HASH_DIGITS", crate::audit::chain::HASH_DIGITS as u64),
             ("SEEKS_PER_STEP", limits::SEEKS_PER_STEP as u64),

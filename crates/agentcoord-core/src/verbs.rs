@@ -51,6 +51,7 @@ macro_rules! with_all_verbs {
             approval/consume: ConsumeApproval,
             audit/append: AppendAudit,
             audit/seal: SealAudit,
+            history/record: RecordOutcome,
             history/prune: PruneHistory (allow_oom),
             request/void: VoidRequest,
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use agentcoord_core::Result;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::mode::{ModeRow, ModeWord};
+use agentcoord_core::record::Event;
 use agentcoord_core::snapshot::Snapshot;
 
 use crate::ipc::fair_file_lock::FairFileLock;
@@ -123,6 +124,11 @@ impl Namespace {
     /// Returns the last event in the database, whether SQLite is the active backend or a replica of Redis.
     pub fn csn(&self) -> Result<Csn> {
         Ok(self.database().reader()?.state()?.csn)
+    }
+
+    /// Reads up to `limit` events after `after` from the database, whichever backend is active.
+    pub fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
+        self.database().reader()?.events(after, limit)
     }
 
     /// Returns the number of stored records.

@@ -112,6 +112,8 @@ pub mod location;
 #[doc(hidden)]
 pub mod outage;
 #[doc(hidden)]
+pub mod outcome;
+#[doc(hidden)]
 pub mod priority;
 #[doc(hidden)]
 pub mod private_file;

@@ -40,6 +40,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("agentcoord-plan", &["agentcoord"]),
+    ("agentcoord-history", &["agentcoord"]),
     (
         "agentcoord-hooks",
         &[
@@ -70,6 +71,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-caller",
             "agentcoord-commit",
             "agentcoord-git",
+            "agentcoord-history",
             "agentcoord-hooks",
             "agentcoord-http",
             "agentcoord-land",

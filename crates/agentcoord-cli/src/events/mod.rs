@@ -3,9 +3,7 @@
 mod follow;
 mod formatter;
 mod name_cache;
-mod records;
 mod sentences;
 
 pub(crate) use self::follow::{next_event, print_events, retry_while_unavailable};
 pub(crate) use self::formatter::{Description, EventFormatter};
-pub(crate) use self::records::written_records;

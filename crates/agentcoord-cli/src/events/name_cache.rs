@@ -7,8 +7,8 @@ use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{Event, LockRecord, SessionRecord};
 use agentcoord::core::table::Table;
+use agentcoord_history::records::written_records;
 
-use super::records::written_records;
 use crate::context::Context;
 use crate::error::CliError;
 

@@ -8,9 +8,9 @@ use agentcoord::core::record::{
 };
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
+use agentcoord_history::records::{deleted_keys, reply, written_records};
 
 use super::name_cache::{NameCache, join_paths};
-use super::records::{deleted_keys, reply, written_records};
 use crate::output::text::shorten_principal;
 
 /// Describes what `actor` did and what followed from it. Internal events have no description.

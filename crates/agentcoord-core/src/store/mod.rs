@@ -8,6 +8,7 @@ mod approval;
 mod audit;
 mod backlog;
 mod board;
+mod history;
 mod inbox;
 mod lock;
 mod pending;

@@ -25,6 +25,7 @@ pub mod outcomes;
 pub mod overlaps;
 pub mod owners;
 pub mod people;
+pub mod recording;
 pub mod requests;
 pub mod retries;
 pub mod snoozing;

@@ -347,6 +347,7 @@ impl Generator {
             76..84 => self.board(),
             84..96 => self.approvals(),
             96..97 => self.prune(),
+            98..99 => self.record_outcome(),
             97..98 => self.void(),
             _ => self.audit(),
         }

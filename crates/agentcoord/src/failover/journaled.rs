@@ -293,7 +293,19 @@ impl Engine for JournaledEngine {
             self.catch_up_to(last.csn).await?;
         }
         self.serving()?;
-        logged.iter().map(Logged::event).collect()
+
+        let recent: Vec<Event> = logged.iter().map(Logged::event).collect::<Result<_>>()?;
+        let first_in_redis = recent.first().map(|event| event.csn);
+        if first_in_redis == Some(Csn(after.0.saturating_add(1))) {
+            return Ok(recent);
+        }
+
+        // A failback copies the state to Redis but not the log, so the earlier events are only in the replica.
+        let mut events = self.host.namespace().events(after, limit)?;
+        events.retain(|event| first_in_redis.is_none_or(|first| event.csn < first));
+        events.extend(recent);
+        events.truncate(limit);
+        Ok(events)
     }
 }
 

@@ -3,11 +3,12 @@
 use agentcoord::core::ids::Csn;
 use agentcoord::core::lock::{LockPath, LockRecord};
 use agentcoord::core::record::Event;
+use agentcoord_history::records::written_records;
 
 use super::entry::Entry;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events::{Description, EventFormatter, written_records};
+use crate::events::{Description, EventFormatter};
 use crate::output::Stamp;
 
 /// How many events to read at a time.

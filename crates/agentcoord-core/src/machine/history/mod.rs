@@ -1,9 +1,11 @@
 //! The rule that deletes old finished records, oldest first, along with everything that belongs only to them.
 
 mod cutoff;
+mod outcome;
 mod tasks;
 
 use self::cutoff::Cutoff;
+pub(super) use self::outcome::record;
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;

@@ -5,7 +5,7 @@ use agentcoord::core::record::{Event, RingRecord};
 use agentcoord::core::table::{Keyed, Record};
 
 /// Decodes the records of type `T` that an event wrote.
-pub(crate) fn written_records<T: Record>(event: &Event) -> impl Iterator<Item = Keyed<T>> {
+pub fn written_records<T: Record>(event: &Event) -> impl Iterator<Item = Keyed<T>> {
     event
         .images
         .iter()
@@ -21,7 +21,7 @@ pub(crate) fn written_records<T: Record>(event: &Event) -> impl Iterator<Item = 
 }
 
 /// Lists the keys of the records of type `T` that an event deleted.
-pub(super) fn deleted_keys<T: Record>(event: &Event) -> impl Iterator<Item = &str> {
+pub fn deleted_keys<T: Record>(event: &Event) -> impl Iterator<Item = &str> {
     event
         .images
         .iter()
@@ -31,7 +31,8 @@ pub(super) fn deleted_keys<T: Record>(event: &Event) -> impl Iterator<Item = &st
 
 /// Reads what an event's request returned, from the replay slot that the event wrote. Returns `None` if the request was
 /// refused, or if it doesn't have the same kind of reply as `V`.
-pub(super) fn reply<V: Verb>(event: &Event) -> Option<V::Reply> {
+#[must_use]
+pub fn reply<V: Verb>(event: &Event) -> Option<V::Reply> {
     let key = RingRecord::key(&event.client, event.request);
     let slot = written_records::<RingRecord>(event).find(|slot| slot.key == key)?;
     answer::<V>(&slot.answer).ok()

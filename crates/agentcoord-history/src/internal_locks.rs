@@ -1,0 +1,11 @@
+//! Recognizes the locks that AgentCoord takes for itself, which would only clutter the story.
+
+/// Whether a lock is one that AgentCoord takes for itself while it lands, checks or commits.
+#[must_use]
+pub fn is_internal_lock(path: &str) -> bool {
+    is_merge_queue_lock(path) || matches!(path, "@check" | "@git/index")
+}
+
+pub(crate) fn is_merge_queue_lock(path: &str) -> bool {
+    path.starts_with("@land/")
+}

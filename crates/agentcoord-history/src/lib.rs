@@ -1,0 +1,13 @@
+//! Turns a workspace's event log into an account of what happened.
+//!
+//! [`History`] reads the events in a range of time, and folds them into a [`Timeline`] with one lane per agent. The cost
+//! depends on the number of events in the range, not on the length of the log.
+
+mod history;
+mod internal_locks;
+pub mod records;
+mod timeline;
+
+pub use history::History;
+pub use internal_locks::is_internal_lock;
+pub use timeline::{BackendSwitch, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -1,0 +1,12 @@
+//! The timeline: what each agent did, as spans of time.
+
+mod builder;
+mod locks;
+mod model;
+mod outcomes;
+mod sessions;
+mod spans;
+mod tasks;
+
+pub(crate) use builder::TimelineBuilder;
+pub use model::{BackendSwitch, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -1,0 +1,146 @@
+//! The types that make up a timeline. All the text in them comes from agents, so escape it before showing it.
+
+use agentcoord::core::time::WallMs;
+use agentcoord::outcome::{Landing, LandingResult, Refusal};
+
+/// What happened in a range of time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Timeline {
+    /// The start of the range.
+    pub since: WallMs,
+    /// The end of the range.
+    pub until: WallMs,
+    /// Set if events in the range have been pruned or lost. The timeline is only complete from this time on.
+    pub complete_since: Option<WallMs>,
+    /// One lane for each agent or person that did something, sorted by name.
+    pub lanes: Vec<Lane>,
+    /// The tasks that finished and the attempts that failed, oldest first.
+    pub tasks: Vec<TaskOutcome>,
+    /// The switches between Redis and SQLite, oldest first.
+    pub switches: Vec<BackendSwitch>,
+}
+
+/// What one agent or person did.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lane {
+    /// The agent or person, such as `agent:finch` or `human:ada`.
+    pub who: String,
+    /// Its spans, sorted by their start. They can overlap: a build, for example, runs during a task.
+    pub spans: Vec<Span>,
+}
+
+/// A stretch of time within the timeline's range. It may have no length.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Span {
+    /// When it began, or the start of the range if that's later.
+    pub start: WallMs,
+    /// When it ended, or the end of the range if it's still open.
+    pub end: WallMs,
+    /// Whether it's still in progress.
+    pub is_open: bool,
+    /// What was happening.
+    pub kind: SpanKind,
+}
+
+/// What an agent was doing during a span.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SpanKind {
+    /// It held the claim on a task.
+    Task {
+        /// The task's short ID.
+        id: String,
+        /// The task's title.
+        title: String,
+        /// How the attempt ended, or `None` if it's still running or the task was handed back.
+        result: Option<TaskResult>,
+    },
+    /// A coding agent was in the middle of a turn.
+    Active,
+    /// A coding agent had finished its turn.
+    Idle,
+    /// It held a lock on these paths that it had asked for. The locks that hooks take aren't included.
+    Lock(Vec<String>),
+    /// It was waiting.
+    Wait(Wait),
+    /// It was refused, and stayed blocked until the lock was released or it moved on to other work.
+    Blocked {
+        /// What was refused, and who was in the way.
+        refusal: Refusal,
+        /// How many times it tried.
+        attempts: u32,
+    },
+    /// This command held a build slot.
+    Build(String),
+    /// It ran the project's check outside the merge queue.
+    Check {
+        /// Why the check failed, or `None` if it passed.
+        failure: Option<String>,
+    },
+    /// Its branch was in the merge queue.
+    Landing {
+        /// The branch.
+        landing: Landing,
+        /// What became of it, or `None` if it's still queued or its process was killed.
+        result: Option<LandingResult>,
+    },
+}
+
+/// What an agent was waiting for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// A lock on these paths.
+    Lock(Vec<String>),
+    /// A task to claim.
+    Task,
+    /// A build slot for this command.
+    BuildSlot(String),
+    /// The landing of this branch.
+    Landing(String),
+    /// A decision on the approval with this description.
+    Approval(String),
+    /// A person's answer to this prompt in its terminal.
+    Prompt(String),
+}
+
+/// A task that finished, or an attempt at it that failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TaskOutcome {
+    /// When it happened.
+    pub at: WallMs,
+    /// The task's short ID.
+    pub id: String,
+    /// The task's title.
+    pub title: String,
+    /// The agent that had claimed it, such as `agent:finch`, if any.
+    pub who: Option<String>,
+    /// What happened.
+    pub result: TaskResult,
+}
+
+/// How a task or an attempt ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TaskResult {
+    /// The task was completed.
+    Completed,
+    /// The attempt failed, or its agent was lost.
+    Failed {
+        /// Why it failed.
+        reason: String,
+        /// Whether the task went back to the queue for another attempt.
+        will_retry: bool,
+    },
+    /// The task was cancelled.
+    Cancelled {
+        /// Who cancelled it, and why.
+        reason: String,
+    },
+}
+
+/// A failover or a failback.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackendSwitch {
+    /// When it happened.
+    pub at: WallMs,
+    /// Why it happened, in the audit log's words.
+    pub reason: String,
+}
