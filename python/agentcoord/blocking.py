@@ -56,14 +56,14 @@ T = TypeVar("T")
 class CoordinationClient:
     """An agent's session in a workspace.
 
-    It may be used from all threads of its process. It ends with the `with` block, with `close`,
-    or with the process; its locks are then released, and its tasks return to the queue.
+    All threads in a process can share one session. It ends when the `with` block exits, you call
+    `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
     """
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
         self.name = session.name
-        """The agent's name: the requested one, with a number when it was taken."""
+        """The agent's name. If the name you asked for was taken, it has a number appended."""
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
         self.board = Board(session)
@@ -89,14 +89,15 @@ class CoordinationClient:
     ) -> CoordinationClient:
         """Opens a session.
 
-        Without Redis, the agents of this host share an embedded file. `redis_url`, `backend`, `namespace` and
-        `state_dir` have the defaults of the command `agentcoord`: its variables, such as `AGENTCOORD_REDIS_URL`.
+        Without Redis, the agents on this machine share a SQLite database. `redis_url`, `backend`, `namespace` and
+        `state_dir` default to the environment variables that the `agentcoord` command reads, such as
+        `AGENTCOORD_REDIS_URL`.
 
         With `use_settings=True`, the session also follows the approved settings in `.agentcoord/config.toml` and your
         own settings file, as the command and the hooks do. Explicit arguments take precedence.
 
         `approvers` is an SSH allowed signers file. With it, `Approval.wait` only counts votes that are signed by those
-        keys, other than the ones in `revoked_approvers`.
+        keys, except for any in `revoked_approvers`.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
         default = no_variable if use_settings else variable
@@ -119,7 +120,7 @@ class CoordinationClient:
         return cls(keep(run(call)))
 
     def close(self) -> None:
-        """Ends the session, and waits for that. Does nothing in a forked process."""
+        """Closes the session, and waits until that's done. Does nothing in a forked process."""
         call = self._session.close()
         if call:
             run(call)
@@ -133,7 +134,7 @@ class CoordinationClient:
         self.close()
 
     def working_on(self, what: str) -> None:
-        """Tells other agents what this one works on."""
+        """Tells other agents what this one is working on."""
         run(self._session.working_on(what))
 
     def busy_for(self, seconds: float) -> None:
@@ -143,22 +144,23 @@ class CoordinationClient:
     def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Locks a file, or several: all or none. `src/` is a directory with everything in it, `*.py` all files that match.
+        """Locks one or more files. Either all of them are locked, or none are.
 
-        `wait` is the time in seconds to wait for other agents (`math.inf`: no limit), `ttl` the time after which the
-        lock expires. Other shared locks do not conflict with a `shared` one.
+        A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
+        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is how long until the
+        lock expires. `shared` locks don't conflict with each other.
 
-        Raises `LockHeld` when another lock is in the way, also one of this session, and `Deadlock` when waiting would
-        never end.
+        Raises `LockHeld` if there's a conflicting lock, even one held by this session, and `Deadlock` if waiting would
+        block forever.
         """
         return _lock(self._session, None, paths, intent, wait, ttl, shared)
 
     def locks(
         self, *paths: str, intent: str | None = None, wait: float = 0
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
-        """Returns a decorator for the tools of an agent: the function runs while it holds the files.
+        """Returns a decorator for an agent's tools, which keeps the files locked while the function runs.
 
-        `{name}` in a path stands for the argument `name` of the call.
+        `{name}` in a path is replaced with the function's `name` argument.
         """
 
         def decorate(tool: Tool[P, T]) -> Tool[P, T]:
@@ -203,11 +205,11 @@ class CoordinationClient:
         delay: float | None = None,
         not_before: datetime | None = None,
     ) -> str:
-        """Creates a task and returns its id. Priority 5 is claimed first, 1 last.
+        """Creates a task and returns its ID. Priority 5 is claimed first, and 1 last.
 
-        `payload` is any value that JSON can represent. The task waits until the tasks in `depends_on` are completed. The
-        same `key` creates one task. `touches` are the paths that the work will change: agents first claim tasks
-        whose paths are free. `NewTask` describes the other options.
+        `payload` can be any JSON-serializable value. The task waits until the tasks in `depends_on` have completed.
+        Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths that the work will
+        change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other options.
         """
         task = NewTask(
             title,
@@ -229,9 +231,9 @@ class CoordinationClient:
         return task_id
 
     def create_tasks(self, tasks: Iterable[NewTask | str]) -> list[str]:
-        """Creates any number of tasks, and returns their IDs in the same order. A string stands for a title.
+        """Creates any number of tasks, and returns their IDs in the same order. A string is taken as a title.
 
-        Large batches are written in steps of up to 100 tasks. Give the tasks keys if you need to repeat a call that
+        Large batches are written in chunks of up to 100 tasks. Give the tasks keys if you need to repeat a call that
         failed halfway.
         """
         batch = [tasks] if isinstance(tasks, str) else tasks
@@ -255,7 +257,7 @@ class CoordinationClient:
         run(call)
 
     def cancel_task(self, task_id: str, reason: str | None = None) -> None:
-        """Cancels a task, even one that's running. Raises `Refused` if it has already ended."""
+        """Cancels a task, even one that's running. Raises `Refused` if it has already finished."""
         run(self._session.cancel_task(task_id, reason))
 
     def redrive_task(self, task_id: str) -> None:
@@ -263,14 +265,14 @@ class CoordinationClient:
         run(self._session.redrive_task(task_id))
 
     def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
-        """Waits until a task has ended, or for `timeout` seconds, and returns its outcome."""
+        """Waits up to `timeout` seconds for a task to finish, and returns its outcome."""
         [outcome] = self.wait_tasks([task_id], timeout=timeout)
         return outcome
 
     def wait_tasks(
         self, task_ids: str | Iterable[str], *, timeout: float = math.inf, any: bool = False
     ) -> list[TaskOutcome]:
-        """Waits until all the tasks have ended, or with `any` until one has, and returns every outcome in order.
+        """Waits for all the tasks to finish (or just one, with `any`), and returns every outcome in order.
 
         A timeout doesn't raise: the remaining tasks come back as `unfinished`. The tasks keep running if the wait is
         interrupted.
@@ -314,10 +316,10 @@ class CoordinationClient:
     def claim_task(
         self, tags: str | Iterable[str] = (), *, wait: float = 0, lease: float | None = None
     ) -> Task | None:
-        """Claims the task with the highest priority that has any of the tags; without tags, any task.
+        """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
-        Returns none when there is none within `wait` seconds. The claim lasts for `lease` seconds, else as long as the
-        session.
+        Returns `None` if no task becomes available within `wait` seconds. The claim lasts for `lease` seconds, or by
+        default as long as the session.
         """
         task = run(self._session.claim_task(words(tags), wait=wait, lease=lease))
         return None if task is None else Task(self._session, task)
@@ -335,9 +337,9 @@ class CoordinationClient:
         tags: str | Iterable[str] = (),
         to: str | Iterable[str] = (),
     ) -> str:
-        """Posts a thread on the board, and returns its id.
+        """Posts a thread on the board, and returns its ID.
 
-        In `to`, `@ada` is an agent, `human:eve` a person, and any other word a role.
+        In `to`, `@ada` is an agent, `human:eve` is a person, and any other word is a role.
         """
         return run(self._session.post_thread(title, message, priority=priority, tags=words(tags), to=words(to)))
 
@@ -346,11 +348,11 @@ class CoordinationClient:
         run(self._session.reply(thread, message, to=words(to)))
 
     def inbox(self, limit: int = 32) -> list[Message]:
-        """Returns the oldest unread messages for this agent. They stay unread until `mark_read`."""
+        """Returns the oldest unread messages for this agent. They stay unread until you call `mark_read`."""
         return run(self._session.inbox(limit))
 
     def mark_read(self, message: Message) -> None:
-        """Marks a message and all before it as read."""
+        """Marks a message and all earlier ones as read."""
         run(self._session.mark_read(message.number))
 
     def request_approval(
@@ -364,10 +366,11 @@ class CoordinationClient:
         expires_in: float | None = None,
         key: str | None = None,
     ) -> Approval:
-        """Asks people to approve an action. Then call `wait` on the result.
+        """Asks people to approve an action. Call `wait` on the result to get their decision.
 
-        People see `payload` and `diff`, and approve exactly these. `quorum` people must approve within `expires_in`
-        seconds (default: an hour). A request with the same `key` attaches to the same approval, also after a restart.
+        Approvers see `payload` and `diff`, and that's exactly what they approve. `quorum` people must approve within
+        `expires_in` seconds (an hour by default). Requests with the same `key` share one approval, even across
+        restarts.
         """
         call = self._session.request_approval(
             action_type,
@@ -381,7 +384,7 @@ class CoordinationClient:
         return Approval(run(call))
 
     def log_decision(self, decision_type: str, context: str, reason: str) -> int:
-        """Appends a decision to the audit log, and returns its number there."""
+        """Appends a decision to the audit log, and returns the entry's number."""
         return run(self._session.log_decision(decision_type, context, reason))
 
     def events(self, since: int | None = None) -> EventStream:
@@ -390,24 +393,27 @@ class CoordinationClient:
 
 
 class Lock(WarnsIfUnused):
-    """Locked files. They are released at the end of the `with` block, or by `release`."""
+    """A lock on one or more files. It's released when the `with` block exits, or when you call `release`."""
 
     def __init__(self, session: _native.Session, lock: _native.Lock) -> None:
         super().__init__(session, f"the lock on {', '.join(lock.paths)}")
         self._session = session
         self._lock = lock
         self.paths = lock.paths
-        """The files, relative to the root of the workspace."""
+        """The locked paths, relative to the workspace root."""
         self.token = lock.token
-        """The fencing token: a later lock of the same file has a higher one."""
+        """The fencing token. Any later lock on the same file has a higher one."""
 
     def release(self) -> None:
-        """Releases the files. Raises `LeaseLost` when they were no longer locked: another agent may have changed them."""
+        """Releases the lock.
+
+        Raises `LeaseLost` if you no longer held it, in which case another agent may have changed the files.
+        """
         self._mark_used()
         run(self._lock.release())
 
     def renew(self, ttl: float) -> None:
-        """Lets the lock expire in `ttl` seconds from now."""
+        """Sets the lock to expire `ttl` seconds from now."""
         self._mark_used()
         run(self._lock.renew(ttl))
 
@@ -419,7 +425,7 @@ class Lock(WarnsIfUnused):
     def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Locks files below this lock, which is then not in the way."""
+        """Acquires a nested lock, which doesn't conflict with this one."""
         self._mark_used()
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
@@ -441,10 +447,10 @@ FileLock = Lock
 
 
 class Task:
-    """A claimed task. End it with `complete`, `fail`, `snooze` or `release`.
+    """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
-    Unless you've done that, its `with` block completes the task when it finishes, fails it on an exception, and
-    releases it if it's interrupted.
+    If you don't, its `with` block completes the task on a normal exit, fails it on an exception, and releases it
+    on an interruption.
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
@@ -458,9 +464,9 @@ class Task:
         self.tags = task.tags
         self.priority = task.priority
         self.attempt = task.attempt
-        """The number of this attempt, from 1."""
+        """The number of this attempt, starting at 1."""
         self.token = task.token
-        """The fencing token: a later claim of the same task has a higher one."""
+        """The fencing token. Any later claim on the same task has a higher one."""
 
     @property
     def is_lost(self) -> bool:
@@ -472,11 +478,11 @@ class Task:
         return run(self._task.dependency_results())
 
     def complete(self, result: object = None) -> None:
-        """Completes the task with any value that JSON can represent. Raises `LeaseLost` when the claim was over."""
+        """Completes the task with a JSON-serializable result. Raises `LeaseLost` if you no longer hold the claim."""
         run(self._task.end(Ending.complete(as_json(result))))
 
     def fail(self, reason: str, *, retry: bool = True) -> None:
-        """Records that the task was not done. With `retry`, it is tried again while it has attempts left."""
+        """Fails this attempt. With `retry`, the task is retried if it has attempts left."""
         run(self._task.end(Ending.fail(reason, retry)))
 
     def snooze(self, delay: float, reason: str = "snoozed") -> None:
@@ -484,7 +490,7 @@ class Task:
         run(self._task.end(Ending.snooze(delay, reason)))
 
     def release(self) -> None:
-        """Puts the task back to its place in the queue."""
+        """Returns the task to its place in the queue."""
         run(self._task.end(Ending.release()))
 
     def progress(self, note: str, percent: int | None = None) -> None:
@@ -492,13 +498,13 @@ class Task:
         run(self._task.progress(note, percent))
 
     def extend(self, lease: float) -> None:
-        """Lets the claim end in `lease` seconds from now."""
+        """Sets the claim to expire `lease` seconds from now."""
         run(self._task.extend(lease))
 
     def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Locks files for the work on this task; the lock ends with the claim."""
+        """Locks files for this task. The lock is released when the claim ends."""
         return _lock(self._session, self._task, paths, intent, wait, ttl, shared)
 
     def __enter__(self) -> Task:
@@ -525,16 +531,16 @@ class Task:
 
 
 class Approval:
-    """A requested approval. People answer it with `agentcoord approve ID` or `agentcoord reject ID`."""
+    """A requested approval. People vote on it with `agentcoord approve ID` or `agentcoord reject ID`."""
 
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
         self.id = approval.id
 
     def wait(self, timeout: float = math.inf) -> None:
-        """Returns when people have approved. Raises `Denied` in all other cases, also when `timeout` seconds are over.
+        """Waits until the action is approved. Raises `Denied` if it isn't, or if `timeout` seconds pass first.
 
-        An approval can be used once: the next call raises `Denied`.
+        An approval can only be used once, so a second call raises `Denied`.
         """
         status, by, note = run(self._approval.decision(timeout))
         if status != "approved":

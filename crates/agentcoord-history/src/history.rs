@@ -4,6 +4,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::{Csn, Id, RequestNo};
 use agentcoord::core::record::Event;
 use agentcoord::core::store::Backend;
+use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::{Result, Store};
@@ -50,7 +51,10 @@ impl History {
             ..TaskFilter::default()
         };
         for task in store.tasks().list(&claimed).await?.items {
-            history.builder.add_earlier_claim(&task);
+            history.builder.add_earlier_claim(&Keyed {
+                key: task.key,
+                record: task.record,
+            });
         }
 
         history.read_up_to(store, state.csn).await?;

@@ -14,7 +14,7 @@ from ..records import Event, EventGap
 class EventStream:
     """The workspace's events, in order. Iterate over it with `for`.
 
-    After `Unavailable` or an interrupted wait, you can keep reading: the stream continues where it was.
+    After `Unavailable` or an interrupted wait, you can keep reading: the stream picks up where it left off.
     """
 
     def __init__(self, events: _native.Events) -> None:

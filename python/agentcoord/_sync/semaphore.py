@@ -14,13 +14,13 @@ from ..errors import AgentCoordError, LockHeld
 
 
 class Permit(WarnsIfUnused):
-    """A semaphore's permit. It's released at the end of the `with` block, or by `release`."""
+    """A semaphore permit. It's released when the `with` block exits, or when you call `release`."""
 
     slot: int
-    """A number from 1 up that no other holder has, which is handy for choosing a port or a database."""
+    """A number, starting at 1, that no other holder has. It's handy for choosing a port or a database."""
 
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
-        super().__init__(session, f"the permit of {name}")
+        super().__init__(session, f"the permit for {name}")
         self._permit = permit
         self.slot = permit.slot
 
@@ -69,7 +69,7 @@ class Semaphore:
         try:
             permit = run(self._session.acquire_permit(self.name, self.permits, wait=wait, intent=intent))
         except LockHeld as held:
-            message = f"every permit of {self.name} is in use; try again later, or pass a longer wait"
+            message = f"all permits for {self.name} are in use; try again later, or pass a longer wait"
             raise LockHeld(message, **vars(held)) from None
         return Permit(self._session, permit, self.name)
 

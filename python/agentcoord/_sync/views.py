@@ -62,7 +62,7 @@ class TaskQueue:
     ) -> builtins.list[TaskInfo]:
         """Lists the tasks that match all the filters, grouped by status and in the order they'd be claimed.
 
-        A task matches if it has any of the statuses and any of the tags. `text` is searched for in the title.
+        A task matches if it has any of the statuses and any of the tags. `text` is matched against the title.
         """
         return run(self._tasks.list(words(status), words(tags), claimed_by, text, limit))
 
@@ -103,7 +103,7 @@ class Board:
 class ApprovalWorkflow:
     """The workspace's approvals, available as `coord.approvals`.
 
-    This shows what's stored, and verifies no signatures. Use `Approval.wait` to decide whether to act.
+    This shows what's stored without verifying signatures. Use `Approval.wait` to decide whether to act.
     """
 
     def __init__(self, session: _native.Session) -> None:

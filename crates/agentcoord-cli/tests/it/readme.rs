@@ -2,6 +2,7 @@
 //!
 //! The console blocks of a page are one session in one scratch repository, in order, once on files and once on Redis.
 //! Ids, tokens and ages differ between runs, so only their form is compared. A line `...` stands for any lines.
+//! With `AGENTCOORD_UPDATE_DOCS=1`, the tests rewrite outdated output instead of failing.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -191,12 +192,51 @@ fn agrees(written: &str, said: &str) -> bool {
     fits(&written, &said)
 }
 
+/// Replaces the output that's out of date. Output that's abridged with `...` has to be updated by hand.
+fn update(page: &str, turns: &[Turn], outputs: &[String]) {
+    let old = text(page);
+    let mut new = String::new();
+    let mut rest = old.as_str();
+
+    for (turn, output) in turns.iter().zip(outputs) {
+        // Skip to the end of the command, which may continue over several lines.
+        let first_word = turn.command.split(' ').next().unwrap();
+        let mut end = rest.find(&format!("\n$ {first_word}")).unwrap() + 1;
+        loop {
+            end += rest[end..].find('\n').unwrap();
+            if !rest[..end].ends_with('\\') {
+                break;
+            }
+            end += 1;
+        }
+        new.push_str(&rest[..end]);
+        rest = &rest[end..];
+
+        if !agrees(turn.said.trim_end(), output.trim_end()) {
+            if turn.said.lines().any(|line| line == "...") {
+                continue;
+            }
+            new.push('\n');
+            new.push_str(output);
+            new.pop();
+            rest = &rest[turn.said.len()..];
+        }
+    }
+
+    new.push_str(rest);
+    std::fs::write(repository().join(page), new).unwrap();
+}
+
 /// Runs the console blocks of a page, and compares their output with the page.
 fn check(page: &str, variables: &[(&str, &str)]) {
     let turns = turns(page);
     assert!(turns.len() > 3, "{page}: no commands were found");
     let said = run(page, &turns, variables);
     assert_eq!(said.len(), turns.len());
+    if std::env::var_os("AGENTCOORD_UPDATE_DOCS").is_some() {
+        return update(page, &turns, &said);
+    }
+
     for (turn, said) in turns.iter().zip(&said) {
         assert!(
             agrees(turn.said.trim_end(), said.trim_end()),
