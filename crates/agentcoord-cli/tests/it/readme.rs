@@ -18,9 +18,11 @@ fn repository() -> PathBuf {
 }
 
 /// The guides whose console blocks run on both backends.
-const PAGES: [&str; 5] = [
+const PAGES: [&str; 7] = [
     "docs/guides/coding-agents.md",
+    "docs/guides/locks.md",
     "docs/guides/tasks.md",
+    "docs/guides/workers.md",
     "docs/guides/approvals.md",
     "docs/guides/supervising.md",
     "docs/guides/audit.md",
