@@ -18,11 +18,12 @@ fn repository() -> PathBuf {
 }
 
 /// The guides whose console blocks run on both backends.
-const PAGES: [&str; 7] = [
+const PAGES: [&str; 8] = [
     "docs/guides/coding-agents.md",
     "docs/guides/locks.md",
     "docs/guides/tasks.md",
     "docs/guides/workers.md",
+    "docs/guides/board.md",
     "docs/guides/approvals.md",
     "docs/guides/supervising.md",
     "docs/guides/audit.md",
@@ -350,7 +351,7 @@ fn redis_user_with_the_permissions_of_the_guide_can_do_everything() {
 #[test]
 fn every_tampering_of_the_audit_guide_has_its_test() {
     let tests = text("crates/agentcoord/tests/it/tampering.rs");
-    let guide = text("docs/guides/audit.md");
+    let guide = text("docs/internals/security-tests.md");
     let (_, table) = guide.split_once("| `audit verify` says | Test |").unwrap();
     let rows: Vec<&str> = table
         .lines()
