@@ -1,4 +1,4 @@
-//! `mcp --http` with large arguments, and both HTTP servers with many idle connections.
+//! `mcp --http` with large arguments, both HTTP servers with many idle connections, and the MCP tool reference.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
@@ -136,4 +136,36 @@ fn argument_of_any_size_reaches_its_command() {
     let id = terminal.data(&["tasks"])["items"][0]["id"].take();
     let task = terminal.data(&["tasks", "show", id.as_str().unwrap()]);
     assert!(task["task"]["description"] == description);
+}
+
+#[test]
+fn reference_lists_every_tool_and_parameter() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/mcp-tools.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let repository = Repository::new();
+    let server = Server::start(&repository.terminal(), MCP, 256);
+
+    let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
+    let reply = server.send("POST /amber", &request.to_string());
+    let response: Value = serde_json::from_str(&reply.body).expect(&reply.body);
+    let tools = response["result"]["tools"].as_array().expect(&reply.body);
+    assert!(!tools.is_empty());
+
+    for tool in tools {
+        let name = tool["name"].as_str().unwrap();
+        let heading = format!("`{name}`");
+        let Some(section) = page.split("\n## ").find(|section| section.starts_with(&heading)) else {
+            panic!("docs/reference/mcp-tools.md has no section for {heading}");
+        };
+
+        let Some(parameters) = tool["inputSchema"]["properties"].as_object() else {
+            continue;
+        };
+        for parameter in parameters.keys() {
+            assert!(
+                section.contains(&format!("\n| `{parameter}` |")),
+                "docs/reference/mcp-tools.md has no row for `{parameter}` under {heading}"
+            );
+        }
+    }
 }
