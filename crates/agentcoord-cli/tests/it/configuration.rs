@@ -53,8 +53,8 @@ fn invalid_values_are_errors_that_name_the_file() {
 fn personal_setting_in_a_repository_is_refused_with_its_variable_if_it_has_one() {
     let repository = Repository::new();
     for (text, advice) in [
-        ("signing_key = 'k'", "_SIGNING_KEY, or write"),
-        ("machine.build = 2", "make; write"),
+        ("signing_key = 'k'", "_SIGNING_KEY, or move it"),
+        ("machine.build = 2", "cannot set it; move it"),
     ] {
         configure(&repository.root(), text);
         let said = repository.bare().run(&["status"]);

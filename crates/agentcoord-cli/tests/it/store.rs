@@ -248,7 +248,7 @@ fn purge_needs_the_namespace_as_a_flag_and_no_live_session() {
     assert!(said.exit == 5 && said.stderr.contains("for people"), "{}", said.stderr);
     let said = terminal.run(&shop);
     assert!(
-        said.exit == 5 && said.stderr.contains("1 live session(s)"),
+        said.exit == 5 && said.stderr.contains("1 live session"),
         "{}",
         said.stderr
     );

@@ -213,10 +213,12 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
         "exec 9> {end}; exec {} commit -m killed a.rs",
         env!("CARGO_BIN_EXE_agentcoord")
     );
-    let running = crate::terminal::Running::from(terminal.program("sh").args(["-c", &script]).spawn().unwrap());
+    let mut running = crate::terminal::Running::from(terminal.program("sh").args(["-c", &script]).spawn().unwrap());
     let mut ended = std::fs::File::open(&gates[2]).unwrap();
     std::fs::read(&gates[0]).unwrap();
     running.signal(rustix::process::Signal::KILL);
+    // Until it has exited, its worktree still looks as if it's in use.
+    running.child().wait().unwrap();
     std::fs::write(root.join(".git/hooks/pre-commit"), "#!/bin/sh\n").unwrap();
     let said = terminal.run(&["commit", "-m", "next", "b.rs"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);

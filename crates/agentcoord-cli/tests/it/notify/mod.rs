@@ -293,11 +293,11 @@ fn chat_services_show_a_command_as_it_is_and_notify_only_the_channel() {
     let _slack = terminal.start(&["notify", "--webhook", &format!("{}/services/T0/B0/x", slack.url())]);
     let _discord = terminal.start(&["notify", "--webhook", &format!("{}/api/webhooks/1/x", discord.url())]);
     let _asking = asking(&terminal, "@everyone <https://example.org|ls> ```*.log* && :b:", &[]);
-    let message = slack.message("asks");
+    let message = slack.message("needs approval");
     let shown = "```\nann needs approval: deploy (repo)\n@everyone &lt;https://example.org|ls&gt; \
                  `\u{200b}``*.log* &amp;&amp; :b:\n```";
     assert_eq!(message["text"], shown);
-    let message = discord.message("asks");
+    let message = discord.message("needs approval");
     let shown =
         "```\nann needs approval: deploy (repo)\n@everyone <https://example.org|ls> `\u{200b}``*.log* && :b:\n```";
     assert_eq!(
