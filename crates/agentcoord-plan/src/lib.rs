@@ -10,10 +10,13 @@
 //!   over the [`ValidLines`] previews or creates the tasks.
 //!
 //! Either way the result is a [`Preview`] or a [`Report`]. Warnings and progress go to a [`Reporter`].
+//!
+//! Once the tasks exist, a [`TaskGraph`] shows what blocks what.
 
 mod diff;
 mod error;
 mod formats;
+mod graph;
 mod import;
 mod invalid_entries;
 mod item;
@@ -31,6 +34,7 @@ mod warning;
 
 pub use self::diff::{Diff, Issues, Plan};
 pub use self::error::PlanError;
+pub use self::graph::{GraphProgress, Node, NodeState, Omitted, TaskGraph};
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
 pub use self::order::Phases;

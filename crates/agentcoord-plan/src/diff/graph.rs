@@ -11,7 +11,7 @@ use super::queue::Slot;
 const MIN_BRIDGE_ROOM: usize = 8;
 
 #[derive(Debug)]
-pub(super) struct TaskGraph {
+pub(super) struct ImportGraph {
     /// Starts with one slot for each of the plan's items.
     pub(super) slots: Vec<Slot>,
     /// The slots of the new tasks, each after those that it waits for. One that has no item is a checkpoint.
@@ -22,7 +22,7 @@ pub(super) struct TaskGraph {
     positions: Vec<Option<usize>>,
 }
 
-impl TaskGraph {
+impl ImportGraph {
     pub(super) fn new(slots: Vec<Slot>) -> Self {
         Self {
             positions: vec![None; slots.len()],

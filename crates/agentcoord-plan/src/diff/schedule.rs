@@ -8,7 +8,7 @@ use std::{iter, mem};
 
 use agentcoord::core::limits;
 
-use super::graph::TaskGraph;
+use super::graph::ImportGraph;
 use super::queue::Slot;
 use crate::item::{Item, ItemState};
 use crate::progress::Progress;
@@ -39,7 +39,7 @@ pub(super) enum Decision {
 pub(super) struct Schedule {
     /// One for each item.
     pub(super) decisions: Vec<Decision>,
-    pub(super) graph: TaskGraph,
+    pub(super) graph: ImportGraph,
     /// For each slot, whether a task that the plan still wants waits for it.
     pub(super) is_awaited: Vec<bool>,
     /// Whether a new task waits for an earlier phase.
@@ -63,7 +63,7 @@ pub(super) fn schedule(items: &[Item], order: &[usize], slots: Vec<Slot>) -> Sch
         schedule: Schedule {
             decisions: vec![Decision::Keep; items.len()],
             is_awaited: find_awaited(items, &slots),
-            graph: TaskGraph::new(slots),
+            graph: ImportGraph::new(slots),
             follows_phases: false,
         },
     };

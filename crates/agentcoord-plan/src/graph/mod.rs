@@ -1,0 +1,8 @@
+//! The dependency graph of a workspace's tasks: what blocks what, and how far the work has come.
+
+mod build;
+mod load;
+mod model;
+mod select;
+
+pub use self::model::{GraphProgress, Node, NodeState, Omitted, TaskGraph};

@@ -1,0 +1,186 @@
+//! The types of the task graph.
+
+use agentcoord::core::record::TaskRecord;
+use agentcoord::core::task::TaskStatus;
+use serde::Serialize;
+
+/// Tasks and the dependencies between them.
+///
+/// [`TaskGraph::load`] reads every task. Narrow the result with [`TaskGraph::focus_on`], [`TaskGraph::hide_finished`]
+/// and [`TaskGraph::truncate`], in that order.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TaskGraph {
+    /// Sorted by layer and then by queue order, so a task always comes after its dependencies.
+    pub nodes: Vec<Node>,
+    /// The key of the task that the graph was narrowed to, if any.
+    pub focus: Option<String>,
+    /// Counts the tasks in scope, including those that were only left out to make the graph shorter.
+    pub progress: GraphProgress,
+    /// What `nodes` leaves out.
+    pub omitted: Omitted,
+}
+
+impl TaskGraph {
+    /// Returns the nodes one layer at a time. Nodes in the same layer never depend on each other.
+    pub fn layers(&self) -> impl Iterator<Item = &[Node]> {
+        self.nodes.chunk_by(|a, b| a.layer == b.layer)
+    }
+
+    /// Returns each dependency as a pair of indexes into `nodes`: the task that comes first, then the one that waits.
+    pub fn edges(&self) -> impl Iterator<Item = (usize, usize)> {
+        let nodes = self.nodes.iter().enumerate();
+        nodes.flat_map(|(to, node)| node.dependencies.iter().map(move |&from| (from, to)))
+    }
+}
+
+/// A task in the graph.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// The task's short ID.
+    pub key: String,
+    /// The task, or `None` if it was pruned from the history while others still wait for it.
+    pub task: Option<TaskRecord>,
+    /// Where the task stands.
+    pub state: NodeState,
+    /// The length of the longest chain of dependencies before it. Narrowing the graph doesn't change this, so there may
+    /// be gaps between layers.
+    pub layer: usize,
+    /// The indexes of the nodes that it depends on, in ascending order.
+    pub dependencies: Vec<usize>,
+    /// The indexes of the nodes that depend on it, in ascending order.
+    pub dependents: Vec<usize>,
+    /// How many tasks it's still waiting for that have been left out of the graph.
+    pub hidden_blockers: usize,
+}
+
+impl Node {
+    /// Returns the task's title, unescaped, or a placeholder if the task has been pruned.
+    #[must_use]
+    pub fn title(&self) -> &str {
+        self.task.as_ref().map_or("(pruned task)", |task| &task.title)
+    }
+
+    /// Returns the name of the agent that's working on the task.
+    #[must_use]
+    pub fn agent(&self) -> Option<&str> {
+        let task = self.task.as_ref().filter(|_| self.state == NodeState::Active)?;
+        task.name.as_deref()
+    }
+}
+
+/// Where a task stands. Unlike its status, this takes indirect dependencies into account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeState {
+    /// An agent has claimed it.
+    Active,
+    /// It failed, or ran out of attempts.
+    Failed,
+    /// It can be claimed.
+    Ready,
+    /// It's waiting for its start time or its next retry.
+    Scheduled,
+    /// It's waiting for tasks that can still complete.
+    Blocked,
+    /// It can't start, because a task somewhere before it failed or was cancelled.
+    Stuck,
+    /// It was cancelled, or pruned without having completed.
+    Cancelled,
+    /// It has completed.
+    Done,
+}
+
+impl NodeState {
+    /// Returns the state's name, as in JSON.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Failed => "failed",
+            Self::Ready => "ready",
+            Self::Scheduled => "scheduled",
+            Self::Blocked => "blocked",
+            Self::Stuck => "stuck",
+            Self::Cancelled => "cancelled",
+            Self::Done => "done",
+        }
+    }
+
+    /// Returns whether tasks that depend on this one can't start until a person steps in.
+    #[must_use]
+    pub fn is_dead_end(self) -> bool {
+        matches!(self, Self::Failed | Self::Cancelled | Self::Stuck)
+    }
+}
+
+impl From<TaskStatus> for NodeState {
+    fn from(status: TaskStatus) -> Self {
+        match status {
+            TaskStatus::Blocked => Self::Blocked,
+            TaskStatus::Scheduled => Self::Scheduled,
+            TaskStatus::Pending => Self::Ready,
+            TaskStatus::Claimed | TaskStatus::InProgress => Self::Active,
+            TaskStatus::Completed => Self::Done,
+            TaskStatus::Failed | TaskStatus::Dead => Self::Failed,
+            TaskStatus::Cancelled => Self::Cancelled,
+        }
+    }
+}
+
+/// The number of tasks in each [`NodeState`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[expect(missing_docs, reason = "the fields are named after the states")]
+pub struct GraphProgress {
+    pub done: usize,
+    pub active: usize,
+    pub ready: usize,
+    pub scheduled: usize,
+    pub blocked: usize,
+    pub stuck: usize,
+    pub failed: usize,
+    pub cancelled: usize,
+}
+
+impl GraphProgress {
+    pub(super) fn count(nodes: &[Node]) -> Self {
+        let mut progress = Self::default();
+        for node in nodes {
+            *match node.state {
+                NodeState::Done => &mut progress.done,
+                NodeState::Active => &mut progress.active,
+                NodeState::Ready => &mut progress.ready,
+                NodeState::Scheduled => &mut progress.scheduled,
+                NodeState::Blocked => &mut progress.blocked,
+                NodeState::Stuck => &mut progress.stuck,
+                NodeState::Failed => &mut progress.failed,
+                NodeState::Cancelled => &mut progress.cancelled,
+            } += 1;
+        }
+        progress
+    }
+
+    /// Returns the number of tasks that are done or still to do. Cancelled tasks are neither.
+    #[must_use]
+    pub fn total(&self) -> usize {
+        self.done + self.active + self.ready + self.scheduled + self.blocked + self.stuck + self.failed
+    }
+
+    /// Returns the share of tasks that are done. It's rounded down, so 100 means all of them.
+    #[must_use]
+    pub fn percent(&self) -> usize {
+        (self.done * 100).checked_div(self.total()).unwrap_or(0)
+    }
+}
+
+/// How many tasks a graph leaves out, by reason.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Omitted {
+    /// Tasks that are neither before nor after the one in focus.
+    pub unrelated: usize,
+    /// Finished tasks that aren't connected to any remaining work.
+    pub finished: usize,
+    /// Tasks beyond the limit.
+    pub over_limit: usize,
+    /// Completed dependencies that have been pruned from the history.
+    pub pruned: usize,
+}
