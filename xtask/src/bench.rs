@@ -1,4 +1,4 @@
-//! `bench`: compares AgentCoord with the stores below it, and with other projects' queues. The rows are in
+//! `bench`: compares AgentCoord with bare Redis and SQLite, and with other task queues. The rows are in
 //! `crates/agentcoord-cli/benches/compare`, because this crate depends on no other crate of the workspace.
 
 use anyhow::Result;
@@ -8,8 +8,11 @@ use crate::{command, dist, setup};
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     setup::require_redis()?;
     let mut bench = command::cargo(&["bench", "--package", "agentcoord-cli", "--bench", "compare", "--"]);
-    // Users have this program. It is static and half as large, which decides how fast it starts, and takes long to build.
-    if arguments.contains(&"--write-docs") {
+
+    // Published figures should come from the binary that users get, which is static, half the size and quicker to start.
+    // It's slow to build, so other runs do without it.
+    let has = |flag: &str| arguments.iter().any(|argument| argument.starts_with(flag));
+    if has("--write-docs") && !has("--program") && !has("--no-measure") {
         bench.arg("--program").arg(dist::program()?);
     }
     command::run(bench.args(arguments))

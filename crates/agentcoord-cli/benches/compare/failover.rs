@@ -1,4 +1,4 @@
-//! Rows about a loss of Redis, and about an agent that waits.
+//! Measures the pause when Redis fails, and the cost of an idle agent.
 
 use std::time::{Duration, Instant};
 
@@ -10,9 +10,9 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::place::{Place, session};
 use crate::{Outcome, Rounds};
 
-/// How long the agent works before Redis is lost, and after the files have taken over.
+/// How long the agent works before Redis fails, and after SQLite has taken over.
 const AROUND: Duration = Duration::from_millis(500);
-/// Measured idle time.
+/// How long the idle agent is watched.
 const IDLE: Duration = Duration::from_secs(10);
 
 pub(crate) async fn killed(place: &Place) -> Outcome<Rounds> {
@@ -23,8 +23,7 @@ pub(crate) async fn hangs(place: &Place) -> Outcome<Rounds> {
     longest_pause(place, |server| server.pause()).await
 }
 
-/// Measures the longest time of a lock and its release while Redis is lost, against the time after which Redis counts
-/// as lost.
+/// Compares the slowest lock and release during an outage with the detection timeout.
 async fn longest_pause(place: &Place, lose: fn(&mut RedisServer)) -> Outcome<Rounds> {
     let mut rounds = Vec::new();
     for round in 0..place.rounds(5) {
@@ -45,7 +44,7 @@ async fn longest_pause(place: &Place, lose: fn(&mut RedisServer)) -> Outcome<Rou
         };
         let loss = async {
             tokio::time::sleep(AROUND).await;
-            // On its own thread, because it waits for the end of the process.
+            // On its own thread, because it waits for the process to exit.
             let lost = tokio::task::spawn_blocking(move || {
                 lose(&mut server);
                 server
@@ -54,14 +53,14 @@ async fn longest_pause(place: &Place, lose: fn(&mut RedisServer)) -> Outcome<Rou
         };
         let (longest, _server) = tokio::try_join!(work, loss)?;
         if client.connection().opened().await?.serving.engine != EngineKind::Files {
-            return Err("the files did not take over".into());
+            return Err("SQLite did not take over".into());
         }
         rounds.push([longest.as_secs_f64(), detection.as_secs_f64()]);
     }
     Ok(rounds)
 }
 
-/// Measures the CPU time of a process with an idle agent against that of the server.
+/// Compares the CPU time of a process that has an idle agent with the server's.
 pub(crate) async fn idle(place: &Place) -> Outcome<Rounds> {
     let server = RedisServer::start();
     let _client = session(place.workspace("idle")?, "ann").redis_url(server.url()).await?;

@@ -1,4 +1,4 @@
-//! Rows about locks.
+//! Measures locking, and how fast a lock passes from one agent to the next.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::process::Process;
 use crate::{Outcome, Rounds, programs};
 
 const OTHER: &str = "src/other.rs";
-/// Pairs of acquire and release that are timed together where the replica has to catch up afterwards.
+/// How many locks and releases are timed together when the replica has to catch up afterwards.
 const RUN: u32 = 20;
 
 /// Sends and receives bare messages.
@@ -49,7 +49,7 @@ async fn acquire_and_release(client: &CoordinationClient) -> Outcome<()> {
     Ok(client.lock_file(FILE).await?.release().await?)
 }
 
-/// The commands of a step, on keys that are as long, without the rules that decide about them.
+/// The Redis commands that one step runs, with values of a realistic size, but none of its logic.
 const COMMANDS: &str = "
 local value, longer = string.rep('x', 100), string.rep('x', 500)
 redis.call('HMGET', 'meta', 'epoch', 'instance', 'closed', 'freeze_wall')
@@ -80,7 +80,7 @@ pub(crate) async fn on_redis(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Measures a workspace in which the files can take over from Redis at any time.
+/// Measures a workspace that can fail over to SQLite at any time.
 pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let alone = place.on_redis(&server, "ann").await?;
@@ -98,9 +98,13 @@ pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
         Ok(taken.await? / RUN)
     };
     let limit = async || {
-        // The copy into the files would slow down this side.
+        // Let the SQLite replica catch up first, or it would slow down the baseline.
         loop {
-            let condition = protected.connection().condition().await?.ok_or("no engine serves")?;
+            let condition = protected
+                .connection()
+                .condition()
+                .await?
+                .ok_or("there is no active backend")?;
             let (known, copied) = condition.replica.ok_or("the workspace is not protected")?;
             if copied >= known {
                 break;
@@ -112,7 +116,7 @@ pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
     place.in_turn(100, async || run(&protected).await, limit).await
 }
 
-/// Returns the time from an event that frees the file until the code of the next holder runs.
+/// Returns the time from an event that frees the file until the next holder's code runs.
 async fn next_holder(
     next: &CoordinationClient,
     event: impl Future<Output = agentcoord::Result<()>>,
@@ -147,10 +151,10 @@ pub(crate) async fn handover_on_redis(place: &Place) -> Outcome<Rounds> {
     place.in_turn(500, async || hand_over(&ann, &ben).await, limit).await
 }
 
-pub(crate) async fn handover_on_files(place: &Place) -> Outcome<Rounds> {
+pub(crate) async fn handover_on_sqlite(place: &Place) -> Outcome<Rounds> {
     let (ann, ben) = (
-        place.on_files("files", "ann").await?,
-        place.on_files("files", "ben").await?,
+        place.on_sqlite("files", "ann").await?,
+        place.on_sqlite("files", "ben").await?,
     );
     let bare = programs::database(place)?;
     let limit =
@@ -158,11 +162,11 @@ pub(crate) async fn handover_on_files(place: &Place) -> Outcome<Rounds> {
     place.in_turn(500, async || hand_over(&ann, &ben).await, limit).await
 }
 
-/// Measures against a release on the same engine.
+/// Compares killing the holder with a normal release.
 pub(crate) async fn handover_after_a_crash(place: &Place) -> Outcome<Rounds> {
     let (ann, ben) = (
-        place.on_files("files", "ann").await?,
-        place.on_files("files", "ben").await?,
+        place.on_sqlite("files", "ann").await?,
+        place.on_sqlite("files", "ben").await?,
     );
     let crash = async || {
         let mut holder = Process::of(["hold".as_ref(), place.workspace("files")?.as_os_str()])?;
@@ -185,8 +189,8 @@ pub(crate) async fn hold(dir: PathBuf) -> Outcome<()> {
 
 pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
     let (crowded, empty) = (
-        place.on_files("crowded", "ann").await?,
-        place.on_files("empty", "ann").await?,
+        place.on_sqlite("crowded", "ann").await?,
+        place.on_sqlite("empty", "ann").await?,
     );
     let mut held = Vec::new();
     for folder in 0..place.many() / PATHS {

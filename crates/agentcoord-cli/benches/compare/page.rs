@@ -1,158 +1,128 @@
-//! The page with the results.
+//! Renders results as tables, for the terminal and for docs/performance.md.
+//!
+//! The page is written by hand, apart from what's between each table's markers.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabled::builder::Builder;
 use tabled::settings::Style;
 
-use crate::place::median;
-use crate::{Rounds, programs};
+use crate::Outcome;
+use crate::results::{Figures, Results};
+use crate::table::{Row, Table};
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/performance.md");
 
-/// The heading of the section that isn't generated. It runs to the end of the page.
-const BUILD_TIMES: &str = "\n## Build and test times\n";
+type MeasuredRow<'a> = (&'a Row, &'a Figures);
 
-const INTRODUCTION: &str = "\
-# Performance
+/// Renders every measured row, with its goal.
+pub(crate) fn render_for_terminal(rows: &[(String, Row)], results: &Results) -> String {
+    let mut text = String::new();
+    for (table, rows) in group_by_table(rows, results) {
+        if rows.is_empty() {
+            continue;
+        }
 
-Each row measures AgentCoord and a peer in turn, in one run. The ratio is the median of the rounds, with their range. Scripted
-agents replay changes of this repository: in one checkout on a clock that only their work moves, in worktrees with a check of 2 s.
-";
-
-const HEAD: [&str; 6] = ["AgentCoord", "", "Peer", "", "Ratio", "Goal"];
-
-/// Replaces the benchmark results on the page, and keeps the build times.
-pub(crate) fn write(table: &Table) -> std::io::Result<()> {
-    let old = std::fs::read_to_string(PATH)?;
-    let build_times = old.find(BUILD_TIMES).map_or("", |start| &old[start..]);
-    std::fs::write(PATH, table.page() + build_times)
+        let mut builder = Builder::new();
+        builder.push_record(table.headers.into_iter().chain(["Ratio", "Goal"]));
+        for (row, figures) in rows {
+            let verdict = if row.misses_goal(figures.ratio) {
+                "missed"
+            } else {
+                "met"
+            };
+            let goal = row.describe_goal().map(|goal| format!("{goal}: {verdict}"));
+            builder.push_record(render_cells(row, figures).into_iter().chain([goal.unwrap_or_default()]));
+        }
+        text += &format!("\n{}\n", builder.build().with(Style::markdown()));
+    }
+    text
 }
 
-/// A row: the names of both sides, and the goal for their ratio.
-pub(crate) struct Row<'a> {
-    ours: &'a str,
-    other: &'a str,
-    unit: Unit,
-    goal: f64,
-    why: &'a str,
-    is_headline: bool,
+/// Regenerates the tables on the page.
+pub(crate) fn update(rows: &[(String, Row)], results: &Results) -> Outcome<()> {
+    let mut page = std::fs::read_to_string(PATH)?;
+
+    for (table, mut rows) in group_by_table(rows, results) {
+        rows.retain(|(row, figures)| row.belongs_on_page(figures.ratio));
+
+        let begin = format!("<!-- begin {} -->\n", table.name);
+        let end = format!("<!-- end {} -->", table.name);
+        let missing = || format!("docs/performance.md needs `{}` and then `{end}`", begin.trim());
+        let (before, rest) = page.split_once(&begin).ok_or_else(missing)?;
+        let (_, after) = rest.split_once(&end).ok_or_else(missing)?;
+        page = [before, &begin, &render_for_page(table, &rows), &end, after].concat();
+    }
+
+    Ok(std::fs::write(PATH, page)?)
 }
 
-impl Row<'_> {
-    /// Puts the row on the page also when it meets its goal.
-    pub(crate) fn headline(self) -> Self {
-        Self {
-            is_headline: true,
-            ..self
+/// Returns every table, with only the rows that have figures.
+fn group_by_table<'a>(rows: &'a [(String, Row)], results: &'a Results) -> Vec<(Table, Vec<MeasuredRow<'a>>)> {
+    let mut tables: Vec<(Table, Vec<MeasuredRow<'a>>)> = Vec::new();
+    for (key, row) in rows {
+        let measured = results.get(key).map(|figures| (row, figures));
+        match tables.iter_mut().find(|(table, _)| *table == row.table) {
+            Some((_, rows)) => rows.extend(measured),
+            None => tables.push((row.table, Vec::from_iter(measured))),
         }
     }
+    tables
 }
 
-/// Describes a row. `why` says where the difference comes from, when the goal is missed.
-pub(crate) fn row<'a>(ours: &'a str, other: &'a str, unit: Unit, goal: f64, why: &'a str) -> Row<'a> {
-    Row {
-        ours,
-        other,
-        unit,
-        goal,
-        why,
-        is_headline: false,
+fn render_cells(row: &Row, figures: &Figures) -> [String; 4] {
+    let mut baseline = row.unit.format(figures.baseline);
+    if let Some(words) = row.baseline {
+        baseline = format!("{baseline} {words}");
     }
+
+    let ratio = format!(
+        "{:.2} ({:.2}–{:.2})",
+        figures.ratio, figures.min_ratio, figures.max_ratio
+    );
+    [row.label.clone(), row.unit.format(figures.ours), baseline, ratio]
 }
 
-/// The kind of a number.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Unit {
-    /// Seconds.
-    Time,
-    /// Operations in a second.
-    Rate,
-    /// Bytes.
-    Memory,
-    /// A part of a whole.
-    Share,
-    /// A number of things.
-    Count,
-}
+/// Renders a table, its numbered notes, and when and where it was measured.
+fn render_for_page(table: Table, rows: &[MeasuredRow<'_>]) -> String {
+    if rows.is_empty() {
+        return "\nThis hasn't been measured yet.\n\n".to_owned();
+    }
 
-impl Unit {
-    fn text(self, number: f64) -> String {
-        match self {
-            Self::Time if number < 1e-3 => format!("{:.0} µs", number * 1e6),
-            Self::Time if number < 1.0 => format!("{:.1} ms", number * 1e3),
-            Self::Time => format!("{number:.1} s"),
-            Self::Rate => format!("{number:.0}/s"),
-            Self::Memory => format!("{number:.0} B"),
-            Self::Share => format!("{:.0} %", number * 100.0),
-            Self::Count => format!("{number:.1}"),
+    let mut text = format!("\n| {} | Ratio |\n|---|---|---|---|\n", table.headers.join(" | "));
+    let mut notes = Vec::new();
+    for (row, figures) in rows {
+        let mut cells = render_cells(row, figures);
+        if let Some(note) = row.explain(figures.ratio) {
+            notes.push(format!("{}. {note}\n", notes.len() + 1));
+            cells[0] += &format!(" <sup>{}</sup>", notes.len());
         }
+        text += &format!("| {} |\n", cells.join(" | "));
     }
 
-    /// Returns whether a ratio meets a goal, and the goal as text.
-    fn goal(self, goal: f64, ratio: f64) -> (bool, String) {
-        if self == Self::Rate {
-            (ratio >= goal, format!("≥ {goal}"))
-        } else {
-            (ratio <= goal, format!("≤ {goal}"))
-        }
+    if !notes.is_empty() {
+        text += &format!("\n{}", notes.concat());
     }
+    format!("{text}\n*{}*\n\n", describe_conditions(rows))
 }
 
-/// The cells of the measured rows, and whether the page shows them.
-#[derive(Default)]
-pub(crate) struct Table(Vec<([String; 6], bool)>);
+/// Says when and where the rows were measured. If they come from different machines, it says which came from which.
+fn describe_conditions(rows: &[MeasuredRow<'_>]) -> String {
+    let mut machines: BTreeMap<&str, (Vec<String>, BTreeSet<&str>)> = BTreeMap::new();
+    for (index, (_, figures)) in rows.iter().enumerate() {
+        let (row_numbers, dates) = machines.entry(&figures.machine).or_default();
+        row_numbers.push((index + 1).to_string());
+        dates.insert(&figures.date);
+    }
 
-impl Table {
-    /// Adds a row with the results of its rounds, or without results.
-    pub(crate) fn push(&mut self, row: &Row<'_>, rounds: Option<&Rounds>) {
-        let Some(rounds) = rounds else {
-            return self.0.push((
-                [row.ours, "", row.other, "", "", "not measured"].map(str::to_owned),
-                true,
-            ));
+    let sentences = machines.iter().map(|(machine, (row_numbers, dates))| {
+        let subject = match row_numbers.as_slice() {
+            _ if machines.len() == 1 => "Measured".to_owned(),
+            [number] => format!("Row {number} was measured"),
+            numbers => format!("Rows {} were measured", numbers.join(", ")),
         };
-        let side = |side: usize| row.unit.text(median(rounds.iter().map(|round| round[side]).collect()));
-        let mut ratios: Vec<f64> = rounds.iter().map(|[ours, other]| ours / other).collect();
-        ratios.sort_by(f64::total_cmp);
-        let ratio = median(ratios.clone());
-        let (is_met, goal) = row.unit.goal(row.goal, ratio);
-        let goal = if is_met {
-            format!("{goal}, met")
-        } else {
-            format!("{goal}, missed: {}", row.why)
-        };
-        let ratio = format!("{ratio:.2} ({:.2}–{:.2})", ratios[0], ratios[ratios.len() - 1]);
-        let cells = [row.ours.to_owned(), side(0), row.other.to_owned(), side(1), ratio, goal];
-        self.0.push((cells, row.is_headline || !is_met));
-    }
-
-    /// Returns all rows, for a terminal.
-    pub(crate) fn all(&self) -> String {
-        let rows = [HEAD.map(str::to_owned)]
-            .into_iter()
-            .chain(self.0.iter().map(|(cells, _)| cells.clone()));
-        Builder::from_iter(rows).build().with(Style::markdown()).to_string()
-    }
-
-    /// Returns the page: the rows that users ask for or that miss their goals, and the conditions of the measurement.
-    fn page(&self) -> String {
-        let cpus = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-        let names: Vec<&str> = cpus
-            .lines()
-            .filter_map(|line| Some(line.strip_prefix("model name")?.trim()))
-            .collect();
-        let (shown, others): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, is_shown)| *is_shown);
-        let lines = [HEAD, ["---"; 6]].map(|cells| cells.join(" | ")).into_iter();
-        let lines: Vec<String> = lines.chain(shown.iter().map(|(cells, _)| cells.join(" | "))).collect();
-        format!(
-            "{INTRODUCTION}\n| {} |\n\n`cargo xtask bench --all --write-docs` writes this table, and prints {} more rows that met \
-             their goals. Single commands\nare those of the published program. Measured on {}: {} cores{}, {}, append-only file \
-             on.\n",
-            lines.join(" |\n| "),
-            others.len(),
-            jiff::Timestamp::now().strftime("%F"),
-            names.len(),
-            names.first().copied().unwrap_or_default(),
-            programs::version_of_redis(),
-        )
-    }
+        let dates = Vec::from_iter(dates.iter().copied()).join(" and ");
+        format!("{subject} on {dates}, using {machine}.")
+    });
+    sentences.collect::<Vec<_>>().join(" ")
 }

@@ -1,4 +1,4 @@
-//! The conditions of a row: a new directory, the cores of server and client, and rounds in which both sides alternate.
+//! The setting for one measurement: a fresh directory, pinned cores, and rounds in which the two sides alternate.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -10,10 +10,9 @@ use tempfile::TempDir;
 
 use crate::{Outcome, Rounds};
 
-/// The core of the server.
+/// The server's core.
 const SERVER: usize = 0;
-/// The core of the clients, unless a row measures them beside the server. Where they run influences the latency of a
-/// single client more than anything else.
+/// The clients' core, unless they share all cores with the server. Nothing affects one client's latency more.
 const CLIENTS: usize = 1;
 /// More cores than a machine has.
 const ALL_CORES: Range<usize> = 0..1024;
@@ -23,16 +22,16 @@ const REST: Duration = Duration::from_millis(1);
 /// The file that agents lock.
 pub(crate) const FILE: &str = "src/main.rs";
 
-/// The conditions of a row.
+/// The setting for one measurement.
 pub(crate) struct Place {
     dir: TempDir,
     quick: bool,
-    /// The `agentcoord` for the rows about whole programs.
+    /// The `agentcoord` to run when timing whole commands.
     pub(crate) program: PathBuf,
 }
 
 impl Place {
-    /// Creates a new directory on the disk of the repository, and lets this process use all cores.
+    /// Creates a new directory on the repository's disk, and lets this process use all cores.
     pub(crate) fn new(quick: bool, program: PathBuf) -> Outcome<Self> {
         run_on(ALL_CORES)?;
         Ok(Self {
@@ -58,8 +57,8 @@ impl Place {
         Ok(dir)
     }
 
-    /// Opens a session in a workspace, on files.
-    pub(crate) async fn on_files(&self, workspace: &str, agent: &str) -> Outcome<CoordinationClient> {
+    /// Opens a session in a workspace, on SQLite.
+    pub(crate) async fn on_sqlite(&self, workspace: &str, agent: &str) -> Outcome<CoordinationClient> {
         Ok(session(self.workspace(workspace)?, agent)
             .backend(BackendChoice::Files)
             .await?)
@@ -76,7 +75,7 @@ impl Place {
         Ok(session.backend(BackendChoice::Redis).namespace("bench").await?)
     }
 
-    /// Returns a large number for the size of a store.
+    /// Returns how many records a large workspace has.
     pub(crate) fn many(&self) -> usize {
         if self.quick { 5_000 } else { 100_000 }
     }
@@ -130,7 +129,7 @@ fn run_on(cores: impl IntoIterator<Item = usize>) -> Outcome<()> {
     let mut set = rustix::thread::CpuSet::new();
     cores.into_iter().for_each(|core| set.set(core));
     rustix::thread::sched_setaffinity(None, &set)
-        .map_err(|error| format!("the cores cannot be selected: {error}").into())
+        .map_err(|error| format!("could not pin the benchmark to its cores: {error}").into())
 }
 
 /// Does nothing: the cores cannot be selected here, so the results vary more.

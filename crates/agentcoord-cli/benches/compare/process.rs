@@ -1,4 +1,4 @@
-//! Another process of a row: this program again, or another project's queue.
+//! A measurement's child process: this benchmark again, or another project's queue.
 
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Lines, Write};
@@ -29,7 +29,7 @@ impl Process {
         Ok(process)
     }
 
-    /// Orders something of a number of tasks.
+    /// Tells the process to do something with a number of tasks.
     pub(crate) fn order(&mut self, verb: &str, tasks: usize) -> Outcome<()> {
         Ok(writeln!(self.orders, "{verb} {tasks}")?)
     }
@@ -42,11 +42,11 @@ impl Process {
 
     /// Waits for the next line.
     pub(crate) fn answer(&mut self) -> Outcome<String> {
-        Ok(self.answers.next().ok_or("a process has ended too early")??)
+        Ok(self.answers.next().ok_or("a child process exited too early")??)
     }
 
     pub(crate) fn kill(&mut self) {
-        // This fails only when the process has already ended.
+        // This fails only when the process has already exited.
         drop(self.child.kill());
     }
 }

@@ -1,4 +1,4 @@
-//! Rows about whole programs, from their start to their end.
+//! Times whole commands, from process start to exit.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -9,10 +9,10 @@ use rusqlite::Connection;
 use crate::place::{FILE, Place, timed};
 use crate::{Outcome, Rounds};
 
-/// Starts of each program in a round.
+/// How often each command runs in a round.
 const STARTS: usize = 40;
 
-/// Returns a call of the command line in a workspace.
+/// Builds an `agentcoord` command that runs in a workspace.
 pub(crate) fn agentcoord(place: &Place, workspace: &str, engine: &[&str], words: &[&str]) -> Outcome<Command> {
     let dir = place.workspace(workspace)?;
     let mut command = Command::new(&place.program);
@@ -26,7 +26,6 @@ pub(crate) fn agentcoord(place: &Place, workspace: &str, engine: &[&str], words:
     Ok(command)
 }
 
-/// Returns a call of a program.
 fn program(name: impl AsRef<OsStr>, words: &[&str]) -> Command {
     let mut command = Command::new(name);
     command.args(words);
@@ -59,7 +58,7 @@ fn database_path(place: &Place) -> Outcome<String> {
     Ok(place.workspace("bare")?.join("bare.db").display().to_string())
 }
 
-pub(crate) async fn status_on_files(place: &Place) -> Outcome<Rounds> {
+pub(crate) async fn status_on_sqlite(place: &Place) -> Outcome<Rounds> {
     let (_open, path) = (database(place)?, database_path(place)?);
     let ours = async || timed(async { run(agentcoord(place, "status", &["--backend", "files"], &["status"])?) }).await;
     place
@@ -81,7 +80,7 @@ pub(crate) async fn status_on_redis(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Measures the hook of a coding agent before an edit of a file that is free.
+/// Measures a coding agent's hook before it edits an unlocked file.
 pub(crate) async fn hook(place: &Place) -> Outcome<Rounds> {
     let (_open, path) = (database(place)?, database_path(place)?);
     let dir = place.workspace("hooks")?;
@@ -148,7 +147,7 @@ fn git(dir: &Path, words: &[&str]) -> Outcome<()> {
     run(git)
 }
 
-/// Returns a call in a repository. Commits need an author.
+/// Builds a command that runs in a repository, with the author that commits need.
 fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
     let mut command = Command::new(program);
     for side in ["AUTHOR", "COMMITTER"] {
@@ -158,17 +157,4 @@ fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
     }
     command.current_dir(dir);
     command
-}
-
-/// Returns the name and version of the server, for the reader.
-pub(crate) fn version_of_redis() -> String {
-    let said = program("redis-server", &["--version"])
-        .output()
-        .map(|output| output.stdout)
-        .unwrap_or_default();
-    String::from_utf8_lossy(&said)
-        .split_whitespace()
-        .take(3)
-        .collect::<Vec<_>>()
-        .join(" ")
 }

@@ -1,4 +1,4 @@
-//! Rows about searches that find nothing, in a large workspace and in one of a tenth of its size.
+//! Times searches that find nothing, in a large workspace and in one a tenth of its size.
 
 use agentcoord::audit;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -8,16 +8,16 @@ use crate::place::{Place, timed};
 use crate::programs::{agentcoord, run};
 use crate::{Outcome, Rounds};
 
-/// The agents that write, side by side.
+/// How many agents fill a workspace concurrently.
 const AGENTS: usize = 20;
-/// Searches of each side in a round.
+/// Searches per round, on each side.
 const SEARCHES: usize = 10;
 const TEXT: &str = "The keys are in a file of their own, so that they can be rotated without a restart.";
 
 pub(crate) async fn in_the_audit_log(place: &Place) -> Outcome<Rounds> {
     let fill = async |name: &str, entries: usize| {
         let write = async |agent| {
-            let client = place.on_files(name, &format!("agent-{agent}")).await?;
+            let client = place.on_sqlite(name, &format!("agent-{agent}")).await?;
             for _ in 0..entries / AGENTS {
                 client.log_decision("design", "keys", TEXT).await?;
             }
@@ -53,7 +53,7 @@ pub(crate) async fn on_the_board(place: &Place) -> Outcome<Rounds> {
     compare(place, [&large, &small], &["board", "search", "zebra"]).await
 }
 
-/// Runs a command in both workspaces, each with the flags of its engine.
+/// Runs a command in both workspaces, each with its own backend flags.
 async fn compare(place: &Place, [large, small]: [&[&str]; 2], words: &[&str]) -> Outcome<Rounds> {
     let search = async |name, engine| {
         let command = agentcoord(place, name, engine, words)?;

@@ -1,4 +1,4 @@
-//! Rows about tasks, also beside other projects' queues.
+//! Measures the task queue, alone and against other projects' queues.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -15,12 +15,12 @@ use crate::{Outcome, Rounds};
 
 /// The lease of each claim.
 const LEASE: Duration = Duration::from_secs(30);
-/// Slots of a worker on Redis, and on files.
+/// A worker's slots on Redis, and on SQLite.
 const ON_REDIS: usize = 50;
-const ON_FILES: usize = 64;
+const ON_SQLITE: usize = 64;
 /// Workers on one or ten hosts.
 const ON_HOSTS: usize = 20;
-/// Completed tasks in a round; every number of workers divides it, also in short rounds.
+/// Tasks per round. It divides evenly among every number of workers, even with `--quick`.
 const TASKS: usize = 8_000;
 
 /// Creates tasks with all priorities.
@@ -31,7 +31,7 @@ pub(crate) async fn create(client: &CoordinationClient, number: usize) -> Outcom
     Ok(())
 }
 
-/// Returns the time of a claim, without that of the release.
+/// Times a claim, but not the release that follows.
 async fn claim(client: &CoordinationClient) -> Outcome<Duration> {
     let begun = Instant::now();
     let task = client.claim_task([]).await?.ok_or("no task")?;
@@ -69,8 +69,8 @@ pub(crate) async fn to_an_idle_worker(place: &Place) -> Outcome<Rounds> {
 
 pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
     let (many, few) = (
-        place.on_files("many", "ann").await?,
-        place.on_files("few", "ann").await?,
+        place.on_sqlite("many", "ann").await?,
+        place.on_sqlite("few", "ann").await?,
     );
     create(&many, place.many()).await?;
     create(&few, 1_000).await?;
@@ -79,7 +79,7 @@ pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Completes tasks one after the other, each together with the claim of the next one.
+/// Completes tasks one after the other, claiming the next in the same call.
 async fn work(client: &CoordinationClient, tasks: usize) -> Outcome<()> {
     let mut task = client.claim_task([]).lease(LEASE).await?.ok_or("no task")?;
     for _ in 1..tasks {
@@ -103,7 +103,7 @@ pub(crate) async fn work_in_slots(client: &CoordinationClient, slots: usize, tas
     }
 }
 
-/// Compares the rate of the same workers on ten hosts with that on one.
+/// Compares the same workers' throughput on ten hosts and on one.
 pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let lead = place.on_redis(&server, "lead").await?;
@@ -133,7 +133,7 @@ pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
     Ok(rounds.split_off(1))
 }
 
-/// Completes tasks as a process of its own.
+/// Completes tasks in a child process.
 pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()> {
     let client = session(dir, "worker")
         .redis_url(redis_url)
@@ -148,14 +148,14 @@ pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()
     Ok(client.close().await?)
 }
 
-/// Lets processes complete tasks, each as many as the others.
+/// Splits the tasks evenly among worker processes, and waits for them.
 fn work_together(workers: &mut [Process], tasks: usize) -> Outcome<()> {
     let each = tasks / workers.len();
     workers.iter_mut().try_for_each(|worker| worker.order("work", each))?;
     workers.iter_mut().try_for_each(|worker| worker.answer().map(drop))
 }
 
-/// Compares the rate at which `work` completes tasks with that of another project's queue. As many wait on both sides.
+/// Compares the throughput of `work` with another queue's. Both have a backlog of `waiting` tasks.
 async fn beside(
     place: &Place,
     lead: &CoordinationClient,
@@ -179,7 +179,7 @@ async fn beside(
     Ok(rounds.split_off(1))
 }
 
-/// Compares the memory of a waiting task with that of a waiting job of BullMQ.
+/// Compares the memory that a pending task and a waiting BullMQ job take.
 pub(crate) async fn memory(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
     let client = place.on_redis(&server, "ann").await?;
@@ -207,7 +207,7 @@ pub(crate) async fn beside_bullmq(place: &Place) -> Outcome<Rounds> {
     .await
 }
 
-/// Compares as many processes with one slot each.
+/// Compares many processes with one slot each.
 pub(crate) async fn processes_beside_bullmq(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
     let client = place.on_redis(&server, "lead").await?;
@@ -222,11 +222,11 @@ pub(crate) async fn processes_beside_bullmq(place: &Place) -> Outcome<Rounds> {
 }
 
 pub(crate) async fn beside_plainjob(place: &Place) -> Outcome<Rounds> {
-    let client = place.on_files("files", "ann").await?;
+    let client = place.on_sqlite("files", "ann").await?;
     let database = place.workspace("peer")?.join("plainjob.db").display().to_string();
     let peers = start_many_nodes(1, "plainjob.mjs", &[&database])?;
     beside(place, &client, peers, 0, async |tasks| {
-        work_in_slots(&client, ON_FILES, tasks).await
+        work_in_slots(&client, ON_SQLITE, tasks).await
     })
     .await
 }

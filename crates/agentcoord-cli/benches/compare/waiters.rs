@@ -1,4 +1,4 @@
-//! Rows about many processes that wait for one lock.
+//! Measures many processes waiting for one lock.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::{Outcome, Rounds};
 const WAITERS: usize = 500;
 /// Processes that start at a time.
 const TOGETHER: usize = 10;
-/// The measured wait. It has whole periods of a waiter's checks.
+/// How long the waiters are watched. It's a whole number of their polling intervals.
 const WAIT: Duration = Duration::from_secs(10);
 
 /// Measures the CPU time of a waiting process, and the time from one holder to the next, in a long and a short queue.
@@ -30,13 +30,13 @@ pub(crate) async fn in_a_long_queue(place: &Place) -> Outcome<[Rounds; 2]> {
 }
 
 async fn queue(place: &Place, name: &str, count: usize) -> Outcome<[f64; 2]> {
-    let holder = place.on_files(name, "holder").await?;
+    let holder = place.on_sqlite(name, "holder").await?;
     let (lock, store) = (holder.lock_file(FILE).await?, holder.connection().store().await?);
     let mut command = Command::from(agentcoord(place, name, &[], &["locks", "run", FILE, "--", "true"])?);
     let mut waiters: Vec<Child> = Vec::new();
     while store.now().await?.0.lock_waiters < count.try_into()? {
         if waiters.iter_mut().any(|waiter| !matches!(waiter.try_wait(), Ok(None))) {
-            return Err("a waiter has ended too early".into());
+            return Err("a waiter exited too early".into());
         }
         for _ in 0..TOGETHER.min(count - waiters.len()) {
             waiters.push(command.stderr(Stdio::null()).kill_on_drop(true).spawn()?);

@@ -1,4 +1,4 @@
-//! Agents in worktrees of their own. Their branches reach a main branch that must always pass its check.
+//! Measures agents in separate worktrees, landing branches on a main that must always pass its check.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -26,11 +26,11 @@ enum Way<'a> {
     Lock,
 }
 
-/// Conflicts end as the branch has the files.
+/// Rebases onto main, resolving every conflict in the branch's favor.
 const REBASE: &str = "git rebase --quiet -X theirs main || while test -d \"$(git rev-parse --git-path rebase-merge)\"; do \
                       git add --all; GIT_EDITOR=true git rebase --continue || git rebase --skip; done";
 
-/// The checks for each landed branch, and the median and the longest but 5 % of the times from a ready branch to its place on main.
+/// Checks per landed branch, then the median and 95th percentile of the time to land.
 type Figures = [f64; 3];
 
 /// Takes the branch's version of each conflicted file. One call for all of them would fail if the branch has deleted one.

@@ -1,4 +1,4 @@
-//! Rows about agents at work: which part of their time they wait for each other, and what they call and read for a task.
+//! Measures agents at work: how much of their time they spend waiting, and how many commands and bytes a task takes.
 //!
 //! Scripted agents replay changes of this repository's history in one checkout, with the real program. **Their work takes
 //! no real time:** each replay has a clock that jumps to the next moment at which an agent acts, and stands still while a

@@ -41,7 +41,7 @@ impl FullSemaphore {
     }
 }
 
-pub(super) async fn measure_handoff(place: &Place) -> Outcome<Rounds> {
+pub(crate) async fn measure_handoff(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let client = place.on_redis(&server, "ann").await?;
     let mut large = FullSemaphore::new(&client, 64).await?;

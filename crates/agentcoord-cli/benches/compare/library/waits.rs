@@ -20,7 +20,7 @@ const CONCURRENT_WAITS: usize = 10_000;
 const SETTLE: Duration = Duration::from_secs(3);
 
 /// Measures the 99th percentile on Redis and on SQLite, each against BullMQ in the same round.
-pub(super) async fn measure_wake_up(place: &Place) -> Outcome<[Rounds; 2]> {
+pub(crate) async fn measure_wake_up(place: &Place) -> Outcome<[Rounds; 2]> {
     let server = place.redis()?;
     let teams = [
         (
@@ -28,8 +28,8 @@ pub(super) async fn measure_wake_up(place: &Place) -> Outcome<[Rounds; 2]> {
             place.on_redis(&server, "worker").await?,
         ),
         (
-            place.on_files("files", "lead").await?,
-            place.on_files("files", "worker").await?,
+            place.on_sqlite("files", "lead").await?,
+            place.on_sqlite("files", "worker").await?,
         ),
     ];
     let mut bullmq = start_node("bullmq-wait.mjs", &[&server.url()])?;
@@ -79,7 +79,7 @@ fn p99(mut samples: Vec<f64>) -> f64 {
 }
 
 /// Compares the memory per wait for two numbers of waits, each in a new process.
-pub(super) async fn measure_memory(place: &Place) -> Outcome<Rounds> {
+pub(crate) async fn measure_memory(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let dir = place.workspace("redis")?;
     let url = server.url();

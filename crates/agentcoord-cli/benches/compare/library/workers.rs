@@ -17,7 +17,7 @@ const TASKS_PER_ROUND: usize = 4_000;
 ///
 /// Under callgrind, the script has no hot spot. Redis commands and MessagePack together take about as many instructions
 /// as BullMQ's whole script, and the rest is spread across the rules. Caching decoded records saves under 5%.
-pub(super) async fn measure_redis_cpu(place: &Place) -> Outcome<Rounds> {
+pub(crate) async fn measure_redis_cpu(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let client = place.on_redis(&server, "ann").await?;
     let mut bullmq = start_node("bullmq.mjs", &[&server.url(), "1"])?;
@@ -47,7 +47,7 @@ pub(super) async fn measure_redis_cpu(place: &Place) -> Outcome<Rounds> {
 }
 
 /// Compares the throughput of the two asyncio workers, with one slot and with 50.
-pub(super) async fn measure_python(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+pub(crate) async fn measure_python(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
     let python = python.map_or_else(install_python, Ok)?;
     let server = place.redis()?;
     let dir = place.workspace("redis")?;

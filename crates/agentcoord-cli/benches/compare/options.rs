@@ -1,0 +1,60 @@
+//! The benchmark's command line.
+
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
+
+/// Compare AgentCoord with bare Redis and SQLite, with other task queues, and with other ways of working
+#[derive(Parser)]
+pub(crate) struct Options {
+    /// Run only the measurements whose name contains this text
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    pub(crate) rows: String,
+    /// Use short rounds and small workspaces, just to see that everything works
+    #[arg(long)]
+    pub(crate) quick: bool,
+    /// Include the measurements that install other queues with npm and pip
+    #[arg(long)]
+    pub(crate) all: bool,
+    /// Use this `agentcoord`, such as an older build, as the baseline for `flow-*` (an absolute path)
+    #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
+    pub(crate) against: Option<PathBuf>,
+    /// Measure this `agentcoord`, such as a published one, in `program-*` and `plan-*` (an absolute path)
+    #[arg(long, value_parser = parse_absolute_path, default_value = env!("CARGO_BIN_EXE_agentcoord"))]
+    pub(crate) program: PathBuf,
+    /// Use this Python, which has `agentcoord` and `bullmq` installed, instead of building a wheel (an absolute path)
+    #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
+    pub(crate) python: Option<PathBuf>,
+    /// Record the results, and update their rows in docs/performance.md
+    #[arg(long, conflicts_with_all = ["quick", "against"])]
+    pub(crate) write_docs: bool,
+    /// Measure nothing, and only regenerate the tables from the recorded results, as after rewording a label
+    #[arg(long, requires = "write_docs", conflicts_with = "rows")]
+    pub(crate) no_measure: bool,
+    /// Cargo passes this flag.
+    #[arg(long, hide = true)]
+    bench: bool,
+    #[command(subcommand)]
+    pub(crate) child: Option<Child>,
+}
+
+/// The child processes that some measurements start.
+#[derive(Subcommand)]
+pub(crate) enum Child {
+    /// Holds a lock until it's killed.
+    #[command(hide = true)]
+    Hold { dir: PathBuf },
+    /// Completes as many tasks as each line on stdin asks for.
+    #[command(hide = true)]
+    Work { dir: PathBuf, redis_url: String },
+    /// Waits for as many tasks as stdin asks for, and reports how much memory that took.
+    #[command(hide = true)]
+    Wait { dir: PathBuf, redis_url: String },
+}
+
+/// Cargo runs the benchmark in the crate's directory, where a relative path would mean a different file.
+fn parse_absolute_path(path: &str) -> Result<PathBuf, &'static str> {
+    Some(PathBuf::from(path))
+        .filter(|path| path.is_absolute())
+        .ok_or("expected an absolute path")
+}

@@ -1,0 +1,107 @@
+//! What do hooks and commands cost?
+
+use crate::bench::Bench;
+use crate::table::Table;
+use crate::table::Unit::Seconds;
+use crate::{failover, locks, programs, tasks};
+
+const TABLE: Table = Table::new("costs", ["Operation", "AgentCoord", "Baseline"]);
+
+pub(super) async fn measure(bench: &mut Bench) {
+    measure_commands(bench).await;
+    measure_locks(bench).await;
+    measure_idle_agents(bench).await;
+}
+
+async fn measure_commands(bench: &mut Bench) {
+    let row = TABLE
+        .row("The hook before an edit, on SQLite", Seconds)
+        .baseline("for one `sqlite3` insert")
+        .goal(2.0)
+        .reason("The hook also has to find the repository, its settings, the active backend and the agent.");
+    bench.row("program-hook", row, programs::hook).await;
+
+    let row = TABLE
+        .row("`agentcoord status` on SQLite", Seconds)
+        .baseline("for one `sqlite3` query")
+        .goal(2.5)
+        .reason("The command also has to find the repository, its settings and the active backend.")
+        .minor();
+    bench
+        .row("program-status-sqlite", row, programs::status_on_sqlite)
+        .await;
+
+    let row = TABLE
+        .row("`agentcoord status` on Redis", Seconds)
+        .baseline("for `redis-cli ping`")
+        .goal(1.25)
+        .reason("The command makes several round trips.")
+        .minor();
+    bench.row("program-status-redis", row, programs::status_on_redis).await;
+
+    let row = TABLE
+        .row("`agentcoord commit` of one file out of 100,000", Seconds)
+        .baseline("for `git commit FILE`")
+        .goal(1.5)
+        .reason("It first reads git's index to find out what has changed.");
+    bench.row("program-commit", row, programs::commit).await;
+}
+
+async fn measure_locks(bench: &mut Bench) {
+    let row = TABLE
+        .row("Locking and releasing a file from Rust, on Redis", Seconds)
+        .baseline("for the bare Redis commands")
+        .goal(2.0)
+        .reason("AgentCoord's scripts also encode records and compute index entries.");
+    bench.row("lock-redis", row, locks::on_redis).await;
+
+    let row = TABLE
+        .row("Locking and releasing a file on Redis, with failover on", Seconds)
+        .baseline("with failover off")
+        .goal(1.25)
+        .reason("Each reply is written to a journal first.")
+        .minor();
+    bench.row("lock-protected", row, locks::protected).await;
+
+    let row = TABLE
+        .row("Passing a lock to a waiting agent, on Redis", Seconds)
+        .baseline("for a bare publish and an acquire")
+        .goal(2.0)
+        .reason("The next holder has to confirm the offer, so it waits for two scripts.")
+        .minor();
+    bench.row("handover-redis", row, locks::handover_on_redis).await;
+
+    let row = TABLE
+        .row("Passing a lock to a waiting agent, on SQLite", Seconds)
+        .baseline("for one bare transaction")
+        .goal(23.0)
+        .reason("It takes two transactions, and the waiter has to wake up.")
+        .minor();
+    bench.row("handover-sqlite", row, locks::handover_on_sqlite).await;
+
+    let row = TABLE
+        .row("Passing on a lock after its holder is killed, on SQLite", Seconds)
+        .baseline("after a normal release")
+        .goal(4.0)
+        .reason("The process has to exit before its session can be closed.")
+        .minor();
+    bench.row("handover-crash", row, locks::handover_after_a_crash).await;
+}
+
+async fn measure_idle_agents(bench: &mut Bench) {
+    let row = TABLE
+        .row("Passing a new task to an idle worker, on Redis", Seconds)
+        .baseline("for a bare publish and a claim")
+        .goal(2.0)
+        .reason("The worker has to confirm the offer, so it waits for two scripts.")
+        .minor();
+    bench.row("task-redis", row, tasks::to_an_idle_worker).await;
+
+    let row = TABLE
+        .row("CPU time of an agent that's idle for 10 s, on Redis", Seconds)
+        .baseline("for the idle Redis server")
+        .goal(1.0)
+        .reason("An idle agent still sends heartbeats.")
+        .minor();
+    bench.row("idle", row, failover::idle).await;
+}

@@ -1,0 +1,19 @@
+//! The rows, in one module for each section of docs/performance.md. The page also describes how each is measured, so
+//! update it when a method changes.
+
+mod costs;
+mod outages;
+mod queue;
+mod scale;
+mod waiting;
+
+use crate::bench::Bench;
+
+/// Declares every row, and measures the selected ones.
+pub(crate) async fn measure(bench: &mut Bench) {
+    waiting::measure(bench).await;
+    costs::measure(bench).await;
+    queue::measure(bench).await;
+    scale::measure(bench).await;
+    outages::measure(bench).await;
+}

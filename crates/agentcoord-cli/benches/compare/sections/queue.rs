@@ -1,0 +1,80 @@
+//! How does the task queue compare with BullMQ?
+
+use crate::bench::Bench;
+use crate::library::{waits, workers};
+use crate::place::Place;
+use crate::table::Table;
+use crate::table::Unit::{Bytes, Rate, Seconds};
+use crate::tasks;
+
+const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ"]).with_peers();
+const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
+
+/// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
+const BOOKKEEPING: &str = "Every change also logs an event, and saves its reply so that a retry is safe.";
+
+pub(super) async fn measure(bench: &mut Bench) {
+    measure_throughput(bench).await;
+    measure_overhead(bench).await;
+}
+
+async fn measure_throughput(bench: &mut Bench) {
+    let row = BULLMQ
+        .row("Throughput, 50 worker processes", Rate)
+        .goal(2.0)
+        .reason(BOOKKEEPING);
+    bench.row("queue-processes", row, tasks::processes_beside_bullmq).await;
+
+    let row = BULLMQ
+        .row("Throughput, one process with 50 slots", Rate)
+        .goal(1.2)
+        .reason(BOOKKEEPING);
+    bench.row("queue-redis", row, tasks::beside_bullmq).await;
+
+    let one_slot = BULLMQ
+        .row("Throughput, a Python worker with one slot", Rate)
+        .goal(2.0)
+        .reason("With one slot, the Redis script takes up half of each task's time.");
+    let many_slots = BULLMQ
+        .row("Throughput, a Python worker with 50 slots", Rate)
+        .goal(2.0)
+        .reason(BOOKKEEPING);
+    let python = bench.options.python.clone();
+    let measure = async |place: &Place| workers::measure_python(place, python).await;
+    bench
+        .rows("library-python", [("1", one_slot), ("50", many_slots)], measure)
+        .await;
+
+    let row = PLAINJOB
+        .row("Throughput on SQLite, one process", Rate)
+        .goal(1.5)
+        .reason(BOOKKEEPING);
+    bench.row("queue-sqlite", row, tasks::beside_plainjob).await;
+}
+
+async fn measure_overhead(bench: &mut Bench) {
+    let wake_up = |backend: &str| {
+        BULLMQ
+            .row(
+                format!("Delay in getting a result on {backend}, 99th percentile"),
+                Seconds,
+            )
+            .goal(1.0)
+            .reason("The event doesn't carry the result, so the waiter has to fetch it.")
+    };
+    let rows = [("redis", wake_up("Redis")), ("sqlite", wake_up("SQLite"))];
+    bench.rows("library-wake", rows, waits::measure_wake_up).await;
+
+    let row = BULLMQ
+        .row("Redis CPU time per task, with one slot", Seconds)
+        .goal(1.2)
+        .reason("AgentCoord's script also encodes records, computes index entries, logs an event and saves its reply.");
+    bench.row("library-cpu", row, workers::measure_redis_cpu).await;
+
+    let row = BULLMQ
+        .row("Redis memory per pending task", Bytes)
+        .goal(1.5)
+        .reason("A task has more fields and index entries than a BullMQ job.")
+        .minor();
+    bench.row("queue-memory", row, tasks::memory).await;
+}

@@ -1,0 +1,92 @@
+//! Does it scale?
+
+use crate::bench::Bench;
+use crate::library::{permits, waits};
+use crate::table::Table;
+use crate::table::Unit::{Bytes, Rate, Seconds};
+use crate::{locks, searches, tasks, waiters};
+
+const TABLE: Table = Table::new("scale", ["Measurement", "Large", "Small"]);
+
+pub(super) async fn measure(bench: &mut Bench) {
+    measure_many_agents(bench).await;
+    measure_many_records(bench).await;
+}
+
+async fn measure_many_agents(bench: &mut Bench) {
+    let with_waiters = |label: &str| {
+        TABLE
+            .row(label, Seconds)
+            .baseline("with 50")
+            .goal(2.0)
+            .reason("Every SQLite read has to go through the file locks of all the other processes.")
+    };
+    let rows = [
+        (
+            "cpu",
+            with_waiters("CPU time per waiter over 10 s, with 500 waiting for a lock on SQLite"),
+        ),
+        (
+            "handover",
+            with_waiters("Time from one lock holder to the next, with 500 waiting on SQLite"),
+        ),
+    ];
+    bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
+
+    let row = TABLE
+        .row("Throughput of 20 workers spread over 10 hosts, on Redis", Rate)
+        .baseline("on one host")
+        .goal(0.9)
+        .reason("Each host has its own connections and its own leader.");
+    bench.row("hosts", row, tasks::on_ten_hosts).await;
+
+    let row = TABLE
+        .row(
+            "Memory per wait, with one process waiting for 10,000 tasks on Redis",
+            Bytes,
+        )
+        .baseline("with 1,000")
+        .goal(1.25)
+        .reason("Hash tables grow in steps.");
+    bench.row("library-waits", row, waits::measure_memory).await;
+
+    let row = TABLE
+        .row("Passing on one of a semaphore's 64 permits, on Redis", Seconds)
+        .baseline("with 4")
+        .goal(16.0)
+        .reason("A waiter asks for every permit.")
+        .minor();
+    bench.row("library-permits", row, permits::measure_handoff).await;
+}
+
+async fn measure_many_records(bench: &mut Bench) {
+    let row = TABLE
+        .row("`audit --agent` over 100,000 entries, on SQLite", Seconds)
+        .baseline("with 10,000")
+        .goal(2.0)
+        .reason("The search reads one summary for every 256 entries.");
+    bench.row("program-audit", row, searches::in_the_audit_log).await;
+
+    let row = TABLE
+        .row("`board search` with 100,000 messages, on Redis", Seconds)
+        .baseline("with 10,000")
+        .goal(2.0)
+        .reason("A larger board has longer keys.");
+    bench.row("program-board", row, searches::on_the_board).await;
+
+    let row = TABLE
+        .row("Locking a file while 100,000 others are locked, on SQLite", Seconds)
+        .baseline("with none")
+        .goal(1.3)
+        .reason("The index is deeper.")
+        .minor();
+    bench.row("lock-crowd", row, locks::crowded).await;
+
+    let row = TABLE
+        .row("Claiming one of 100,000 pending tasks, on SQLite", Seconds)
+        .baseline("with 1,000")
+        .goal(1.3)
+        .reason("The index is deeper.")
+        .minor();
+    bench.row("task-crowd", row, tasks::crowded).await;
+}

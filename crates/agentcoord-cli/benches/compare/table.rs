@@ -1,0 +1,140 @@
+//! Describes the tables and their rows: labels, units and goals.
+
+/// A row counts as behind its baseline when it's worse by this factor. Smaller differences are usually noise.
+const BEHIND: f64 = 1.1;
+
+/// A table in docs/performance.md.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Table {
+    /// The page has the table between `<!-- begin NAME -->` and `<!-- end NAME -->`.
+    pub(crate) name: &'static str,
+    /// The headers above the labels, AgentCoord's figures and the baseline's.
+    pub(crate) headers: [&'static str; 3],
+    /// Whether its rows install other queues, and so only run with `--all`.
+    pub(crate) needs_peers: bool,
+}
+
+impl Table {
+    pub(crate) const fn new(name: &'static str, headers: [&'static str; 3]) -> Self {
+        Self {
+            name,
+            headers,
+            needs_peers: false,
+        }
+    }
+
+    pub(crate) const fn with_peers(mut self) -> Self {
+        self.needs_peers = true;
+        self
+    }
+
+    pub(crate) fn row(self, label: impl Into<String>, unit: Unit) -> Row {
+        Row {
+            table: self,
+            label: label.into(),
+            unit,
+            baseline: None,
+            goal: None,
+            reason: None,
+            is_minor: false,
+        }
+    }
+}
+
+/// One comparison between AgentCoord and a baseline.
+pub(crate) struct Row {
+    pub(crate) table: Table,
+    pub(crate) label: String,
+    pub(crate) unit: Unit,
+    pub(crate) baseline: Option<&'static str>,
+    goal: Option<f64>,
+    reason: Option<&'static str>,
+    is_minor: bool,
+}
+
+impl Row {
+    /// Sets the words after the baseline's figure, for tables whose rows have different baselines.
+    pub(crate) fn baseline(mut self, words: &'static str) -> Self {
+        self.baseline = Some(words);
+        self
+    }
+
+    /// Sets the worst ratio that we'd be happy with.
+    pub(crate) fn goal(mut self, ratio: f64) -> Self {
+        self.goal = Some(ratio);
+        self
+    }
+
+    /// Sets the sentence that's shown if the row is behind its baseline or misses its goal.
+    pub(crate) fn reason(mut self, sentence: &'static str) -> Self {
+        self.reason = Some(sentence);
+        self
+    }
+
+    /// Keeps the row off the page for as long as it meets its goal.
+    pub(crate) fn minor(mut self) -> Self {
+        self.is_minor = true;
+        self
+    }
+
+    pub(crate) fn misses_goal(&self, ratio: f64) -> bool {
+        self.goal.is_some_and(|goal| match self.unit {
+            Unit::Rate => ratio < goal,
+            _ => ratio > goal,
+        })
+    }
+
+    pub(crate) fn belongs_on_page(&self, ratio: f64) -> bool {
+        !self.is_minor || self.misses_goal(ratio)
+    }
+
+    /// Returns the goal in words, such as "2 or less".
+    pub(crate) fn describe_goal(&self) -> Option<String> {
+        let direction = if self.unit == Unit::Rate { "more" } else { "less" };
+        self.goal.map(|goal| format!("{goal} or {direction}"))
+    }
+
+    /// Explains a ratio that's behind the baseline or short of the goal.
+    pub(crate) fn explain(&self, ratio: f64) -> Option<String> {
+        let reason = self.reason?;
+        if self.misses_goal(ratio) {
+            return Some(format!("{reason} (Target ratio: {}.)", self.describe_goal()?));
+        }
+
+        let slowdown = if self.unit == Unit::Rate { 1.0 / ratio } else { ratio };
+        (slowdown > BEHIND).then(|| reason.to_owned())
+    }
+}
+
+/// What a row's figures mean. Higher is better for a rate, and lower for everything else.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Unit {
+    Seconds,
+    /// Operations per second.
+    Rate,
+    Bytes,
+    /// A fraction, shown as a percentage.
+    Share,
+    Count,
+}
+
+impl Unit {
+    pub(crate) fn format(self, number: f64) -> String {
+        match self {
+            Self::Seconds if number < 1e-3 => format!("{:.0} µs", number * 1e6),
+            Self::Seconds if number < 1.0 => format!("{:.1} ms", number * 1e3),
+            Self::Seconds => format!("{number:.1} s"),
+            Self::Rate => format!("{}/s", group_thousands(number.round() as u64)),
+            Self::Bytes => format!("{} bytes", group_thousands(number.round() as u64)),
+            Self::Share => format!("{:.0}%", number * 100.0),
+            Self::Count => format!("{number:.1}"),
+        }
+    }
+}
+
+fn group_thousands(number: u64) -> String {
+    match number / 1_000 {
+        0 => number.to_string(),
+        thousands => format!("{},{:03}", group_thousands(thousands), number % 1_000),
+    }
+}
