@@ -108,6 +108,14 @@ const LIMITS: &str = "
 -mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
 /// Maximum request body size for `serve`.
 -cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
+/// Maximum lanes in the dashboard's timeline. The most recently active agents are shown.
+-cli/src/ui/dashboard/timeline/chart.rs MAX_LANES;
+/// Maximum marks in the dashboard's timeline. The smallest are merged until they fit.
+-cli/src/ui/dashboard/timeline/chart.rs MAX_MARKS;
+/// Maximum tasks in the dashboard's task graph.
+-cli/src/ui/dashboard/html/graph.rs MAX_CARDS;
+/// Maximum failures, and maximum recent landings, in the dashboard's merge queue.
+-cli/src/ui/dashboard/merge_queue.rs MAX_FINISHED_ROWS;
 
 // Backends
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.

@@ -2,11 +2,17 @@
 //! Chromium.
 #![allow(clippy::unwrap_used)]
 
+mod charts;
 mod chromium;
 #[path = "../it/http.rs"]
 #[allow(dead_code)]
 mod http;
 mod pictures;
+#[path = "../it/land/fixture.rs"]
+#[allow(dead_code)]
+mod project;
+#[path = "../it/recorder.rs"]
+mod recorder;
 #[path = "../it/terminal.rs"]
 #[allow(dead_code)]
 mod terminal;

@@ -1,12 +1,20 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
 use agentcoord::escape::escape_line;
+use agentcoord_plan::TaskGraph;
+use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
+use super::histories::Histories;
 use super::html::forms::ActionForms;
+use super::html::graph::render_graph;
 use super::html::layout::Content;
+use super::html::merge_queue::render_merge_queue;
 use super::html::output::{self, DetailsPage};
+use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, needs, table};
+use super::merge_queue::MergeQueue;
+use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
 use crate::error::CliError;
 use crate::output::grid::Row;
@@ -28,6 +36,7 @@ pub(super) struct ContentLoader<'a> {
     pub(super) inbox: &'a CommandResult,
     /// Recent events, newest first.
     pub(super) log: &'a [String],
+    pub(super) histories: &'a Histories,
 }
 
 impl ContentLoader<'_> {
@@ -43,6 +52,9 @@ impl ContentLoader<'_> {
             }
             View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
             View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
+            View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
+            View::Graph => self.load_graph(params).await.map(Content::without_heading),
+            View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Details { show_command, id } => self.load_details(show_command, id).await,
         }
@@ -109,6 +121,30 @@ impl ContentLoader<'_> {
             Pane::Tasks => lists::render_tasks(list.as_ref(), grid, rows),
             Pane::Inbox | Pane::Board => table::render_table(grid, &rows),
         }))
+    }
+
+    async fn load_timeline(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let store = self.runner.context().store().await?;
+        let timeline = self.histories.timeline(&store, params.range).await?;
+
+        Ok(render_timeline(
+            &Chart::new(&timeline, params, TimeZone::system()),
+            params,
+        ))
+    }
+
+    async fn load_graph(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let store = self.runner.context().store().await?;
+        Ok(render_graph(TaskGraph::load(&store).await?, params))
+    }
+
+    async fn load_merge_queue(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let context = self.runner.context();
+        let store = context.store().await?;
+        let timeline = self.histories.timeline(&store, params.range).await?;
+
+        let queue = MergeQueue::read(context.settings(), &store, &timeline, params).await?;
+        Ok(render_merge_queue(&queue, params))
     }
 
     /// Loads one row in full, with a form for each action on it.

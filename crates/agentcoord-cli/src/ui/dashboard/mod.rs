@@ -5,9 +5,13 @@
 
 mod actions;
 mod content;
+mod histories;
 mod html;
+mod merge_queue;
 mod metrics;
+mod range;
 mod server;
+mod timeline;
 mod view;
 mod worker;
 

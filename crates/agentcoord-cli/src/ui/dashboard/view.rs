@@ -3,6 +3,7 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 
+use super::range::TimeRange;
 use crate::ui::panes::Pane;
 use crate::ui::panes::actions::ROW_TYPES;
 
@@ -20,6 +21,11 @@ pub(super) enum View {
     /// The start of the inbox, followed by the agents.
     Overview,
     Pane(Pane),
+    /// What each agent did, in lanes.
+    Timeline,
+    /// Tasks and their dependencies.
+    Graph,
+    MergeQueue,
     /// Recent events.
     Log,
     /// One row in full.
@@ -53,11 +59,23 @@ impl View {
 
     /// Lists the views that every page links to. The overview stands in for the inbox.
     pub(super) fn menu() -> impl Iterator<Item = Self> {
-        let panes = Pane::ALL
-            .into_iter()
-            .filter(|pane| *pane != Pane::Inbox)
-            .map(Self::Pane);
-        [Self::Overview].into_iter().chain(panes).chain([Self::Log])
+        [
+            Self::Overview,
+            Self::Timeline,
+            Self::Pane(Pane::Agents),
+            Self::Pane(Pane::Locks),
+            Self::Pane(Pane::Tasks),
+            Self::Graph,
+            Self::MergeQueue,
+            Self::Pane(Pane::Board),
+            Self::Log,
+        ]
+        .into_iter()
+    }
+
+    /// Whether it changes by the second, even without any event.
+    pub(super) fn follows_the_clock(&self) -> bool {
+        matches!(self, Self::Timeline | Self::MergeQueue)
     }
 
     /// The menu entry that this view belongs to, such as the list that a row came from.
@@ -76,6 +94,9 @@ impl View {
         match self {
             Self::Overview => "/".to_owned(),
             Self::Pane(pane) => format!("/{}", pane.subcommand()),
+            Self::Timeline => "/timeline".to_owned(),
+            Self::Graph => "/graph".to_owned(),
+            Self::MergeQueue => "/merge-queue".to_owned(),
             Self::Log => "/log".to_owned(),
             Self::Details { show_command, id } => details_url(show_command, id),
         }
@@ -83,7 +104,18 @@ impl View {
 
     /// The view's URL with a query string.
     pub(super) fn url_with(&self, params: &ViewParams) -> String {
-        let pairs: Vec<String> = [("find", &params.search), ("open", &params.expanded_id)]
+        let range = match params.range {
+            TimeRange::Auto => "",
+            range => range.name(),
+        };
+        let values = [
+            ("find", params.search.as_str()),
+            ("open", &params.expanded_id),
+            ("range", range),
+            ("task", &params.focus),
+        ];
+
+        let pairs: Vec<String> = values
             .into_iter()
             .filter(|(_, value)| !value.is_empty())
             .map(|(name, value)| format!("{name}={}", percent_encode(value)))
@@ -100,6 +132,9 @@ impl View {
         match self {
             Self::Overview => "Overview",
             Self::Pane(pane) => pane.title(),
+            Self::Timeline => "Timeline",
+            Self::Graph => "Task graph",
+            Self::MergeQueue => "Merge queue",
             Self::Log => "Log",
             Self::Details { id, .. } => id,
         }
@@ -116,14 +151,19 @@ pub(super) struct ViewParams {
     /// The inbox row that's shown in full, or empty for none.
     #[serde(rename = "open")]
     pub(super) expanded_id: String,
+    /// How far back the timeline and the recent landings go.
+    pub(super) range: TimeRange,
+    /// The task that the graph is narrowed to, or empty for none.
+    #[serde(rename = "task")]
+    pub(super) focus: String,
 }
 
 impl ViewParams {
     /// The same search, with this row expanded.
     pub(super) fn with_expanded(&self, id: &str) -> Self {
         Self {
-            search: self.search.clone(),
             expanded_id: id.to_owned(),
+            ..self.clone()
         }
     }
 

@@ -6,9 +6,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Interval, MissedTickBehavior};
 
 use super::actions::{ActionForm, ActionOutcome, run_action};
 use super::content::ContentLoader;
+use super::histories::Histories;
 use super::html::layout::{Content, Frame};
 use super::metrics::read_metrics;
 use super::view::{View, ViewParams};
@@ -21,6 +23,8 @@ use crate::ui::runner::{CommandLine, CommandRunner};
 
 /// The longest time between two refreshes. Relative times go stale and agents hang without any event.
 const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// The time between two refreshes of a view that [follows the clock](View::follows_the_clock).
+const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to keep the content of a view that no page is showing. A page may come back for it during an outage.
 const IDLE_VIEW_TTL: Duration = Duration::from_secs(600);
 
@@ -78,6 +82,7 @@ pub(super) struct Worker<'a> {
     log: watch::Receiver<EventLog>,
     access: Access,
     views: Vec<CachedView>,
+    histories: Histories,
 }
 
 impl<'a> Worker<'a> {
@@ -87,20 +92,33 @@ impl<'a> Worker<'a> {
             log,
             access,
             views: Vec::new(),
+            histories: Histories::default(),
         }
     }
 
     /// Handles requests, and refreshes the watched views after every change, until the server stops.
     pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+        let mut stale = new_timer(MAX_REFRESH_INTERVAL);
+        let mut clock = new_timer(CLOCK_REFRESH_INTERVAL);
+
         loop {
             tokio::select! {
                 request = requests.recv() => match request {
                     Some(request) => self.handle_request(request).await,
                     None => return,
                 },
-                _ = tokio::time::timeout(MAX_REFRESH_INTERVAL, self.log.changed()) => {
+                Ok(()) = self.log.changed() => {
+                    self.refresh_watched_views(|_| true).await;
+                    clock.reset();
+                }
+                _ = clock.tick() => {
+                    self.refresh_watched_views(View::follows_the_clock).await;
+                    clock.reset();
+                }
+                _ = stale.tick() => {
                     self.views.retain(|cached| cached.is_watched() || cached.last_requested.elapsed() < IDLE_VIEW_TTL);
-                    self.refresh_watched_views().await;
+                    self.histories.drop_unused();
+                    self.refresh_watched_views(|_| true).await;
                 }
             }
         }
@@ -113,7 +131,7 @@ impl<'a> Worker<'a> {
                 let outcome = run_action(self.runner, self.access, &view, &form).await;
 
                 // Refresh first, so that the page shows the change together with the outcome.
-                self.refresh_watched_views().await;
+                self.refresh_watched_views(|_| true).await;
                 send_reply(reply, outcome);
             }
             Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner).await),
@@ -152,8 +170,11 @@ impl<'a> Worker<'a> {
         receiver
     }
 
-    async fn refresh_watched_views(&self) {
-        let watched: Vec<&CachedView> = self.views.iter().filter(|cached| cached.is_watched()).collect();
+    async fn refresh_watched_views(&self, is_due: fn(&View) -> bool) {
+        let views = self.views.iter();
+        let watched: Vec<&CachedView> = views
+            .filter(|cached| cached.is_watched() && is_due(&cached.view))
+            .collect();
 
         if !watched.is_empty() {
             self.refresh_views(&watched).await;
@@ -169,6 +190,7 @@ impl<'a> Worker<'a> {
             access: self.access,
             inbox: &inbox,
             log: &log,
+            histories: &self.histories,
         };
 
         for cached in views {
@@ -228,6 +250,12 @@ async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView) -> Rendere
         content,
         need_count,
     }
+}
+
+fn new_timer(period: Duration) -> Interval {
+    let mut timer = tokio::time::interval(period);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    timer
 }
 
 fn compute_etag(html: &str) -> String {

@@ -201,8 +201,12 @@ function updateSearch(event) {
   if (event.target.id !== 'find') return;
 
   const search = event.target.value.trim();
-  const query = search ? '?find=' + encodeURIComponent(search) : '';
-  history.replaceState(null, '', location.pathname + query);
+  const url = new URL(location.href);
+  url.searchParams.delete('open');
+  url.searchParams.delete('find');
+  if (search) url.searchParams.set('find', search);
+
+  history.replaceState(null, '', url);
   reload();
 }
 

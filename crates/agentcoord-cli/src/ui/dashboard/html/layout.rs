@@ -107,7 +107,9 @@ pub(in crate::ui::dashboard) fn render_document(body_html: &str, etag: &str) -> 
                 // Without this, browsers would request `/favicon.ico`.
                 link rel="icon" href="data:,";
                 link rel="stylesheet" href="/page.css";
+                link rel="stylesheet" href="/charts.css";
                 script src="/page.js" defer {}
+                script src="/charts.js" defer {}
             }
             // `page.js` sends the ETag back, and gets a response once there's a newer version.
             body data-shown=(etag) {

@@ -3,12 +3,16 @@
 //! `maud` escapes all text. On top of that, text from agents goes through `escape_line` or `escape_block`, which reveal
 //! characters that are invisible or change the writing direction.
 
+mod charts;
 pub(super) mod forms;
+pub(super) mod graph;
 pub(super) mod layout;
 pub(super) mod lists;
 pub(super) mod locks;
 pub(super) mod log;
+pub(super) mod merge_queue;
 pub(super) mod needs;
 pub(super) mod output;
 mod style;
 pub(super) mod table;
+pub(super) mod timeline;

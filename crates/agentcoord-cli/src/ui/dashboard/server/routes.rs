@@ -35,6 +35,8 @@ const MAX_LONG_POLLS: usize = 3;
 
 const STYLESHEET: &str = include_str!("../assets/page.css");
 const SCRIPT: &str = include_str!("../assets/page.js");
+const CHARTS_STYLESHEET: &str = include_str!("../assets/charts.css");
+const CHARTS_SCRIPT: &str = include_str!("../assets/charts.js");
 
 /// A response, which is an `Err` when the handler returns early.
 type HandlerResult = Result<Response, Response>;
@@ -65,6 +67,11 @@ pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, worker: m
     Router::new()
         .route("/page.css", static_file("text/css; charset=utf-8", STYLESHEET))
         .route("/page.js", static_file("text/javascript; charset=utf-8", SCRIPT))
+        .route("/charts.css", static_file("text/css; charset=utf-8", CHARTS_STYLESHEET))
+        .route(
+            "/charts.js",
+            static_file("text/javascript; charset=utf-8", CHARTS_SCRIPT),
+        )
         .route("/session", post(sign_in))
         .route("/metrics", get(get_metrics))
         .route("/", get(get_page))

@@ -1,0 +1,99 @@
+//! Renders the merge queue.
+
+use agentcoord::duration;
+use maud::{Markup, html};
+
+use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
+use super::style::render_agent;
+use crate::clock::Stamp;
+use crate::ui::dashboard::merge_queue::{Attempt, Listing, MergeQueue, State};
+use crate::ui::dashboard::range::TimeRange;
+use crate::ui::dashboard::timeline::{Kind, describe_landing_result, format_length};
+use crate::ui::dashboard::view::{View, ViewParams, details_url};
+
+const RANGES: [TimeRange; 3] = [TimeRange::Hour, TimeRange::EightHours, TimeRange::Day];
+
+pub(in crate::ui::dashboard) fn render_merge_queue(queue: &MergeQueue, params: &ViewParams) -> Markup {
+    let range = match params.range {
+        TimeRange::Auto => TimeRange::Hour,
+        range => range,
+    };
+
+    html! {
+        section #queued {
+            @if !queue.queued.is_empty() {
+                ol.list.attempts { @for (place, attempt) in &queue.queued { (render_attempt(attempt, Some(*place))) } }
+            } @else if params.search.is_empty() {
+                (render_empty_state(
+                    "The queue is empty",
+                    &html! { "A branch joins it when its agent runs " code { "agentcoord land" } "." },
+                ))
+            } @else {
+                p.faint { "nothing found in the queue" }
+            }
+        }
+
+        @if !queue.failed.attempts.is_empty() {
+            section #failed {
+                h2 { "Waiting for a fix " b { (queue.failed.attempts.len() + queue.failed.hidden) } }
+                (render_listing(&queue.failed))
+            }
+        }
+
+        section #recent {
+            div.section-head {
+                h2 { "Recent landings" }
+                (render_range_picker(&View::MergeQueue, params, &RANGES, range))
+            }
+            @if queue.is_pruned { p.note { "Some of this range's events are no longer in the log." } }
+            @if queue.recent.attempts.is_empty() {
+                p.faint { @if params.search.is_empty() { "none in " (range.describe()) } @else { "nothing found" } }
+            } @else {
+                (render_listing(&queue.recent))
+            }
+        }
+    }
+}
+
+fn render_listing(listing: &Listing) -> Markup {
+    html! {
+        ul.list.attempts { @for attempt in &listing.attempts { (render_attempt(attempt, None)) } }
+        @if listing.hidden > 0 { p.more { (listing.hidden) " earlier, not shown" } }
+    }
+}
+
+fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Markup {
+    let (kind, state) = match &attempt.state {
+        State::Waiting => (Kind::Queued, "Waiting".to_owned()),
+        State::WaitingForSlot => (Kind::Wait, "Waiting for a build slot".to_owned()),
+        State::Checking(elapsed) => {
+            let length = format_length(duration::millis(*elapsed));
+            (Kind::Build, format!("Checking for {length}"))
+        }
+        State::Interrupted => (Kind::Wait, "Interrupted. Run land again to resume.".to_owned()),
+        State::Finished(result) => (Kind::from_landing(result), describe_landing_result(result)),
+    };
+    let time = match attempt.state {
+        State::Interrupted | State::Finished(_) => duration::format_ago(attempt.at),
+        _ => format!(
+            "queued for {}",
+            format_length(Stamp::now().0.saturating_sub(attempt.at))
+        ),
+    };
+
+    let landing = &attempt.landing;
+    let task = landing.task.as_ref().zip(attempt.task_title.as_ref());
+
+    html! {
+        li class=(kind_class(kind)) {
+            @if let Some(place) = place { b.rank { (place) } }
+            div.subject {
+                @if let Some((id, title)) = task { a href=(details_url("tasks show", id)) { (clip(title)) } }
+                code { (clip(&landing.branch)) " → " (clip(&landing.target)) }
+            }
+            div.who { @if let Some(who) = &attempt.who { (render_agent(who)) } }
+            div.outcome { (clip(&state)) }
+            div.when { (time) }
+        }
+    }
+}

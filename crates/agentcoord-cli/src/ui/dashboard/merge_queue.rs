@@ -1,0 +1,272 @@
+//! Reads the merge queue: what's in it, what's waiting for a fix, and what has left it recently.
+//!
+//! The queue's own state only has the latest attempt of each branch, and lacks the conflicts that were found before a
+//! branch could join. The event log has those, so the two are combined.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::time::{Duration, UNIX_EPOCH};
+
+use agentcoord::core::record::TaskRecord;
+use agentcoord::core::time::WallMs;
+use agentcoord::outcome::{Landing, LandingResult};
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::LAND_ONTO;
+use agentcoord::{Store, duration};
+use agentcoord_git::Checkout;
+use agentcoord_history::{SpanKind, Timeline};
+use agentcoord_land::{Entry, Outcome, Position, Queue};
+
+use super::range::HOUR;
+use super::view::ViewParams;
+use crate::error::CliError;
+use crate::output::text::shorten_principal;
+
+/// How many failures are listed, and how many recent landings.
+const MAX_FINISHED_ROWS: usize = 30;
+/// After this long, a failure that its agent has seen, or whose worktree is gone, counts as abandoned.
+const MAX_FAILURE_AGE: u64 = 24 * HOUR;
+
+pub(super) struct MergeQueue {
+    /// The branches in the queue, each with its place among those for the same target.
+    pub(super) queued: Vec<(usize, Attempt)>,
+    /// The branches whose latest attempt failed.
+    pub(super) failed: Listing,
+    /// The attempts that ended in the range.
+    pub(super) recent: Listing,
+    /// Whether some of the range's events are no longer in the log.
+    pub(super) is_pruned: bool,
+}
+
+/// The newest attempts of some kind.
+pub(super) struct Listing {
+    pub(super) attempts: Vec<Attempt>,
+    /// How many older ones were left out.
+    pub(super) hidden: usize,
+}
+
+/// One attempt to land a branch.
+#[derive(Clone)]
+pub(super) struct Attempt {
+    pub(super) landing: Landing,
+    pub(super) who: Option<String>,
+    pub(super) task_title: Option<String>,
+    pub(super) state: State,
+    /// When it ended, or when it joined the queue if that's all we know.
+    pub(super) at: WallMs,
+}
+
+#[derive(Clone)]
+pub(super) enum State {
+    Waiting,
+    WaitingForSlot,
+    Checking(Duration),
+    /// Its worker was killed.
+    Interrupted,
+    Finished(LandingResult),
+}
+
+impl Attempt {
+    fn needs_fix(&self) -> bool {
+        match &self.state {
+            State::Waiting | State::WaitingForSlot | State::Checking(_) => false,
+            State::Finished(LandingResult::Landed { .. } | LandingResult::Withdrawn { .. }) => false,
+            State::Interrupted | State::Finished(_) => true,
+        }
+    }
+
+    fn search_texts(&self) -> Vec<String> {
+        let who = self.who.as_deref().map(shorten_principal);
+        let texts = [Some(self.landing.branch.as_str()), who, self.task_title.as_deref()];
+        texts.into_iter().flatten().map(str::to_owned).collect()
+    }
+}
+
+impl Listing {
+    fn new(mut attempts: Vec<Attempt>) -> Self {
+        let hidden = attempts.len().saturating_sub(MAX_FINISHED_ROWS);
+        attempts.sort_by_key(|attempt| Reverse(attempt.at));
+        attempts.truncate(MAX_FINISHED_ROWS);
+        Self { attempts, hidden }
+    }
+}
+
+impl MergeQueue {
+    /// Reads the branches whose name, agent or task title matches the search.
+    pub(super) async fn read(
+        settings: &Settings,
+        store: &Store,
+        timeline: &Timeline,
+        params: &ViewParams,
+    ) -> Result<Self, CliError> {
+        let since = timeline.until.saturating_sub(params.range.millis());
+        let mut recent = list_finished(timeline, since);
+
+        let (mut queued, stopped): (Vec<_>, Vec<_>) = read_entries(settings)?
+            .into_iter()
+            .partition(|attempt| !matches!(attempt.state, State::Interrupted | State::Finished(_)));
+        queued.sort_by_key(|attempt| !matches!(attempt.state, State::Checking(_) | State::WaitingForSlot));
+
+        let mut failed = find_latest_attempts(stopped.iter().chain(&recent));
+        failed.retain(|attempt| {
+            let is_queued_again = queued
+                .iter()
+                .any(|other| other.landing.branch == attempt.landing.branch);
+            attempt.needs_fix() && !is_queued_again
+        });
+
+        let tasks = read_tasks(store, queued.iter().chain(&failed).chain(&recent)).await?;
+        let find_task = |attempt: &Attempt| tasks.get(attempt.landing.task.as_ref()?);
+        // Its task was cancelled, or has landed from another branch.
+        failed.retain(|attempt| !find_task(attempt).is_some_and(|task| task.status.is_final()));
+
+        for attempts in [&mut queued, &mut failed, &mut recent] {
+            for attempt in attempts.iter_mut() {
+                attempt.task_title = find_task(attempt).map(|task| task.title.clone());
+            }
+        }
+
+        let mut queued = number_by_target(queued);
+        queued.retain(|(_, attempt)| params.matches(&attempt.search_texts()));
+        failed.retain(|attempt| params.matches(&attempt.search_texts()));
+        recent.retain(|attempt| params.matches(&attempt.search_texts()));
+
+        Ok(Self {
+            queued,
+            failed: Listing::new(failed),
+            recent: Listing::new(recent),
+            is_pruned: timeline.complete_since.is_some_and(|at| at > since),
+        })
+    }
+}
+
+fn number_by_target(queued: Vec<Attempt>) -> Vec<(usize, Attempt)> {
+    let mut lengths: HashMap<String, usize> = HashMap::new();
+
+    let number = |attempt: Attempt| {
+        let length = lengths.entry(attempt.landing.target.clone()).or_default();
+        *length += 1;
+        (*length, attempt)
+    };
+    queued.into_iter().map(number).collect()
+}
+
+fn list_finished(timeline: &Timeline, since: WallMs) -> Vec<Attempt> {
+    let mut attempts = Vec::new();
+
+    for lane in &timeline.lanes {
+        for span in lane.spans.iter().filter(|span| span.end >= since) {
+            if let SpanKind::Landing {
+                landing,
+                result: Some(result),
+            } = &span.kind
+            {
+                attempts.push(Attempt {
+                    landing: landing.clone(),
+                    who: Some(lane.who.clone()),
+                    task_title: None,
+                    state: State::Finished(result.clone()),
+                    at: span.end,
+                });
+            }
+        }
+    }
+    attempts
+}
+
+/// Keeps the latest attempt of each branch.
+fn find_latest_attempts<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> Vec<Attempt> {
+    let mut latest = BTreeMap::new();
+
+    for attempt in attempts {
+        let known = latest.entry(&attempt.landing.branch).or_insert(attempt);
+        if attempt.at >= known.at {
+            *known = attempt;
+        }
+    }
+    latest.into_values().cloned().collect()
+}
+
+async fn read_tasks(
+    store: &Store,
+    attempts: impl Iterator<Item = &Attempt>,
+) -> Result<HashMap<String, TaskRecord>, CliError> {
+    let keys: Vec<String> = attempts.filter_map(|attempt| attempt.landing.task.clone()).collect();
+    let records = store.task_records(&keys).await?;
+
+    let tasks = keys.into_iter().zip(records);
+    Ok(tasks.filter_map(|(key, record)| Some((key, record?))).collect())
+}
+
+/// Reads the queue's entries, in the order in which they joined.
+fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
+    // A workspace doesn't have to be a git repository, and then it has no queue.
+    let Ok(checkout) = Checkout::discover(&settings.root) else {
+        return Ok(Vec::new());
+    };
+    let queue = Queue::open(&checkout, settings.value(LAND_ONTO))?;
+
+    // Each target has its own queue. The position of its first branch says what's being checked.
+    let mut heads: HashMap<String, Position> = HashMap::new();
+    let mut attempts = Vec::new();
+
+    for entry in queue.entries()? {
+        let state = match &entry.outcome {
+            None if queue.is_active(&entry) => {
+                let is_head = !heads.contains_key(&entry.target.branch);
+                if is_head {
+                    heads.insert(entry.target.branch.clone(), queue.position(&entry)?);
+                }
+
+                let head = &heads[&entry.target.branch];
+                match &head.checking {
+                    Some((branches, elapsed)) if branches.contains(&entry.branch) => State::Checking(*elapsed),
+                    _ if is_head && head.is_waiting_for_slot => State::WaitingForSlot,
+                    _ => State::Waiting,
+                }
+            }
+            _ if is_abandoned(&entry) => continue,
+            None => State::Interrupted,
+            Some(outcome) => State::Finished(to_result(outcome)),
+        };
+
+        attempts.push(Attempt {
+            at: duration::millis(entry.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default()),
+            who: entry.agent.map(|name| format!("agent:{name}")),
+            landing: Landing {
+                branch: entry.branch,
+                target: entry.target.branch,
+                task: entry.options.task,
+            },
+            task_title: None,
+            state,
+        });
+    }
+    Ok(attempts)
+}
+
+fn is_abandoned(entry: &Entry) -> bool {
+    let age = entry.queued_at.elapsed().unwrap_or_default();
+    duration::millis(age) > MAX_FAILURE_AGE && (entry.is_reported || !entry.root.exists())
+}
+
+fn to_result(outcome: &Outcome) -> LandingResult {
+    match outcome {
+        Outcome::Landed { commit, .. } => LandingResult::Landed {
+            commit: commit.to_string(),
+        },
+        Outcome::Conflict(paths) => LandingResult::Conflict {
+            paths: paths.iter().map(ToString::to_string).collect(),
+        },
+        Outcome::CheckFailed(check) => LandingResult::CheckFailed {
+            reason: format!("{} ({})", check.command, check.why),
+        },
+        Outcome::NothingToLand | Outcome::Cancelled => LandingResult::Withdrawn { reason: String::new() },
+        Outcome::Rewritten => LandingResult::Error {
+            reason: "the branch was rewritten while it waited".to_owned(),
+        },
+        Outcome::Error(error) => LandingResult::Error {
+            reason: error.message.clone(),
+        },
+    }
+}

@@ -1,0 +1,139 @@
+//! Sorts spans into the kinds that the legend explains, and into the tracks of a lane.
+
+use agentcoord::outcome::LandingResult;
+use agentcoord_history::{SpanKind, TaskResult};
+
+/// How a span is drawn. The kinds are ordered by how much they matter, least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::ui::dashboard) enum Kind {
+    Busy,
+    Task,
+    Build,
+    Wait,
+    Queued,
+    Landed,
+    Refused,
+    /// An attempt at a task failed, or a landing ran into an error.
+    Failed,
+    Conflict,
+    FailedCheck,
+}
+
+impl Kind {
+    pub(in crate::ui::dashboard) const LEGEND: [Self; 10] = [
+        Self::Task,
+        Self::Failed,
+        Self::Busy,
+        Self::Build,
+        Self::Wait,
+        Self::Refused,
+        Self::Queued,
+        Self::Landed,
+        Self::Conflict,
+        Self::FailedCheck,
+    ];
+
+    pub(super) fn from_span(span: &SpanKind) -> Self {
+        match span {
+            SpanKind::Task {
+                result: Some(TaskResult::Failed { .. }),
+                ..
+            } => Self::Failed,
+            SpanKind::Task { .. } => Self::Task,
+            SpanKind::Active | SpanKind::Lock(_) => Self::Busy,
+            SpanKind::Idle | SpanKind::Wait(_) => Self::Wait,
+            SpanKind::Blocked { .. } => Self::Refused,
+            SpanKind::Build(_) | SpanKind::Check { failure: None } => Self::Build,
+            SpanKind::Check { failure: Some(_) } => Self::FailedCheck,
+            SpanKind::Landing { result, .. } => result.as_ref().map_or(Self::Queued, Self::from_landing),
+        }
+    }
+
+    pub(in crate::ui::dashboard) fn from_landing(result: &LandingResult) -> Self {
+        match result {
+            LandingResult::Landed { .. } => Self::Landed,
+            LandingResult::Conflict { .. } => Self::Conflict,
+            LandingResult::CheckFailed { .. } => Self::FailedCheck,
+            LandingResult::Error { .. } => Self::Failed,
+            LandingResult::Withdrawn { .. } => Self::Queued,
+        }
+    }
+
+    /// Its name in the legend.
+    pub(in crate::ui::dashboard) fn name(self) -> &'static str {
+        match self {
+            Self::Busy => "Working",
+            Self::Task => "Task",
+            Self::Build => "Build",
+            Self::Wait => "Wait",
+            Self::Queued => "Queued",
+            Self::Landed => "Landed",
+            Self::Refused => "Refused",
+            Self::Failed => "Failed",
+            Self::Conflict => "Conflict",
+            Self::FailedCheck => "Failed check",
+        }
+    }
+
+    /// What to call its spans when counting them.
+    pub(super) fn noun(self) -> &'static str {
+        match self {
+            Self::Busy => "work period",
+            Self::Task => "task",
+            Self::Build => "build",
+            Self::Wait => "wait",
+            Self::Queued => "unfinished landing",
+            Self::Landed => "landing",
+            Self::Refused => "refusal",
+            Self::Failed => "failure",
+            Self::Conflict => "conflict",
+            Self::FailedCheck => "failed check",
+        }
+    }
+}
+
+/// A band of a lane. Spans in different tracks usually overlap, such as a build during a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(in crate::ui::dashboard) enum Track {
+    Tasks,
+    Busy,
+    /// Builds, waits and refusals.
+    Steps,
+    Landings,
+}
+
+impl Track {
+    /// From top to bottom.
+    pub(super) const ALL: [Self; 4] = [Self::Tasks, Self::Busy, Self::Steps, Self::Landings];
+
+    /// Returns `None` for idle time, which is left blank.
+    pub(super) fn from_span(span: &SpanKind) -> Option<Self> {
+        match span {
+            SpanKind::Idle => None,
+            SpanKind::Task { .. } => Some(Self::Tasks),
+            SpanKind::Active | SpanKind::Lock(_) => Some(Self::Busy),
+            SpanKind::Wait(_) | SpanKind::Blocked { .. } | SpanKind::Build(_) | SpanKind::Check { .. } => {
+                Some(Self::Steps)
+            }
+            SpanKind::Landing { .. } => Some(Self::Landings),
+        }
+    }
+
+    /// How many overlapping spans are drawn apart. An agent can work on one task while others wait to land.
+    pub(super) fn max_rows(self) -> usize {
+        match self {
+            Self::Busy => 1,
+            Self::Steps | Self::Landings => 2,
+            Self::Tasks => 3,
+        }
+    }
+
+    pub(in crate::ui::dashboard) fn name(self) -> &'static str {
+        match self {
+            Self::Tasks => "tasks",
+            Self::Busy => "busy",
+            Self::Steps => "steps",
+            Self::Landings => "landings",
+        }
+    }
+}

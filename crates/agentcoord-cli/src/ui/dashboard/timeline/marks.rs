@@ -1,0 +1,98 @@
+//! Packs a lane's spans into rows of marks, merging the ones that are too small to tell apart.
+
+use std::collections::BTreeMap;
+
+use agentcoord::core::time::WallMs;
+use agentcoord_history::Span;
+
+use super::kind::{Kind, Track};
+
+/// One line of a lane.
+pub(in crate::ui::dashboard) struct Row<'a> {
+    pub(in crate::ui::dashboard) track: Track,
+    pub(in crate::ui::dashboard) marks: Vec<Mark<'a>>,
+}
+
+/// One bar on the screen, which stands for one or more spans.
+pub(in crate::ui::dashboard) struct Mark<'a> {
+    pub(in crate::ui::dashboard) start: WallMs,
+    pub(in crate::ui::dashboard) end: WallMs,
+    pub(super) spans: Vec<&'a Span>,
+}
+
+impl<'a> Mark<'a> {
+    fn new(span: &'a Span) -> Self {
+        Self {
+            start: span.start,
+            end: span.end,
+            spans: vec![span],
+        }
+    }
+
+    fn absorb(&mut self, span: &'a Span) {
+        self.end = self.end.max(span.end);
+        self.spans.push(span);
+    }
+
+    /// The kind that most of its spans have.
+    pub(in crate::ui::dashboard) fn kind(&self) -> Kind {
+        let commonest = self.count_kinds().into_iter().max_by_key(|(_, count)| *count);
+        commonest.map_or(Kind::Busy, |(kind, _)| kind)
+    }
+
+    /// The most serious kind in it, if [`kind`](Self::kind) would hide that one.
+    pub(in crate::ui::dashboard) fn flag(&self) -> Option<Kind> {
+        let worst = self.count_kinds().into_keys().next_back()?;
+        (worst > self.kind() && worst >= Kind::Landed).then_some(worst)
+    }
+
+    pub(in crate::ui::dashboard) fn is_open(&self) -> bool {
+        self.spans.iter().any(|span| span.is_open)
+    }
+
+    pub(super) fn count_kinds(&self) -> BTreeMap<Kind, usize> {
+        let mut counts = BTreeMap::new();
+        for span in &self.spans {
+            *counts.entry(Kind::from_span(&span.kind)).or_default() += 1;
+        }
+        counts
+    }
+}
+
+/// Packs spans, which are sorted by their start. Neighbors that are shorter than `resolution` milliseconds are merged.
+pub(super) fn pack_lane<'a>(spans: &[&'a Span], resolution: u64) -> Vec<Row<'a>> {
+    let mut rows = Vec::new();
+
+    for track in Track::ALL {
+        let mut track_rows = Vec::new();
+        for span in spans.iter().filter(|span| Track::from_span(&span.kind) == Some(track)) {
+            place(&mut track_rows, span, track.max_rows(), resolution);
+        }
+        rows.extend(track_rows.into_iter().map(|marks| Row { track, marks }));
+    }
+    rows
+}
+
+/// Adds a span to the first row that has room for it.
+fn place<'a>(rows: &mut Vec<Vec<Mark<'a>>>, span: &'a Span, max_rows: usize, resolution: u64) {
+    let is_small = |start: WallMs, end: WallMs| end - start < resolution;
+    // Times are measured by different processes, so spans that follow each other can overlap slightly.
+    let tolerance = resolution / 4;
+
+    for row in rows.iter_mut() {
+        let Some(last) = row.last_mut() else { continue };
+
+        if is_small(span.start, span.end) && is_small(last.start, last.end) && is_small(last.start, span.start) {
+            return last.absorb(span);
+        }
+        if span.start + tolerance >= last.end {
+            return row.push(Mark::new(span));
+        }
+    }
+
+    let is_full = rows.len() == max_rows;
+    match rows.last_mut().and_then(|row| row.last_mut()) {
+        Some(last) if is_full => last.absorb(span),
+        _ => rows.push(vec![Mark::new(span)]),
+    }
+}

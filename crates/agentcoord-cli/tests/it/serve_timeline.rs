@@ -1,0 +1,110 @@
+//! The dashboard's timeline: what it reads, and how it shows failovers and pruning. The browser tests cover the rest.
+
+use agentcoord::BackendChoice;
+use agentcoord::outcome::Outcome;
+use agentcoord_testkit::redis_server::RedisServer;
+
+use crate::http::{Server, bearer};
+use crate::recorder::Recorder;
+use crate::terminal::Repository;
+
+fn build(command: &str) -> Outcome {
+    Outcome::Built {
+        command: command.to_owned(),
+        millis: 1,
+    }
+}
+
+/// Follows the timeline, as an open page does, until it contains `text`.
+fn wait_for_timeline(server: &Server, text: &str) {
+    let mut page = server.get("/timeline").body;
+
+    while !page.contains(text) {
+        let etag = page.split_once("data-shown=\"").unwrap().1.split_once('"').unwrap().0;
+        let known = format!("If-None-Match: {etag}");
+        let next = server.send("GET /timeline", &[&server.host(), &bearer(), &known], "");
+        page = if next.status == 304 { page } else { next.body };
+    }
+}
+
+#[test]
+fn history_is_read_once_and_only_for_a_page_that_shows_it() {
+    let (redis, repository) = (RedisServer::start(), Repository::new());
+    let recorder = Recorder::open_with(&repository.root(), |config| {
+        config.backend = BackendChoice::Redis;
+        config.redis_url = Some(redis.url());
+        config.namespace = Some("shared".to_owned());
+    });
+    for _ in 0..1_000 {
+        recorder.record("ann", build(&"make ".repeat(60)));
+    }
+
+    let mut observer = redis::Client::open(redis.url()).unwrap().get_connection().unwrap();
+    let mut bytes_sent = || -> u64 {
+        let stats: redis::InfoDict = redis::cmd("INFO").arg("stats").query(&mut observer).unwrap();
+        stats.get("total_net_output_bytes").unwrap()
+    };
+
+    let at_start = bytes_sent();
+    let server = Server::start(&repository.on_redis(&redis.url()), &[]);
+    server.get("/agents");
+    let without_timeline = bytes_sent();
+    wait_for_timeline(&server, "ann</span>");
+    let after_first_load = bytes_sent();
+    recorder.record("bob", build("make"));
+    wait_for_timeline(&server, "bob</span>");
+
+    let first_load = after_first_load - without_timeline;
+    let others = [without_timeline - at_start, bytes_sent() - after_first_load];
+    assert!(
+        others.iter().all(|bytes| bytes * 2 < first_load),
+        "{others:?} and {first_load} bytes"
+    );
+}
+
+#[test]
+fn failover_is_marked_and_earlier_work_stays() {
+    let (mut redis, repository) = (RedisServer::start(), Repository::new());
+    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &redis.url());
+    terminal.data(&["tasks", "add", "Rotate the keys"]);
+    terminal.agent("ann").data(&["tasks", "claim"]);
+    let server = Server::start(&terminal, &[]);
+    assert!(!server.get("/timeline").body.contains("Switched backends"));
+
+    redis.kill9();
+    terminal.agent("bob").data(&["locks", "acquire", "a.rs"]);
+
+    wait_for_timeline(&server, "Lock on a.rs");
+    let page = server.get("/timeline").body;
+    assert!(
+        page.contains("Switched backends") && page.contains("Rotate the keys"),
+        "{page}"
+    );
+}
+
+#[test]
+fn pruned_range_and_unknown_range_are_explained() {
+    let repository = Repository::new();
+    let recorder = Recorder::open(&repository.root());
+    for agent in ["ann", "bob", "cy"] {
+        recorder.record(agent, build("make"));
+    }
+
+    let mut files = walkdir::WalkDir::new(repository.root().join(".git/agentcoord"))
+        .into_iter()
+        .flatten();
+    let database = files.find(|file| file.file_name() == "agentcoord.db").unwrap();
+    let database = rusqlite::Connection::open(database.path()).unwrap();
+    database
+        .execute("DELETE FROM event WHERE csn < (SELECT max(csn) FROM event)", [])
+        .unwrap();
+
+    let server = Server::start(&repository.terminal(), &[]);
+    for path in ["/timeline", "/merge-queue"] {
+        let page = server.get(path).body;
+        assert!(page.contains("no longer in the log"), "{page}");
+    }
+
+    let refused = server.get("/timeline?range=3y");
+    assert!(refused.status == 400 && refused.body.contains("`24h`"), "{refused:?}");
+}
