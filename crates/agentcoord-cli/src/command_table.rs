@@ -122,6 +122,11 @@ commands! {
 }
 
 impl Command {
+    /// Returns true if an agent or a person reads the command's notes about the workspace.
+    pub(crate) fn has_reader(&self) -> bool {
+        !self.standalone() && !matches!(self, Self::LandWorker(_) | Self::TurnKeeper(_))
+    }
+
     /// Returns true for commands that work without a workspace.
     pub(crate) fn standalone(&self) -> bool {
         matches!(

@@ -98,6 +98,7 @@ fn answer(cli: Cli) -> Exit {
 
 #[boxed(?Send)]
 async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
+    let has_reader = cli.command.has_reader();
     let answer = cli.command.run(context).await?;
     let meta = context.meta().await;
     let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.form());
@@ -110,6 +111,10 @@ async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
         }
     } else {
         context.invocation().announce_new_messages().await;
+    }
+
+    if has_reader {
+        operations::reinstall::note_reinstall(context);
     }
     Ok(exit)
 }

@@ -31,6 +31,7 @@ mod json_file;
 mod landing;
 mod prepare;
 mod queue;
+mod reinstall;
 mod scratch;
 mod target;
 
@@ -45,5 +46,6 @@ pub use forecast::{list_unlanded_files, would_auto_merge};
 pub use landing::Landing;
 pub use prepare::{Prepared, Request, prepare};
 pub use queue::{CheckRun, Entry, FailedCheck, Options, Outcome, Position, Queue, WorkerError, WorkerLock};
+pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
 pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_suggested_setup, suggest_setup};
 pub use target::{Delivery, Target};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord_git::{Checkout, Git, GitError, Interrupt, RepoPath, TreeId};
+use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId};
 
 use crate::auto_merge::AutoMerge;
 use crate::conflict::{self, Conflicts, Record};
@@ -137,10 +137,11 @@ pub fn prepare(
             Replay::Conflict(_) => {
                 let (begun, conflicts) =
                     conflict::begin(checkout, &series, &branch, request.options.clone(), auto_merged)?;
+                let is_new = !has_conflicted_in_queue(git, queue, &branch, &tip)?;
                 // From here on, the record carries the options.
                 queue.remove(&branch)?;
                 if let Some(conflicts) = conflicts {
-                    return Ok(Prepared::Conflict(branch, conflicts));
+                    return Ok(Prepared::Conflict(branch, Conflicts { is_new, ..conflicts }));
                 }
                 auto_merged = begun.auto_merged.clone();
                 record = Some(begun);
@@ -148,6 +149,16 @@ pub fn prepare(
         }
     }
     Err(LandError::TargetKeepsMoving(target.branch))
+}
+
+/// Returns whether a worker has found a conflict in commits that are still on the branch.
+fn has_conflicted_in_queue(git: &Git, queue: &Queue, branch: &str, tip: &CommitId) -> Result<bool> {
+    let earlier = queue.find(branch)?;
+
+    // Git fails if the old commit has been garbage-collected, in which case it isn't on the branch.
+    Ok(earlier.is_some_and(|earlier| {
+        matches!(earlier.outcome, Some(Outcome::Conflict(_))) && git.is_ancestor(&earlier.tip, tip).unwrap_or(false)
+    }))
 }
 
 /// Decides what it means that a branch would add nothing to the target.

@@ -65,7 +65,13 @@ const LIMITS: &str = "
 /// How long it can be idle if it's waiting for a build daemon.
 -build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
 /// Maximum branches landed by one check.
--land/src/batch/stack.rs MAX_BATCH;
+-land/src/queue/estimate.rs MAX_BATCH;
+/// How many recent checks the estimate of the wait is based on.
+-land/src/queue/estimate.rs MAX_SAMPLES;
+/// Maximum landings for which a checkout keeps a notice to reinstall dependencies.
+-land/src/reinstall/pending.rs MAX_CHANGES;
+/// How long that notice keeps being shown to other agents in a checkout, after its first reader.
+-land/src/reinstall/pending.rs AGENT_NOTICE_PERIOD_MS; // ms
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
 /// Maximum time a landing waits for the merge queue's lock.

@@ -5,6 +5,7 @@ pub(crate) mod agents;
 pub(crate) mod board;
 pub(crate) mod checks;
 pub(crate) mod locks;
+pub(crate) mod reinstall;
 pub(crate) mod selection;
 pub(crate) mod session;
 pub(crate) mod tasks;

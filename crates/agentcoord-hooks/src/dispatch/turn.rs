@@ -24,6 +24,7 @@ impl EventHandler {
 
         self.committed_locks().await?.release_among(&locks).await?;
         lines.extend(self.announce_freed_files(&agent).await?);
+        lines.extend(self.announce_reinstalls(&agent));
         Ok(Reply::from_lines(&lines))
     }
 

@@ -161,6 +161,7 @@ impl Checker<'_> {
 
         match verdict {
             Verdict::Passed => {
+                queue.record_check_duration(&entry.target.branch, started.elapsed());
                 let run = CheckRun {
                     command: recipe.check.clone(),
                     seconds: started.elapsed().as_secs(),

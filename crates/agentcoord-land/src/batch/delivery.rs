@@ -9,6 +9,7 @@ use crate::deliver::{Detached, FastForward, PullRequest, ensure_movable, push};
 use crate::error::{Result, list};
 use crate::history::{LandedCommits, sign, was_rewritten};
 use crate::queue::{Entry, Notice};
+use crate::reinstall::record_dependency_changes;
 use crate::target::{Delivery, Target, TargetState};
 
 const PEOPLE: &str = "human:anyone";
@@ -126,10 +127,13 @@ impl Deliverer<'_> {
         let reason = format!("land: {}", branches.join(", "));
 
         // Record the commits before moving the target, so that a crash can't lose them.
+        let mut base = &self.state.base;
         for (one, commit) in stack.iter().zip(commits) {
             if !git.is_ancestor(&one.entry.tip, commit)? {
                 LandedCommits::record(git, one.series.ids(), commit)?;
             }
+            record_dependency_changes(checkout, &one.entry, [base, commit]);
+            base = commit;
         }
 
         if self.target.delivery != Delivery::Local {
@@ -183,6 +187,7 @@ impl Deliverer<'_> {
         // GitHub has squashed or rebased it.
         if !git.is_ancestor(commit, &merged)? {
             LandedCommits::record(git, one.series.ids().chain([tip, commit]), &merged)?;
+            record_dependency_changes(&worktree, &one.entry, [&self.state.base, &merged]);
         }
         if git.tree_of(&merged)? != one.replayed.tree {
             let target = &target.branch;

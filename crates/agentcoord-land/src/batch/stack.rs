@@ -6,11 +6,7 @@ use super::environment::Environment;
 use crate::check::Recipe;
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Replay, Replayed, Series, replay, was_rewritten};
-use crate::queue::{Entry, Outcome};
-use crate::target::Delivery;
-
-/// A larger batch would save few checks, and each failure would cost more of them.
-const MAX_BATCH: usize = 4;
+use crate::queue::{Entry, MAX_BATCH, Outcome};
 
 /// A branch on top of those before it.
 #[derive(Debug)]
@@ -25,16 +21,11 @@ pub(super) struct Stacked {
 
 /// Lists the other entries that may share a check with `own`, in the order to try them.
 pub(super) fn find_companions(environment: Environment<'_>, own: &Entry) -> Result<Vec<Entry>> {
-    // Pull requests are merged one at a time, so the target would pass through trees that were never checked.
-    if matches!(own.target.delivery, Delivery::PullRequest(_)) {
-        return Ok(Vec::new());
-    }
-
     let queue = environment.queue;
     let mut others = queue.entries()?;
     others.retain(|other| {
-        let is_alike = other.target == own.target && other.batch_key == own.batch_key;
-        other.id != own.id && is_alike && queue.is_active(other) && !queue.cancel_marker(&other.branch).exists()
+        let is_alike = other.id != own.id && own.can_share_check_with(other);
+        is_alike && queue.is_active(other) && !queue.cancel_marker(&other.branch).exists()
     });
     others.sort_by_key(|other| !other.has_resolved_conflict);
     Ok(others)

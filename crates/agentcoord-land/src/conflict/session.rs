@@ -128,6 +128,7 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         record.save(checkout)?;
         if !files.is_empty() {
             return Ok(Some(Conflicts {
+                is_new: false,
                 files,
                 auto_merged: record.auto_merged.clone(),
                 is_merge,

@@ -147,6 +147,18 @@ impl Entry {
         Ok(None)
     }
 
+    /// Returns whether a worker has started on this entry.
+    pub fn has_had_worker(&self) -> bool {
+        self.process != 0
+    }
+
+    /// Returns whether one check may cover both entries.
+    pub(crate) fn can_share_check_with(&self, other: &Self) -> bool {
+        // Pull requests are merged one at a time, so the target would pass through trees that were never checked.
+        let is_pull_request = matches!(self.target.delivery, Delivery::PullRequest(_));
+        !is_pull_request && self.target == other.target && self.batch_key == other.batch_key
+    }
+
     /// Returns the outcome if no command has shown it yet.
     pub fn unreported_outcome(&self) -> Option<&Outcome> {
         self.outcome.as_ref().filter(|_| !self.is_reported)

@@ -1,6 +1,7 @@
 //! The queue's files, in `agentcoord/land/` in the shared git directory.
 //!
 //! - `queue.json` is the state. It's replaced atomically, under a lock on `queue.lock`.
+//! - `check-durations` caches how long recent checks took.
 //! - `branches/HASH/` has the files of one branch: the lock that shows its worker is alive, the worker's log, the marker
 //!   that cancels it, and the logs of its checks.
 
@@ -14,6 +15,7 @@ use agentcoord_system::{files, locks};
 use serde::{Deserialize, Serialize};
 
 use super::entry::{Entry, Outcome};
+use super::estimate::{estimate_wait, record_duration, typical_duration};
 use crate::digest::digest;
 use crate::error::{LandError, Result};
 use crate::json_file;
@@ -84,6 +86,8 @@ pub struct Position {
     pub checking: Option<(Vec<String>, Duration)>,
     /// Whether the next check is waiting for a build slot.
     pub is_waiting_for_slot: bool,
+    /// Roughly how much longer it will take to land, if recent checks give a basis for that.
+    pub estimated_wait: Option<Duration>,
 }
 
 /// Shows that a branch's worker is alive, until it's dropped or the process dies.
@@ -191,24 +195,32 @@ impl Queue {
             .entries
             .iter()
             .filter(|other| other.target.branch == entry.target.branch);
-        let active: Vec<&String> = rivals
-            .filter(|other| self.is_active(other))
-            .map(|other| &other.branch)
-            .collect();
+        let active: Vec<&Entry> = rivals.filter(|other| self.is_active(other)).collect();
 
-        let is_live = |check: &&RunningCheck| check.branches.first().is_some_and(|head| active.contains(&head));
-        let checking = state.running.iter().find(is_live);
+        let is_live = |check: &&RunningCheck| active.iter().any(|other| check.branches.first() == Some(&other.branch));
+        let running = state.running.iter().find(is_live);
+        let is_waiting_for_slot = running.is_some_and(|check| !check.has_slot);
+        let checking = running
+            .filter(|check| check.has_slot)
+            .map(|check| (check.branches.clone(), check.since.elapsed().unwrap_or_default()));
+
+        // There's no telling when a build slot will be free.
+        let estimated_wait = typical_duration(&self.dir, &entry.target.branch)
+            .filter(|_| !is_waiting_for_slot)
+            .and_then(|typical| estimate_wait(&entry.branch, &active, checking.as_ref(), typical));
+
+        let ahead = active.iter().take_while(|other| other.branch != entry.branch);
         Ok(Position {
-            ahead: active
-                .iter()
-                .take_while(|branch| ***branch != entry.branch)
-                .map(|&branch| branch.clone())
-                .collect(),
-            is_waiting_for_slot: checking.is_some_and(|check| !check.has_slot),
-            checking: checking
-                .filter(|check| check.has_slot)
-                .map(|check| (check.branches.clone(), check.since.elapsed().unwrap_or_default())),
+            ahead: ahead.map(|other| other.branch.clone()).collect(),
+            checking,
+            is_waiting_for_slot,
+            estimated_wait,
         })
+    }
+
+    /// Remembers how long a check for `target` took to pass, for later estimates.
+    pub(crate) fn record_check_duration(&self, target: &str, duration: Duration) {
+        record_duration(&self.dir, target, duration);
     }
 
     /// Forgets a branch's entry, along with its logs. The branch must have no worker.

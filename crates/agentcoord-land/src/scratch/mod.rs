@@ -15,5 +15,6 @@ mod tracked;
 mod worktree;
 
 pub use settings::{Contents, Purpose, ScratchSettings};
+pub(crate) use setup::is_requirements_file;
 pub use setup::{is_suggested_setup, suggest_setup};
 pub use worktree::PreparedWorktree;

@@ -71,17 +71,25 @@ pub fn is_suggested_setup(command: &str) -> bool {
 /// Returns whether a file determines which dependencies are installed.
 pub(super) fn is_manifest(path: &RepoPath) -> bool {
     let name = path.file_name();
-    let is_in = |dir: &str| path.parents().any(|parent| parent.file_name() == dir);
-    let is_requirements = name.ends_with(".txt")
-        && (name.contains("requirements") || name.contains("constraints") || is_in("requirements"));
 
     MANIFESTS.contains(&name.as_str())
         || [".lock", ".lockb", ".gemspec"]
             .iter()
             .any(|extension| name.ends_with(extension))
         || name.contains("-lock.")
-        || is_requirements
-        || name.ends_with(".patch") && is_in("patches")
+        || is_requirements_file(path)
+        || name.ends_with(".patch") && is_in(path, "patches")
+}
+
+/// Returns whether a file is named like one of pip's requirements files.
+pub(crate) fn is_requirements_file(path: &RepoPath) -> bool {
+    let name = path.file_name();
+    name.ends_with(".txt")
+        && (name.contains("requirements") || name.contains("constraints") || is_in(path, "requirements"))
+}
+
+fn is_in(path: &RepoPath, dir: &str) -> bool {
+    path.parents().any(|parent| parent.file_name() == dir)
 }
 
 /// Returns whether a `node_modules` holds copies of the repository's own directories, which is how pnpm and yarn install

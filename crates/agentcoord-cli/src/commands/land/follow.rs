@@ -8,6 +8,7 @@ use agentcoord_land::{Entry, Outcome, Queue};
 use agentcoord_system::signals::Signal;
 use tokio::time::Instant;
 
+use super::recording::record_wait;
 use super::view::describe_position;
 use crate::context::Context;
 use crate::error::CliError;
@@ -27,6 +28,23 @@ const INTERRUPT_WAIT: Duration = Duration::from_secs(5);
 /// # Errors
 /// `INTERRUPTED` after a signal; `FAILED` if the worker died without an outcome.
 pub(super) async fn follow(
+    context: &Context,
+    queue: &Queue,
+    entry: &Entry,
+    signals: Signals,
+    deadline: Option<Instant>,
+) -> Result<Option<(Entry, Outcome)>, CliError> {
+    let started = Instant::now();
+    let will_block = queue.has_worker(&entry.branch) && deadline.is_none_or(|deadline| started < deadline);
+
+    let result = wait_for_worker(context, queue, entry, signals, deadline).await;
+    if will_block {
+        record_wait(context, &entry.branch, started.elapsed()).await;
+    }
+    result
+}
+
+async fn wait_for_worker(
     context: &Context,
     queue: &Queue,
     entry: &Entry,

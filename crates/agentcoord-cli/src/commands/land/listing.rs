@@ -10,6 +10,7 @@ use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, Outcome, Queue};
 use serde::Serialize;
 
+use super::view::format_estimate;
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -24,6 +25,8 @@ pub(crate) struct Landing {
     state: State,
     /// How many seconds the check that includes this branch has been running.
     checked_for: Option<u64>,
+    /// Roughly how much longer it will take to land.
+    estimated_seconds: Option<u64>,
     /// Whether its worker was killed, which leaves it waiting for another `land`.
     interrupted: bool,
 }
@@ -53,12 +56,13 @@ impl Landing {
             return Ok(None);
         }
 
-        let checking = queue
-            .position(&entry)?
+        let position = queue.position(&entry)?;
+        let checking = position
             .checking
             .filter(|(branches, _)| branches.contains(&entry.branch));
         Ok(Some(Self {
             checked_for: checking.map(|(_, elapsed)| elapsed.as_secs()),
+            estimated_seconds: position.estimated_wait.map(|wait| wait.as_secs()),
             interrupted: state == State::Waits && !is_active,
             branch: entry.branch,
             agent: entry.agent,
@@ -81,7 +85,11 @@ impl Landing {
             .as_ref()
             .map(|agent| format!("{agent}, "))
             .unwrap_or_default();
-        format!("{} ({agent}{state})", escape_line(&self.branch))
+        let estimate = self
+            .estimated_seconds
+            .map(|seconds| format!(", about {} left", format_estimate(seconds)))
+            .unwrap_or_default();
+        format!("{} ({agent}{state}{estimate})", escape_line(&self.branch))
     }
 }
 

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::core::store::Backend;
+use agentcoord::outcome::Landing;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::{Caller, IfUnknown, workspace_variables};
@@ -17,6 +18,7 @@ use agentcoord_system::signals::in_background;
 use tokio::time::Instant;
 
 use super::project::batch_key;
+use super::recording::record_conflict;
 use super::view::View;
 use crate::context::Context;
 use crate::error::CliError;
@@ -78,6 +80,7 @@ pub(super) async fn submit(
     let time_left = deadline.map_or(Duration::MAX, |deadline| {
         deadline.saturating_duration_since(Instant::now())
     });
+    let named_task = options.task.clone();
     let request = Request {
         options,
         onto: settings.value(LAND_ONTO),
@@ -113,6 +116,14 @@ pub(super) async fn submit(
             return Ok(Submitted::NothingToLand(View::nothing(branch, onto)));
         }
         (Ok(Prepared::Conflict(branch, conflicts)), _) => {
+            if conflicts.is_new {
+                let landing = Landing {
+                    branch: branch.clone(),
+                    target: onto.clone(),
+                    task: named_task,
+                };
+                record_conflict(context, landing, &conflicts).await;
+            }
             return Ok(Submitted::Conflict(View::conflict(branch, onto, conflicts)));
         }
         (Ok(Prepared::Interrupted(entry)), _) => entry,

@@ -50,6 +50,8 @@ enum Status {
         ahead: Vec<String>,
         /// The last branch in the running check, and how many seconds that check has taken so far.
         running: Option<(String, u64)>,
+        /// Roughly how much longer the landing will take.
+        estimated_seconds: Option<u64>,
         #[serde(skip)]
         position: Position,
     },
@@ -132,6 +134,7 @@ impl View {
         let status = Status::UnderWay {
             ahead: position.ahead.clone(),
             running,
+            estimated_seconds: position.estimated_wait.map(|wait| wait.as_secs()),
             position,
         };
         Self::new(branch, onto, status, Vec::new())
@@ -453,7 +456,7 @@ pub(super) fn describe_position(position: &Position, onto: &str) -> String {
             ahead.join(", ")
         ),
     };
-    match &position.checking {
+    let progress = match &position.checking {
         Some((branches, elapsed)) => {
             format!(
                 "{place} Checking {} ({}).",
@@ -463,6 +466,19 @@ pub(super) fn describe_position(position: &Position, onto: &str) -> String {
         }
         None if position.is_waiting_for_slot => format!("{place} The check is waiting for a build slot."),
         None => place,
+    };
+    match position.estimated_wait {
+        Some(wait) => format!("{progress} About {} left.", format_estimate(wait.as_secs())),
+        None => progress,
+    }
+}
+
+/// Formats an estimate, rounded to the nearest minute once it's longer than one.
+pub(super) fn format_estimate(seconds: u64) -> String {
+    if seconds < 60 {
+        format!("{seconds}s")
+    } else {
+        format!("{}m", seconds.saturating_add(30) / 60)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The process that lands one branch, and outlives the command that started it.
 
 use std::convert::Infallible;
+use std::time::Instant;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
@@ -17,6 +18,7 @@ use agentcoord_system::signals::leave_terminal;
 use serde_json::json;
 
 use super::project::ConfiguredProject;
+use super::recording::{is_recorded_as_landed, record_finish, record_start};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -65,23 +67,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     };
     let mut aftermath = Aftermath::default();
     let outcome = tokio::select! {
-        outcome = land(context, &checkout, &queue, &entry, &mut aftermath) => outcome,
+        outcome = land_and_record(context, &checkout, &queue, &entry, &mut aftermath) => outcome,
         Err(error) = cancel_on_signal => return Err(error),
     };
 
-    let outcome = outcome.unwrap_or_else(|error| {
-        let next = error
-            .next
-            .into_iter()
-            .map(|next| (next.purpose, next.command))
-            .collect();
-        let message = [&[error.message], &error.notes[..]].concat().join("\n");
-        Outcome::Error(WorkerError {
-            exit: error.exit.code(),
-            message,
-            next,
-        })
-    });
     queue.finish(&entry.id, outcome, aftermath.completed_task, aftermath.notes)?;
     Ok(Exit::Done)
 }
@@ -93,15 +82,59 @@ struct Aftermath {
     notes: Vec<String>,
 }
 
+/// Lands the entry in a session of its own, and adds the attempt to the event log.
+async fn land_and_record(
+    context: &Context,
+    checkout: &Checkout,
+    queue: &Queue,
+    entry: &Entry,
+    aftermath: &mut Aftermath,
+) -> Outcome {
+    let started = Instant::now();
+    let session = open_session(context).await;
+    let is_recorded = is_recorded_as_landed(context, entry).await;
+
+    let result = match &session {
+        Ok(client) => {
+            if !is_recorded {
+                record_start(context, client, entry).await;
+            }
+            land(context, client, checkout, queue, entry, aftermath).await
+        }
+        Err(error) => Err(error.clone()),
+    };
+    let outcome = result.unwrap_or_else(to_outcome);
+
+    if !is_recorded {
+        // The agent may have named a task since the branch was queued. If the queue can't be read, the caller says so.
+        let latest = queue.find(&entry.branch).ok().flatten();
+        record_finish(context, latest.as_ref().unwrap_or(entry), &outcome, started.elapsed()).await;
+    }
+    if let Ok(client) = &session {
+        close_session(client, "its locks are released when it expires").await;
+    }
+    outcome
+}
+
+fn to_outcome(error: CliError) -> Outcome {
+    let next = error.next.into_iter().map(|next| (next.purpose, next.command));
+
+    Outcome::Error(WorkerError {
+        exit: error.exit.code(),
+        message: [&[error.message], &error.notes[..]].concat().join("\n"),
+        next: next.collect(),
+    })
+}
+
 async fn land(
     context: &Context,
+    client: &CoordinationClient,
     checkout: &Checkout,
     queue: &Queue,
     entry: &Entry,
     aftermath: &mut Aftermath,
 ) -> Result<Outcome, CliError> {
     let settings = context.settings();
-    let client = open_session(context).await?;
     let build_queue = BuildQueue::new(settings);
     let slots = build_queue.open_build_slots(entry.slot_tokens.clone()).await;
 
@@ -114,11 +147,11 @@ async fn land(
     let environment = Environment {
         checkout: stable,
         queue,
-        client: &client,
+        client,
         project: &ConfiguredProject {
             settings,
             checkout: stable,
-            client: &client,
+            client,
         },
         scratch: &ScratchSettings::from_settings(settings),
         slots: slots.as_ref(),
@@ -151,7 +184,6 @@ async fn land(
         }
     }
 
-    close_session(&client, "its locks are released when it expires").await;
     if let Some(slots) = slots {
         slots.close().await;
     }

@@ -1,0 +1,164 @@
+//! Works out which install commands a change calls for, and where to run them.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use agentcoord_git::{CommitId, Git, ObjectId, RepoPath};
+use agentcoord_system::quote::shell_quote;
+use serde::{Deserialize, Serialize};
+
+use super::manifest::{Ecosystem, Manifest};
+use crate::error::Result;
+
+/// The most installs that are kept for one landing, and the most files that are kept for each.
+const MAX_KEPT: usize = 10;
+
+/// Files that a package manager rewrites whenever it installs something.
+const INSTALL_RECEIPTS: [(&str, &str); 5] = [
+    ("npm install", "node_modules/.package-lock.json"),
+    ("pnpm install", "node_modules/.modules.yaml"),
+    ("yarn install", "node_modules/.yarn-integrity"),
+    ("yarn install", "node_modules/.yarn-state.yml"),
+    ("composer install", "vendor/composer/installed.json"),
+];
+
+/// A command that brings one directory's dependencies up to date.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Install {
+    pub(super) dir: RepoPath,
+    pub(super) command: String,
+    /// The changed files that make it necessary.
+    pub(super) files: Vec<RepoPath>,
+}
+
+impl Install {
+    /// Returns whether it has visibly been run in the checkout at `root` since its files last changed.
+    pub(super) fn is_done(&self, root: &Path) -> bool {
+        let modified = |path: &RepoPath| path.under(root).metadata().and_then(|file| file.modified()).ok();
+
+        let receipts = INSTALL_RECEIPTS.iter().filter(|(command, _)| *command == self.command);
+        let installed_at = receipts.filter_map(|(_, file)| modified(&self.dir.join(file))).max();
+        installed_at > self.files.iter().filter_map(modified).max()
+    }
+}
+
+/// Lists the installs that a checkout needs when it moves from `old` to `new`.
+pub(super) fn find_installs(git: &Git, old: &CommitId, new: &CommitId) -> Result<Vec<Install>> {
+    let changed = git.changed_paths(old, new)?.into_iter();
+    let manifests: Vec<_> = changed
+        .filter_map(|path| Some((Manifest::recognize(&path)?, path)))
+        .collect();
+    if manifests.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let old_files = list_files(git, old)?;
+    let new_files = list_files(git, new)?;
+
+    let mut installs: Vec<Install> = Vec::new();
+    for (manifest, path) in manifests {
+        // A deleted manifest leaves nothing to install.
+        let Some(new_blob) = new_files.get(&path) else { continue };
+
+        let (dir, command) = choose_command(manifest.ecosystem, &path, |file| new_files.contains_key(file));
+        let known = installs
+            .iter()
+            .position(|install| install.dir == dir && install.command == command);
+        if known.map_or(installs.len(), |index| installs[index].files.len()) == MAX_KEPT {
+            continue;
+        }
+
+        let old_content = old_files.get(&path).map(|blob| git.read_blob(blob)).transpose()?;
+        if !manifest.has_changed(old_content.as_deref(), &git.read_blob(new_blob)?) {
+            continue;
+        }
+
+        match known {
+            Some(index) => installs[index].files.push(path),
+            None => installs.push(Install {
+                dir,
+                command,
+                files: vec![path],
+            }),
+        }
+    }
+    Ok(installs)
+}
+
+fn list_files(git: &Git, commit: &CommitId) -> Result<BTreeMap<RepoPath, ObjectId>> {
+    let files = git.list_tree(commit)?.into_iter().filter(|entry| entry.mode.is_file());
+    Ok(files.map(|entry| (entry.path, entry.id)).collect())
+}
+
+/// Chooses a directory and a command. The nearest lockfile decides, since the packages of a monorepo share one.
+fn choose_command(ecosystem: Ecosystem, manifest: &RepoPath, exists: impl Fn(&RepoPath) -> bool) -> (RepoPath, String) {
+    let (lockfiles, fallback): (&[(&str, &str)], _) = match ecosystem {
+        Ecosystem::Node => (
+            &[
+                ("pnpm-lock.yaml", "pnpm install"),
+                ("pnpm-workspace.yaml", "pnpm install"),
+                ("yarn.lock", "yarn install"),
+                ("bun.lock", "bun install"),
+                ("bun.lockb", "bun install"),
+                ("package-lock.json", "npm install"),
+                ("npm-shrinkwrap.json", "npm install"),
+            ],
+            "npm install",
+        ),
+        Ecosystem::Python => (
+            &[
+                ("uv.lock", "uv sync"),
+                ("poetry.lock", "poetry install"),
+                ("pdm.lock", "pdm install"),
+                ("Pipfile", "pipenv install --dev"),
+            ],
+            "pip install -e .",
+        ),
+        Ecosystem::Pip => {
+            // The `./` keeps a name that starts with a dash from being read as an option.
+            let file = shell_quote(&format!("./{manifest}"));
+            return (RepoPath::default(), format!("pip install -r {file}"));
+        }
+        Ecosystem::Conda => (&[], "conda env update"),
+        Ecosystem::Ruby => (&[("Gemfile", "bundle install")], "bundle install"),
+        Ecosystem::Php => (&[], "composer install"),
+        Ecosystem::Elixir => (&[], "mix deps.get"),
+        Ecosystem::Dart => (&[], "dart pub get"),
+        Ecosystem::CocoaPods => (&[], "pod install"),
+    };
+
+    let mut dirs: Vec<RepoPath> = std::iter::once(RepoPath::default()).chain(manifest.parents()).collect();
+    for dir in dirs.iter().rev() {
+        if let Some((_, command)) = lockfiles.iter().find(|(name, _)| exists(&dir.join(name))) {
+            return (dir.clone(), (*command).to_owned());
+        }
+    }
+    (dirs.pop().unwrap_or_default(), fallback.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nearest_lockfile_decides_the_command_and_its_directory() {
+        let tree = ["pnpm-lock.yaml", "site/yarn.lock", "api/uv.lock", "old/poetry.lock"].map(RepoPath::new);
+
+        for (manifest, dir, command) in [
+            ("packages/a/package.json", "", "pnpm install"),
+            ("site/package.json", "site", "yarn install"),
+            ("api/libs/a/pyproject.toml", "api", "uv sync"),
+            ("old/poetry.lock", "old", "poetry install"),
+            ("tool/pyproject.toml", "tool", "pip install -e ."),
+            ("a b/requirements.txt", "", "pip install -r './a b/requirements.txt'"),
+            ("Gemfile.lock", "", "bundle install"),
+            ("shop/composer.lock", "shop", "composer install"),
+        ] {
+            let path = RepoPath::new(manifest);
+            let ecosystem = Manifest::recognize(&path).expect("a manifest").ecosystem;
+
+            let chosen = choose_command(ecosystem, &path, |file| tree.contains(file));
+            assert_eq!(chosen, (RepoPath::new(dir), command.to_owned()));
+        }
+    }
+}
