@@ -3,7 +3,10 @@
 /// Whether a lock is one that AgentCoord takes for itself while it lands, checks or commits.
 #[must_use]
 pub fn is_internal_lock(path: &str) -> bool {
-    is_merge_queue_lock(path) || matches!(path, "@check" | "@git/index")
+    // Each worktree has its own index lock.
+    let is_index = path.starts_with("@git/") && path.ends_with("/index");
+
+    is_index || is_merge_queue_lock(path) || path == "@check"
 }
 
 pub(crate) fn is_merge_queue_lock(path: &str) -> bool {

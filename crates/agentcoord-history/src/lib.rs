@@ -1,11 +1,15 @@
 //! Turns a workspace's event log into an account of what happened.
 //!
 //! [`History`] reads the events in a range of time, and folds them into a [`Timeline`] with one lane per agent. The cost
-//! depends on the number of events in the range, not on the length of the log.
+//! depends on the number of events in the range, not on the length of the log. A [`Report`](report::Report) sums a
+//! timeline up.
 
 mod history;
 mod internal_locks;
 pub mod records;
+pub mod report;
+#[cfg(test)]
+mod tests;
 mod timeline;
 
 pub use history::History;

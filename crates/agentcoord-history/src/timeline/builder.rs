@@ -1,24 +1,24 @@
 //! Folds events into a timeline, one at a time.
 
-use agentcoord::audit::Entry;
-use agentcoord::core::record::{AuditRecord, Event, TaskRecord};
+use agentcoord::core::record::{Event, LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::time::WallMs;
 
-use super::model::{BackendSwitch, TaskOutcome, Timeline};
+use super::model::{BackendSwitch, Timeline};
+use super::sessions::Sessions;
 use super::spans::Spans;
-use super::{locks, outcomes, sessions, tasks};
-use crate::records::written_records;
-
-/// The type of the audit entry that a failover or failback writes.
-const SWITCH_ENTRY: &str = "engine_switch";
+use super::tasks::{self, Tasks};
+use super::{approvals, locks, outcomes, switches};
 
 #[derive(Debug)]
 pub(crate) struct TimelineBuilder {
     spans: Spans,
-    tasks: Vec<TaskOutcome>,
+    sessions: Sessions,
+    tasks: Tasks,
     switches: Vec<BackendSwitch>,
     complete_since: Option<WallMs>,
+    /// The time since which every event has been seen.
+    earliest: Option<WallMs>,
     /// The time of the latest event. Wall clocks can be set back, and differ between backends, but this only advances.
     latest: WallMs,
 }
@@ -27,62 +27,82 @@ impl TimelineBuilder {
     pub(crate) fn new(since: WallMs) -> Self {
         Self {
             spans: Spans::new(since),
-            tasks: Vec::new(),
+            sessions: Sessions::default(),
+            tasks: Tasks::default(),
             switches: Vec::new(),
             complete_since: None,
+            earliest: None,
             latest: 0,
         }
     }
 
-    /// Adds a task that's claimed right now, if the claim is older than the range.
-    pub(crate) fn add_earlier_claim(&mut self, task: &Keyed<TaskRecord>) {
-        if task.claimed_at.is_some_and(|at| at < self.spans.since()) {
-            tasks::open_claim(&mut self.spans, task);
+    /// Adds the next event. One from before the range only shows what was in progress when the range began.
+    pub(crate) fn add_event(&mut self, event: &Event) {
+        self.latest = self.latest.max(event.at);
+        let at = self.latest;
+        let earliest = *self.earliest.get_or_insert(at);
+
+        self.sessions.apply(&mut self.spans, event, at, earliest);
+        self.tasks.apply(&mut self.spans, event, at, earliest);
+        locks::apply(&mut self.spans, event, at);
+        approvals::apply(&mut self.spans, event, at);
+        outcomes::apply(&mut self.spans, event, at);
+
+        if at >= self.spans.since() {
+            self.switches.extend(switches::find(event, at));
         }
     }
 
     /// Notes that some events before `until` are no longer in the log.
     pub(crate) fn note_missing_events(&mut self, until: WallMs) {
+        self.spans.close_all(self.latest);
+        self.sessions = Sessions::default();
+        self.earliest = Some(until);
+
         if until >= self.spans.since() {
             self.complete_since = self.complete_since.max(Some(until));
         }
     }
 
-    /// Adds the next event. Events from before the range are ignored.
-    pub(crate) fn add_event(&mut self, event: &Event) {
-        self.latest = self.latest.max(event.at);
-        let at = self.latest;
-        if at < self.spans.since() {
-            return;
-        }
+    /// Adds a current claim, unless the events have already shown it.
+    pub(crate) fn add_claim(&mut self, task: &Keyed<TaskRecord>) {
+        tasks::open_claim(&mut self.spans, task);
+    }
 
-        // A claim whose start isn't in the log can only be vouched for from the point where the log is complete.
-        let earliest = self.complete_since.unwrap_or(self.spans.since());
-        self.tasks.extend(tasks::apply(&mut self.spans, event, at, earliest));
-        locks::apply(&mut self.spans, event, at);
-        outcomes::apply(&mut self.spans, event, at);
-        sessions::apply(&mut self.spans, event, at);
+    /// Adds a current lock, unless the events have already shown it.
+    pub(crate) fn add_lock(&mut self, lock: &LockRecord) {
+        locks::open_hold(&mut self.spans, lock);
+    }
 
-        let switches = written_records::<AuditRecord>(event)
-            .filter_map(|record| Entry::decode(&record.entry).ok())
-            .filter(|entry| entry.decision_type == SWITCH_ENTRY)
-            .map(|entry| BackendSwitch {
-                at,
-                reason: entry.reason,
-            });
-        self.switches.extend(switches);
+    /// Adds a request that's in a lock's queue, unless the events have already shown it.
+    pub(crate) fn add_lock_wait(&mut self, key: &str, ticket: &LockTicketRecord) {
+        locks::open_wait(&mut self.spans, key, ticket);
+    }
+
+    /// Whether an event has shown this session's record.
+    pub(crate) fn has_session(&self, id: &str) -> bool {
+        self.sessions.has_record(id)
+    }
+
+    /// Adds a live session that no event has shown.
+    pub(crate) fn add_session(&mut self, id: &str, record: SessionRecord) {
+        let earliest = self.earliest.unwrap_or(self.spans.since());
+        self.sessions.update(&mut self.spans, id, record, earliest);
     }
 
     pub(crate) fn build(&self, now: WallMs) -> Timeline {
         let since = self.spans.since();
         let until = now.max(self.latest).max(since);
 
+        let mut spans = self.spans.clone();
+        self.sessions.mark_silent(&mut spans, until);
+
         Timeline {
             since,
             until,
             complete_since: self.complete_since,
-            lanes: self.spans.to_lanes(until),
-            tasks: self.tasks.clone(),
+            lanes: spans.into_lanes(until),
+            tasks: self.tasks.outcomes.clone(),
             switches: self.switches.clone(),
         }
     }

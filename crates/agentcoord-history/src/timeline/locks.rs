@@ -1,6 +1,7 @@
 //! Follows locks and the waits for them, and ends a refusal once the agent is no longer blocked.
 
 use agentcoord::core::lock::LockPath;
+use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, LockRecord, LockTicketRecord};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::time::WallMs;
@@ -21,53 +22,69 @@ pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
     }
 
     for ticket in written_records::<LockTicketRecord>(event) {
-        let paths = to_strings(&ticket.paths);
-        // It's the landing that waits in the merge queue, and the agent may well be doing something else.
-        if paths.iter().any(|path| is_merge_queue_lock(path)) {
-            continue;
+        // From here on, the wait in the queue accounts for the agent's time.
+        if ticket.since == event.at {
+            spans.close(&Cause::Refusal(agent_lane(&ticket.name)), at);
         }
-
-        let who = agent_lane(&ticket.name);
-        spans.close(&Cause::Refusal(who.clone()), at);
-        let wait = OpenSpan {
-            who,
-            start: ticket.since,
-            kind: SpanKind::Wait(Wait::Lock(paths)),
-            session: None,
-        };
-        spans.open(Cause::LockTicket(ticket.key), wait);
+        open_wait(spans, &ticket.key, &ticket);
     }
     for ticket in deleted_keys::<LockTicketRecord>(event) {
         spans.close(&Cause::LockTicket(ticket.to_owned()), at);
     }
 }
 
-fn follow_lock(spans: &mut Spans, lock: &Keyed<LockRecord>, event: &Event, at: WallMs) {
-    let paths = to_strings(&lock.paths);
-    if paths.iter().all(|path| is_internal_lock(path)) {
+/// Opens a span for a lock, if its agent asked for it.
+pub(super) fn open_hold(spans: &mut Spans, lock: &LockRecord) {
+    // Hooks take a lock for every edit, and the agent's activity already covers that time.
+    if lock.checkout.is_some() || lock.offer.is_some() || is_internal(lock) {
         return;
     }
 
-    let who = agent_lane(&lock.name);
-    if lock.since == event.at {
+    let hold = OpenSpan {
+        who: agent_lane(&lock.name),
+        start: lock.since,
+        kind: SpanKind::Lock(to_strings(&lock.paths)),
+        session: None,
+    };
+    spans.open(Cause::Lock(lock.number.to_string()), hold);
+}
+
+/// Opens a span for a request in a lock's queue.
+pub(super) fn open_wait(spans: &mut Spans, key: &str, ticket: &LockTicketRecord) {
+    // It's the landing that waits in the merge queue, and the agent may well be doing something else.
+    if ticket.paths.iter().any(|path| is_merge_queue_lock(path.as_str())) {
+        return;
+    }
+
+    let wait = OpenSpan {
+        who: agent_lane(&ticket.name),
+        start: ticket.since,
+        kind: SpanKind::Wait(Wait::Lock(to_strings(&ticket.paths))),
+        session: Some(ticket.session.to_string()),
+    };
+    spans.open(Cause::LockTicket(key.to_owned()), wait);
+}
+
+fn follow_lock(spans: &mut Spans, lock: &Keyed<LockRecord>, event: &Event, at: WallMs) {
+    if is_internal(lock) {
+        return;
+    }
+
+    let is_by_holder = matches!(&event.actor, Actor::Session(session) if *session == lock.session);
+    if is_by_holder && matches!(event.verb.as_str(), "lock/acquire" | "lock/confirm") {
         // The agent got the file after all, or has moved on to another one.
-        spans.close(&Cause::Refusal(who.clone()), at);
-    } else if event.verb == "lock/release" {
+        spans.note_progress(&agent_lane(&lock.name), at);
+    } else {
+        // The lock may have lost some of its paths.
         spans.close_where(at, |span| {
             refusal_by_lock(span, &lock.key).is_some_and(|refusal| !still_covers(lock, refusal))
         });
     }
+    open_hold(spans, lock);
+}
 
-    // Hooks take a lock for every edit, and the agent's activity already covers that time.
-    if lock.checkout.is_none() {
-        let hold = OpenSpan {
-            who,
-            start: lock.since,
-            kind: SpanKind::Lock(paths),
-            session: None,
-        };
-        spans.open(Cause::Lock(lock.key.clone()), hold);
-    }
+fn is_internal(lock: &LockRecord) -> bool {
+    lock.paths.iter().all(|path| is_internal_lock(path.as_str()))
 }
 
 /// Returns the span's refusal if the lock with this number caused it.

@@ -1,11 +1,13 @@
 //! The timeline: what each agent did, as spans of time.
 
+mod approvals;
 mod builder;
 mod locks;
 mod model;
 mod outcomes;
 mod sessions;
 mod spans;
+mod switches;
 mod tasks;
 
 pub(crate) use builder::TimelineBuilder;

@@ -1,5 +1,6 @@
 //! The types that make up a timeline. All the text in them comes from agents, so escape it before showing it.
 
+use agentcoord::EngineKind;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Landing, LandingResult, Refusal};
 
@@ -56,7 +57,7 @@ pub enum SpanKind {
     },
     /// A coding agent was in the middle of a turn.
     Active,
-    /// A coding agent had finished its turn.
+    /// It had finished its turn, or had gone silent because it was interrupted or killed.
     Idle,
     /// It held a lock on these paths that it had asked for. The locks that hooks take aren't included.
     Lock(Vec<String>),
@@ -113,6 +114,8 @@ pub struct TaskOutcome {
     pub title: String,
     /// The agent that had claimed it, such as `agent:finch`, if any.
     pub who: Option<String>,
+    /// When that agent claimed it, which may be before the range. `None` if there was no claim, or it's too far back.
+    pub claimed_at: Option<WallMs>,
     /// What happened.
     pub result: TaskResult,
 }
@@ -136,11 +139,22 @@ pub enum TaskResult {
     },
 }
 
-/// A failover or a failback.
+/// A failover, a failback, or another change to the backend, such as a Redis restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackendSwitch {
     /// When it happened.
     pub at: WallMs,
+    /// The backend that took over, or `None` if it stayed the same.
+    pub to: Option<EngineKind>,
     /// Why it happened, in the audit log's words.
     pub reason: String,
+}
+
+impl Timeline {
+    /// Lists the spans of all lanes, each with the agent or person that it belongs to.
+    pub fn spans(&self) -> impl Iterator<Item = (&str, &Span)> {
+        self.lanes
+            .iter()
+            .flat_map(|lane| lane.spans.iter().map(|span| (lane.who.as_str(), span)))
+    }
 }

@@ -1,64 +1,215 @@
-//! Follows what coding agents report through their hooks, waits for approvals, and sessions that end.
+//! Follows what coding agents report through their hooks, and notices when an agent goes silent.
+//!
+//! No event marks the moment when an agent is killed or its turn is interrupted. Its session lingers, along with its
+//! claims and its last status, so the time since it was last heard from is marked as idle.
+
+use std::collections::BTreeMap;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::SessionKind;
-use agentcoord::core::record::{ApprovalRecord, Event, SessionRecord};
-use agentcoord::core::table::Keyed;
+use agentcoord::core::op::Actor;
+use agentcoord::core::record::{Event, SessionRecord};
 use agentcoord::core::time::WallMs;
 
 use super::model::{SpanKind, Wait};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};
 use crate::records::written_records;
 
-pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
-    for session in written_records::<SessionRecord>(event) {
-        if session.ended_at.is_some() {
-            spans.close_where(at, |span| span.session.as_ref() == Some(&session.key));
-        } else if session.kind == SessionKind::Shell {
-            follow_activity(spans, &session, at);
+/// How long a coding agent can go without an edit or a command before its turn counts as interrupted.
+const MAX_TURN_SILENCE: u64 = 900_000; // ms
+
+#[derive(Debug, Default)]
+pub(super) struct Sessions {
+    by_id: BTreeMap<String, Session>,
+}
+
+#[derive(Debug)]
+struct Session {
+    last_heard: WallMs,
+    /// Its latest record. Most events don't write it, so it may not have been seen yet.
+    record: Option<SessionRecord>,
+}
+
+impl Sessions {
+    /// Applies an event. `earliest` is the time since which every event has been seen.
+    pub(super) fn apply(&mut self, spans: &mut Spans, event: &Event, at: WallMs, earliest: WallMs) {
+        let actor = match &event.actor {
+            Actor::Session(id) => Some(id.as_str()),
+            Actor::Human(_) | Actor::System => None,
+        };
+        if let Some(id) = actor {
+            self.hear_with_ancestors(spans, id, at);
+        }
+
+        for written in written_records::<SessionRecord>(event) {
+            let id = written.key.as_str();
+            if written.ended_at.is_some() {
+                // Releasing what an ended session held can take several steps, each of which writes it again.
+                if written.ended_at == Some(event.at) {
+                    self.end(spans, id, written.record, at, earliest, actor == Some(id));
+                }
+                continue;
+            }
+
+            // Heartbeats aren't events, but the periodic check for them is.
+            let was_found_silent = written.doubt.as_ref().is_some_and(|doubt| doubt.wall == event.at);
+            if written.started_at == event.at || (written.kind == SessionKind::Process && !was_found_silent) {
+                self.hear(spans, id, at);
+            }
+            self.update(spans, id, written.record, earliest);
         }
     }
 
-    for approval in written_records::<ApprovalRecord>(event) {
-        let cause = Cause::Approval(approval.key.clone());
-        let wait = SpanKind::Wait(Wait::Approval(approval.description.clone()));
+    pub(super) fn has_record(&self, id: &str) -> bool {
+        self.by_id.get(id).is_some_and(|session| session.record.is_some())
+    }
 
-        if approval.decided_at.is_none() {
-            let span = OpenSpan {
-                who: approval.requested_by.clone(),
-                start: approval.requested_at,
-                kind: wait,
-                session: approval.session.as_ref().map(ToString::to_string),
-            };
-            spans.open(cause, span);
-        } else {
-            spans.close(&cause, at);
+    /// Takes note of a live session's record, and of the activity in its status.
+    pub(super) fn update(&mut self, spans: &mut Spans, id: &str, record: SessionRecord, earliest: WallMs) {
+        let session = self.entry(id, earliest);
+
+        // Only the agent can change its status, so that happened when it was last heard from.
+        follow_activity(spans, id, &record, session.last_heard);
+        session.record = Some(record);
+    }
+
+    /// Accounts for the sessions that have gone silent, but that no step has ended yet.
+    pub(super) fn mark_silent(&self, spans: &mut Spans, now: WallMs) {
+        for (id, session) in &self.by_id {
+            let Some(record) = session.live_record() else { continue };
+            let expiry = expiry(record, session.last_heard);
+
+            if now > expiry || session.was_interrupted(now) {
+                mark_idle(spans, id, record, session.last_heard, now);
+            }
+            if now > expiry {
+                close_spans(spans, id, expiry);
+            }
         }
+    }
+
+    /// A subagent's work is also its parent's.
+    fn hear_with_ancestors(&mut self, spans: &mut Spans, id: &str, at: WallMs) {
+        self.hear(spans, id, at);
+
+        // An owner's path also names claims and lanes, which aren't sessions.
+        let parent = self
+            .by_id
+            .get(id)
+            .and_then(|session| session.live_record()?.parent.clone());
+        for part in parent.iter().flat_map(|parent| parent.split('/')) {
+            if self.by_id.contains_key(part) {
+                self.hear(spans, part, at);
+            }
+        }
+    }
+
+    fn hear(&mut self, spans: &mut Spans, id: &str, at: WallMs) {
+        let session = self.entry(id, at);
+
+        if let Some(record) = session.live_record().filter(|_| session.was_interrupted(at)) {
+            mark_idle(spans, id, record, session.last_heard, at);
+            follow_activity(spans, id, record, at);
+        }
+        session.last_heard = at;
+    }
+
+    fn end(
+        &mut self,
+        spans: &mut Spans,
+        id: &str,
+        record: SessionRecord,
+        at: WallMs,
+        earliest: WallMs,
+        has_left: bool,
+    ) {
+        let session = self.entry(id, earliest);
+        if session.record.as_ref().is_some_and(|known| known.ended_at.is_some()) {
+            return;
+        }
+
+        if !has_left {
+            mark_idle(spans, id, &record, session.last_heard, at);
+        }
+        close_spans(spans, id, at.min(expiry(&record, session.last_heard)));
+        session.record = Some(record);
+    }
+
+    fn entry(&mut self, id: &str, last_heard: WallMs) -> &mut Session {
+        let unknown = Session {
+            last_heard,
+            record: None,
+        };
+        self.by_id.entry(id.to_owned()).or_insert(unknown)
     }
 }
 
-fn follow_activity(spans: &mut Spans, session: &Keyed<SessionRecord>, at: WallMs) {
-    // Any other status is one that the agent set itself, which doesn't change what it's doing.
-    let Some(activity) = session.status.as_deref().and_then(Activity::from_status) else {
+impl Session {
+    fn live_record(&self) -> Option<&SessionRecord> {
+        self.record.as_ref().filter(|record| record.ended_at.is_none())
+    }
+
+    /// Whether it has been silent for too long in the middle of a turn, with no running command to explain that.
+    fn was_interrupted(&self, now: WallMs) -> bool {
+        self.live_record().and_then(activity) == Some(Activity::Working)
+            && now.saturating_sub(self.last_heard) > MAX_TURN_SILENCE
+    }
+}
+
+/// Returns the time by which a session must have expired, unless it's heard from again.
+fn expiry(record: &SessionRecord, last_heard: WallMs) -> WallMs {
+    match record.kind {
+        SessionKind::Shell => last_heard + record.ttl,
+        // Its last heartbeat can be well after the last check for one.
+        SessionKind::Process => last_heard + 2 * record.ttl,
+    }
+}
+
+fn close_spans(spans: &mut Spans, id: &str, end: WallMs) {
+    spans.close_where(end, |span| span.session.as_deref() == Some(id));
+}
+
+fn mark_idle(spans: &mut Spans, id: &str, record: &SessionRecord, start: WallMs, end: WallMs) {
+    // A command that dies doesn't take its agent with it.
+    if record.kind == SessionKind::Process && record.parent.is_some() {
         return;
-    };
-    let kind = match activity {
-        Activity::Working | Activity::Running(_) | Activity::WaitingForSlot(_) => SpanKind::Active,
-        Activity::Idle => SpanKind::Idle,
-        Activity::Asking(subject) => SpanKind::Wait(Wait::Prompt(subject.to_owned())),
+    }
+
+    let cause = Cause::Activity(id.to_owned());
+    // A prompt stays open, because waiting at one is silent too.
+    if let Some(span) = spans.get_mut(&cause)
+        && matches!(span.kind, SpanKind::Active | SpanKind::Idle)
+    {
+        spans.close(&cause, start);
+    }
+    spans.add(&agent_lane(&record.name), start, end, SpanKind::Idle);
+}
+
+/// Any other status is one that the agent set itself, which doesn't change what it's doing.
+fn activity(record: &SessionRecord) -> Option<Activity<'_>> {
+    let status = record.status.as_deref().filter(|_| record.kind == SessionKind::Shell)?;
+    Activity::from_status(status)
+}
+
+fn follow_activity(spans: &mut Spans, id: &str, record: &SessionRecord, at: WallMs) {
+    let kind = match activity(record) {
+        Some(Activity::Working | Activity::Running(_) | Activity::WaitingForSlot(_)) => SpanKind::Active,
+        Some(Activity::Idle) => SpanKind::Idle,
+        Some(Activity::Asking(subject)) => SpanKind::Wait(Wait::Prompt(subject.to_owned())),
+        None => return,
     };
 
-    let cause = Cause::Activity(session.key.clone());
+    let cause = Cause::Activity(id.to_owned());
     if spans.get_mut(&cause).is_some_and(|span| span.kind == kind) {
         return;
     }
 
     spans.close(&cause, at);
     let span = OpenSpan {
-        who: agent_lane(&session.name),
+        who: agent_lane(&record.name),
         start: at,
         kind,
-        session: Some(session.key.clone()),
+        session: Some(id.to_owned()),
     };
     spans.open(cause, span);
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use agentcoord::core::time::WallMs;
 
-use super::model::{Lane, Span, SpanKind};
+use super::model::{Lane, Span, SpanKind, Wait};
 
 /// What keeps a span open. Most of these hold the key of a record.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -27,14 +27,17 @@ pub(super) struct OpenSpan {
     pub(super) who: String,
     pub(super) start: WallMs,
     pub(super) kind: SpanKind,
-    /// The session whose end also ends the span. Spans that follow a record close with that record instead.
+    /// The session whose end also ends the span. Claims and locks only end with their own records.
     pub(super) session: Option<String>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Spans {
-    /// The start of the range. Nothing begins before it.
+    /// The start of the range. Spans are clipped to it.
     since: WallMs,
+    /// The open claims and locks. There can be thousands, so they're kept out of the way of [`Self::close_where`].
+    holdings: HashMap<Cause, OpenSpan>,
+    /// All the other open spans.
     open: HashMap<Cause, OpenSpan>,
     closed: BTreeMap<String, Vec<Span>>,
 }
@@ -43,6 +46,7 @@ impl Spans {
     pub(super) fn new(since: WallMs) -> Self {
         Self {
             since,
+            holdings: HashMap::new(),
             open: HashMap::new(),
             closed: BTreeMap::new(),
         }
@@ -54,70 +58,97 @@ impl Spans {
 
     /// Opens a span, unless `cause` already has one.
     pub(super) fn open(&mut self, cause: Cause, span: OpenSpan) {
-        self.open.entry(cause).or_insert(span);
+        self.map_for(&cause).entry(cause).or_insert(span);
     }
 
     pub(super) fn get_mut(&mut self, cause: &Cause) -> Option<&mut OpenSpan> {
-        self.open.get_mut(cause)
-    }
-
-    /// Closes the span for `cause`, if there is one.
-    pub(super) fn close(&mut self, cause: &Cause, end: WallMs) {
-        if let Some(span) = self.open.remove(cause) {
-            self.add(&span.who, span.start, end, span.kind);
-        }
-    }
-
-    /// Closes all the open spans that match.
-    pub(super) fn close_where(&mut self, end: WallMs, matches: impl Fn(&OpenSpan) -> bool) {
-        let mut spans: Vec<_> = self.open.extract_if(|_, span| matches(span)).collect();
-        spans.sort_by(|(a, _), (b, _)| a.cmp(b));
-
-        for (_, span) in spans {
-            self.add(&span.who, span.start, end, span.kind);
-        }
+        self.map_for(cause).get_mut(cause)
     }
 
     /// Removes the span for `cause` without adding it to its lane.
     pub(super) fn take(&mut self, cause: &Cause) -> Option<OpenSpan> {
-        self.open.remove(cause)
+        self.map_for(cause).remove(cause)
     }
 
-    /// Adds a span that has already ended.
+    /// Closes the span for `cause`, if there is one.
+    pub(super) fn close(&mut self, cause: &Cause, end: WallMs) {
+        if let Some(span) = self.take(cause) {
+            self.add(&span.who, span.start, end, span.kind);
+        }
+    }
+
+    /// Closes all the open spans that match, other than claims and locks.
+    pub(super) fn close_where(&mut self, end: WallMs, matches: impl Fn(&OpenSpan) -> bool) {
+        for span in in_stable_order(self.open.extract_if(|_, span| matches(span))) {
+            self.add(&span.who, span.start, end, span.kind);
+        }
+    }
+
+    /// Notes that an agent is getting work done, so neither a refusal nor a pending approval is holding it up.
+    pub(super) fn note_progress(&mut self, who: &str, at: WallMs) {
+        self.close_where(at, |span| {
+            matches!(span.kind, SpanKind::Blocked { .. } | SpanKind::Wait(Wait::Approval(_))) && span.who == who
+        });
+    }
+
+    /// Closes every span, because the events that would have closed them may be lost.
+    pub(super) fn close_all(&mut self, end: WallMs) {
+        // A landing that's closed without a result would look as if it had been interrupted.
+        self.open.retain(|cause, _| !matches!(cause, Cause::Landing(_)));
+
+        for span in self.take_all() {
+            self.add(&span.who, span.start, end, span.kind);
+        }
+    }
+
+    /// Adds a span that has already ended, unless that was before the range.
     pub(super) fn add(&mut self, who: &str, start: WallMs, end: WallMs, kind: SpanKind) {
-        let span = self.clip(start, end, kind);
-        self.closed.entry(who.to_owned()).or_default().push(span);
+        if end >= self.since {
+            self.push(who, start, end, false, kind);
+        }
     }
 
-    /// Returns the lanes, with the open spans drawn up to `now`.
-    pub(super) fn to_lanes(&self, now: WallMs) -> Vec<Lane> {
-        let mut lanes = self.closed.clone();
-
-        let open: BTreeMap<_, _> = self.open.iter().collect();
-        for OpenSpan { who, start, kind, .. } in open.into_values() {
-            let span = Span {
-                is_open: true,
-                ..self.clip(*start, now, kind.clone())
-            };
-            lanes.entry(who.clone()).or_default().push(span);
+    /// Returns the lanes, with the open spans drawn up to `until`.
+    pub(super) fn into_lanes(mut self, until: WallMs) -> Vec<Lane> {
+        for span in self.take_all() {
+            self.push(&span.who, span.start, until, true, span.kind);
         }
 
-        let to_lane = |(who, mut spans): (String, Vec<Span>)| {
-            spans.sort_by_key(|span| span.start);
-            Lane { who, spans }
-        };
-        lanes.into_iter().map(to_lane).collect()
+        self.closed
+            .into_iter()
+            .filter(|(_, spans)| spans.iter().any(|span| span.kind != SpanKind::Idle))
+            .map(|(who, mut spans)| {
+                spans.sort_by_key(|span| span.start);
+                Lane { who, spans }
+            })
+            .collect()
     }
 
-    fn clip(&self, start: WallMs, end: WallMs, kind: SpanKind) -> Span {
-        let end = end.max(self.since);
-        Span {
+    fn map_for(&mut self, cause: &Cause) -> &mut HashMap<Cause, OpenSpan> {
+        match cause {
+            Cause::Claim(_) | Cause::Lock(_) => &mut self.holdings,
+            _ => &mut self.open,
+        }
+    }
+
+    fn take_all(&mut self) -> Vec<OpenSpan> {
+        in_stable_order(self.holdings.drain().chain(self.open.drain()))
+    }
+
+    fn push(&mut self, who: &str, start: WallMs, end: WallMs, is_open: bool, kind: SpanKind) {
+        let span = Span {
             start: start.clamp(self.since, end),
             end,
-            is_open: false,
+            is_open,
             kind,
-        }
+        };
+        self.closed.entry(who.to_owned()).or_default().push(span);
     }
+}
+
+/// Sorts spans from a hash map, so that the same events always produce the same timeline.
+fn in_stable_order(spans: impl Iterator<Item = (Cause, OpenSpan)>) -> Vec<OpenSpan> {
+    spans.collect::<BTreeMap<_, _>>().into_values().collect()
 }
 
 /// Returns the lane of the agent with this name.

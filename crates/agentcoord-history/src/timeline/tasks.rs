@@ -3,6 +3,8 @@
 //! It looks at the records that an event wrote rather than at its verb, because any step can end a claim: a worker's
 //! batch does, and so does a step that finds an expired lease along the way.
 
+use std::collections::HashSet;
+
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::TaskStatus;
@@ -12,31 +14,49 @@ use super::model::{SpanKind, TaskOutcome, TaskResult, Wait};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};
 use crate::records::{deleted_keys, written_records};
 
-/// Applies an event, and returns the tasks and attempts that it ended. A claim that ends without having been seen to
-/// start is drawn from `earliest`.
-pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs, earliest: WallMs) -> Vec<TaskOutcome> {
-    let failures: Vec<_> = written_records::<FailedAttemptRecord>(event).collect();
-    let mut outcomes = Vec::new();
+/// Collects the tasks that finish and the attempts that fail.
+#[derive(Debug, Default)]
+pub(super) struct Tasks {
+    pub(super) outcomes: Vec<TaskOutcome>,
+    /// The tasks that were just completed or cancelled. Updating their dependents writes them again, possibly within
+    /// the same millisecond.
+    finished: HashSet<String>,
+}
 
-    for task in written_records::<TaskRecord>(event) {
-        let outcome = find_outcome(&task, &failures, event, at);
-        follow_claim(spans, &task, outcome.as_ref(), at, earliest);
-        outcomes.extend(outcome);
-    }
+impl Tasks {
+    /// Applies an event. A claim that ends without having been seen to start is drawn from `earliest`.
+    pub(super) fn apply(&mut self, spans: &mut Spans, event: &Event, at: WallMs, earliest: WallMs) {
+        let failures: Vec<_> = written_records::<FailedAttemptRecord>(event).collect();
 
-    for ticket in written_records::<TaskTicketRecord>(event) {
-        let wait = OpenSpan {
-            who: agent_lane(&ticket.name),
-            start: ticket.since,
-            kind: SpanKind::Wait(Wait::Task),
-            session: None,
-        };
-        spans.open(Cause::TaskTicket(ticket.key), wait);
+        for task in written_records::<TaskRecord>(event) {
+            let is_repeat = if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
+                !self.finished.insert(task.key.clone())
+            } else {
+                self.finished.remove(&task.key);
+                false
+            };
+            if is_repeat {
+                continue;
+            }
+
+            let mut outcome = find_outcome(&task, &failures, event, at);
+            follow_claim(spans, &task, outcome.as_mut(), at, earliest);
+            self.outcomes.extend(outcome.filter(|_| at >= spans.since()));
+        }
+
+        for ticket in written_records::<TaskTicketRecord>(event) {
+            let wait = OpenSpan {
+                who: agent_lane(&ticket.name),
+                start: ticket.since,
+                kind: SpanKind::Wait(Wait::Task),
+                session: Some(ticket.session.to_string()),
+            };
+            spans.open(Cause::TaskTicket(ticket.key), wait);
+        }
+        for ticket in deleted_keys::<TaskTicketRecord>(event) {
+            spans.close(&Cause::TaskTicket(ticket.to_owned()), at);
+        }
     }
-    for ticket in deleted_keys::<TaskTicketRecord>(event) {
-        spans.close(&Cause::TaskTicket(ticket.to_owned()), at);
-    }
-    outcomes
 }
 
 /// Opens a span for a task's claim, unless the task isn't claimed or the claim hasn't been confirmed.
@@ -55,33 +75,43 @@ pub(super) fn open_claim(spans: &mut Spans, task: &Keyed<TaskRecord>) {
 fn follow_claim(
     spans: &mut Spans,
     task: &Keyed<TaskRecord>,
-    outcome: Option<&TaskOutcome>,
+    outcome: Option<&mut TaskOutcome>,
     at: WallMs,
     earliest: WallMs,
 ) {
     let cause = Cause::Claim(task.key.clone());
-    let holder = task.claimed_at.and(task.name.as_deref()).map(agent_lane);
+    let is_held = task.claimed_at.is_some() && task.offer.is_none();
+    let holder = task.name.as_deref().filter(|_| is_held).map(agent_lane);
 
-    let earlier_claim = match spans.take(&cause) {
-        Some(mut claim) if outcome.is_none() && holder.as_ref() == Some(&claim.who) => {
+    let ended_claim = match (spans.take(&cause), outcome) {
+        (Some(mut claim), None) if holder.as_ref() == Some(&claim.who) => {
             // The title may have been edited.
             claim.kind = task_span(task, None);
             spans.open(cause, claim);
             return;
         }
-        Some(claim) => Some((claim.who, claim.start)),
-        None => outcome.and_then(|outcome| Some((outcome.who.clone()?, earliest.max(task.created_at)))),
+        (Some(claim), None) => Some((claim.who, claim.start, None)),
+        (Some(claim), Some(outcome)) => {
+            outcome.claimed_at = Some(claim.start);
+            Some((claim.who, claim.start, Some(outcome.result.clone())))
+        }
+        // Only a claimed task can be completed or fail, but any task can be cancelled.
+        (None, Some(outcome)) if !matches!(outcome.result, TaskResult::Cancelled { .. }) => {
+            let start = earliest.max(task.created_at);
+            let result = Some(outcome.result.clone());
+            outcome.who.clone().map(|who| (who, start, result))
+        }
+        (None, _) => None,
     };
 
-    if let Some((who, start)) = earlier_claim {
-        let result = outcome.map(|outcome| outcome.result.clone());
+    if let Some((who, start, result)) = ended_claim {
         spans.add(&who, start, at, task_span(task, result));
-        spans.close(&Cause::Refusal(who), at);
+        spans.note_progress(&who, at);
     }
 
     // One step can end a claim and hand the task to the next agent.
     if let Some(holder) = holder {
-        spans.close(&Cause::Refusal(holder), at);
+        spans.note_progress(&holder, at);
         open_claim(spans, task);
     }
 }
@@ -118,6 +148,7 @@ fn find_outcome(
         id: task.key.clone(),
         title: task.title.clone(),
         who: name.as_deref().map(agent_lane),
+        claimed_at: None,
         result,
     })
 }

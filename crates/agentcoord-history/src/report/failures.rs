@@ -1,0 +1,160 @@
+//! What went wrong, and whether it was put right later.
+
+use std::collections::HashMap;
+
+use agentcoord::core::time::WallMs;
+use agentcoord::outcome::LandingResult;
+
+use super::results::{TaskName, Titles};
+use crate::timeline::{Span, SpanKind, TaskOutcome, TaskResult, Timeline};
+
+/// A task, landing or check that didn't succeed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    /// When it happened.
+    pub at: WallMs,
+    /// The agent or person that it happened to. A task that's cancelled before its first claim has none.
+    pub who: Option<String>,
+    /// What happened.
+    pub kind: FailureKind,
+    /// The task that it belongs to.
+    pub task: Option<TaskName>,
+    /// The branch, if it was a landing.
+    pub branch: Option<String>,
+    /// Whether its task was completed or its branch landed later on. A check that belongs to neither has succeeded if
+    /// the same agent has passed one since.
+    pub succeeded_later: bool,
+}
+
+/// The ways in which work can fail.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// An attempt at a task failed, or its agent was lost.
+    Attempt {
+        /// Why it failed.
+        reason: String,
+        /// Whether the task went back to the queue.
+        will_retry: bool,
+    },
+    /// A task was cancelled, for this reason.
+    Cancelled(String),
+    /// A branch conflicted with its target in these files.
+    Conflict(Vec<String>),
+    /// The project's check failed, for this reason.
+    Check(String),
+    /// A landing stopped with this error.
+    LandingError(String),
+    /// A landing's process exited without a result.
+    Interrupted,
+}
+
+/// What a later success has to be about in order to make up for a failure.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Subject<'a> {
+    Task(&'a str),
+    Branch(&'a str),
+    ChecksBy(&'a str),
+}
+
+impl Failure {
+    fn subject(&self) -> Option<Subject<'_>> {
+        // Agents reuse branch names, so the task comes first.
+        match (&self.task, &self.branch) {
+            (Some(task), _) => Some(Subject::Task(&task.id)),
+            (None, Some(branch)) => Some(Subject::Branch(branch)),
+            (None, None) => self.who.as_deref().map(Subject::ChecksBy),
+        }
+    }
+}
+
+pub(super) fn list(timeline: &Timeline, titles: &Titles<'_>) -> Vec<Failure> {
+    let of_tasks = timeline.tasks.iter().filter_map(|task| from_task(task, titles));
+    let of_spans = timeline.spans().filter_map(|(who, span)| from_span(who, span, titles));
+    let mut failures: Vec<_> = of_tasks.chain(of_spans).collect();
+
+    let successes = find_latest_successes(timeline);
+    for failure in &mut failures {
+        let latest = failure.subject().and_then(|subject| successes.get(&subject).copied());
+        failure.succeeded_later = latest >= Some(failure.at);
+    }
+
+    failures.sort_by_key(|failure| failure.at);
+    failures
+}
+
+fn from_task(task: &TaskOutcome, titles: &Titles<'_>) -> Option<Failure> {
+    let kind = match task.result.clone() {
+        TaskResult::Completed => return None,
+        TaskResult::Failed { reason, will_retry } => FailureKind::Attempt { reason, will_retry },
+        TaskResult::Cancelled { reason } => FailureKind::Cancelled(reason),
+    };
+
+    Some(Failure {
+        at: task.at,
+        who: task.who.clone(),
+        kind,
+        task: Some(titles.name(&task.id)),
+        branch: None,
+        succeeded_later: false,
+    })
+}
+
+fn from_span(who: &str, span: &Span, titles: &Titles<'_>) -> Option<Failure> {
+    let (kind, landing) = match &span.kind {
+        SpanKind::Check { failure } => (FailureKind::Check(failure.clone()?), None),
+        SpanKind::Landing { landing, result } if !span.is_open => {
+            let kind = match result.clone() {
+                Some(LandingResult::Landed { .. } | LandingResult::Withdrawn { .. }) => return None,
+                Some(LandingResult::Conflict { paths }) => FailureKind::Conflict(paths),
+                Some(LandingResult::CheckFailed { reason }) => FailureKind::Check(reason),
+                Some(LandingResult::Error { reason }) => FailureKind::LandingError(reason),
+                None => FailureKind::Interrupted,
+            };
+            (kind, Some(landing))
+        }
+        _ => return None,
+    };
+
+    Some(Failure {
+        at: span.end,
+        who: Some(who.to_owned()),
+        kind,
+        task: landing.and_then(|landing| Some(titles.name(landing.task.as_deref()?))),
+        branch: landing.map(|landing| landing.branch.clone()),
+        succeeded_later: false,
+    })
+}
+
+fn find_latest_successes(timeline: &Timeline) -> HashMap<Subject<'_>, WallMs> {
+    let mut successes = HashMap::new();
+    let mut note = |subject, at: WallMs| {
+        let latest = successes.entry(subject).or_insert(at);
+        *latest = at.max(*latest);
+    };
+
+    for task in timeline
+        .tasks
+        .iter()
+        .filter(|task| task.result == TaskResult::Completed)
+    {
+        note(Subject::Task(&task.id), task.at);
+    }
+
+    for (who, span) in timeline.spans() {
+        match &span.kind {
+            SpanKind::Check { failure: None } => note(Subject::ChecksBy(who), span.end),
+            SpanKind::Landing {
+                landing,
+                result: Some(LandingResult::Landed { .. }),
+            } => {
+                note(Subject::ChecksBy(who), span.end);
+                note(Subject::Branch(&landing.branch), span.end);
+                if let Some(task) = &landing.task {
+                    note(Subject::Task(task), span.end);
+                }
+            }
+            _ => {}
+        }
+    }
+    successes
+}

@@ -1,0 +1,183 @@
+//! Splits each agent's time into working and waiting.
+//!
+//! A lane's spans overlap, so their lengths can't just be added up. Instead, the lane is cut wherever a span starts or
+//! ends, and each piece is counted once, according to what was in progress during it.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::timeline::{Lane, Span, SpanKind, Timeline, Wait};
+
+/// How an agent spent its time. Working and waiting never overlap, and the rest of the range is neither.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgentTime {
+    /// The agent, such as `agent:finch`.
+    pub who: String,
+    /// How long it worked, in milliseconds.
+    pub working: u64,
+    /// How long it waited for each cause, in milliseconds.
+    pub waits: BTreeMap<WaitCause, u64>,
+}
+
+impl AgentTime {
+    /// Returns how long it waited in all, in milliseconds.
+    #[must_use]
+    pub fn waiting(&self) -> u64 {
+        self.waits.values().sum()
+    }
+}
+
+/// What an agent waited for. If it waited for several things at once, the first of these gets the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WaitCause {
+    /// A person's answer to a prompt in its terminal.
+    Prompt,
+    /// Its branch to land.
+    Landing,
+    /// A build slot.
+    BuildSlot,
+    /// A lock, either in its queue or after a refusal.
+    Lock,
+    /// A decision on an approval.
+    Approval,
+    /// A task to claim.
+    Task,
+}
+
+pub(super) fn measure_agents(timeline: &Timeline) -> Vec<AgentTime> {
+    let mut landings: HashMap<&str, Vec<&Span>> = HashMap::new();
+    for (_, span) in timeline.spans() {
+        if let SpanKind::Landing { landing, .. } = &span.kind
+            && let Some(task) = &landing.task
+        {
+            landings.entry(task).or_default().push(span);
+        }
+    }
+
+    timeline
+        .lanes
+        .iter()
+        .filter(|lane| lane.who.starts_with("agent:"))
+        .map(|lane| measure(lane, &landings))
+        .filter(|time| time.working > 0 || !time.waits.is_empty())
+        .collect()
+}
+
+fn measure(lane: &Lane, landings: &HashMap<&str, Vec<&Span>>) -> AgentTime {
+    let mut edges = Vec::new();
+    for span in &lane.spans {
+        let Some(state) = State::from_span(&span.kind) else {
+            continue;
+        };
+        edges.extend([(span.start, state, 1), (span.end, state, -1)]);
+
+        if let SpanKind::Task { id, .. } = &span.kind {
+            for landing in landings.get(id.as_str()).into_iter().flatten() {
+                let start = landing.start.clamp(span.start, span.end);
+                let end = landing.end.clamp(span.start, span.end);
+                edges.extend([(start, State::Queued, 1), (end, State::Queued, -1)]);
+            }
+        }
+    }
+    edges.sort_unstable_by_key(|&(at, ..)| at);
+
+    let mut time = AgentTime {
+        who: lane.who.clone(),
+        working: 0,
+        waits: BTreeMap::new(),
+    };
+    let mut moment = Moment::default();
+
+    for (&(start, state, change), &(end, ..)) in edges.iter().zip(edges.iter().skip(1)) {
+        *moment.0.entry(state).or_default() += change;
+        if start == end {
+            continue;
+        }
+
+        if let Some(cause) = moment.wait_cause() {
+            *time.waits.entry(cause).or_default() += end - start;
+        } else if moment.is_working() {
+            time.working += end - start;
+        }
+    }
+    time
+}
+
+/// What a span says about its agent.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Claim,
+    /// The branch for one of its claims is in the merge queue.
+    Queued,
+    Lock,
+    /// It's running a build or a check.
+    Build,
+    Turn,
+    Idle,
+    Wait(WaitCause),
+}
+
+impl State {
+    fn from_span(kind: &SpanKind) -> Option<Self> {
+        Some(match kind {
+            SpanKind::Task { .. } => Self::Claim,
+            SpanKind::Lock(_) => Self::Lock,
+            SpanKind::Build(_) | SpanKind::Check { .. } => Self::Build,
+            SpanKind::Active => Self::Turn,
+            SpanKind::Idle => Self::Idle,
+            SpanKind::Wait(Wait::Prompt(_)) => Self::Wait(WaitCause::Prompt),
+            SpanKind::Wait(Wait::Landing(_)) => Self::Wait(WaitCause::Landing),
+            SpanKind::Wait(Wait::BuildSlot(_)) => Self::Wait(WaitCause::BuildSlot),
+            SpanKind::Wait(Wait::Lock(_)) | SpanKind::Blocked { .. } => Self::Wait(WaitCause::Lock),
+            SpanKind::Wait(Wait::Approval(_)) => Self::Wait(WaitCause::Approval),
+            SpanKind::Wait(Wait::Task) => Self::Wait(WaitCause::Task),
+            SpanKind::Landing { .. } => return None,
+        })
+    }
+}
+
+/// How many spans of each kind are in progress.
+#[derive(Default)]
+struct Moment(BTreeMap<State, i64>);
+
+impl Moment {
+    fn count(&self, state: State) -> i64 {
+        self.0.get(&state).copied().unwrap_or_default()
+    }
+
+    fn has(&self, state: State) -> bool {
+        self.count(state) > 0
+    }
+
+    /// Counts the tasks that need the agent, which those in the merge queue don't.
+    fn tasks_in_hand(&self) -> i64 {
+        self.count(State::Claim) - self.count(State::Queued)
+    }
+
+    fn waits(&self) -> impl Iterator<Item = (WaitCause, i64)> {
+        self.0.iter().filter_map(|(&state, &count)| match state {
+            State::Wait(cause) if count > 0 => Some((cause, count)),
+            _ => None,
+        })
+    }
+
+    fn wait_cause(&self) -> Option<WaitCause> {
+        let (cause, _) = self.waits().next()?;
+
+        // A coding agent does one thing at a time, but a worker only waits once all of its tasks are held up.
+        let is_coding_agent = self.has(State::Turn) || self.has(State::Idle) || cause == WaitCause::Prompt;
+        let held_up: i64 = self
+            .waits()
+            .filter(|&(cause, _)| cause != WaitCause::Task)
+            .map(|(_, count)| count)
+            .sum();
+
+        (is_coding_agent || held_up >= self.tasks_in_hand()).then_some(cause)
+    }
+
+    fn is_working(&self) -> bool {
+        // A queued task keeps its locks, and the merge queue runs builds for it.
+        let is_occupied = !self.has(State::Queued) && (self.has(State::Lock) || self.has(State::Build));
+
+        !self.has(State::Idle) && (self.has(State::Turn) || self.tasks_in_hand() > 0 || is_occupied)
+    }
+}
