@@ -19,7 +19,7 @@ use crate::commands::demo::agent as demo_agent;
 use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, locks, log, me, run, status, store, tasks, trust, r#try, turn_keeper,
+    hung, inbox, init, land, land_worker, locks, log, me, report, run, status, store, tasks, trust, r#try, turn_keeper,
     version, watch,
 };
 use crate::context::Context;
@@ -91,6 +91,8 @@ commands! {
         /// Show recent activity, or who changed a file
         #[command(alias = "history")]
         Log(log),
+        /// Sum up what finished, what failed and where the time went
+        Report(report),
         /// Stream events as they happen
         Watch(watch),
         /// Inspect and manage the SQLite or Redis backend

@@ -70,6 +70,11 @@ const TIPS: &[(&[&str], &str, &str)] = &[
     ),
     (&["retry", "redrive"], "to retry a task", "agentcoord tasks retry ID"),
     (&["merge"], "to merge your branch into main", "agentcoord land"),
+    (
+        &["summary", "stats", "recap"],
+        "to sum up what happened",
+        "agentcoord report",
+    ),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];
 

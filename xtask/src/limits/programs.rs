@@ -47,6 +47,16 @@ const LIMITS: &str = "
 /// Maximum characters of other tasks' results in one tool response, or in one command's text output.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
+// Reports and the timeline
+/// Minimum number of events read from before a range, to find what was in progress when it began.
+-history/src/history.rs LEAD_IN;
+/// How long a coding agent can go without an edit or a command before its turn counts as interrupted.
+-history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
+/// Recent events that are copied to Redis when a workspace returns to it.
+/src/failover/failback/copy.rs LOG;
+/// Maximum rows per section in the text output of `report`.
+-cli/src/commands/report/layout.rs MAX_ROWS;
+
 // Python
 /// Maximum concurrent handlers per worker.
 -python/src/worker.rs MAX_CONCURRENCY;

@@ -7,6 +7,7 @@ mod fitting;
 pub(crate) mod grid;
 pub(crate) mod json;
 pub(crate) mod logging;
+pub(crate) mod markdown;
 pub(crate) mod needs;
 pub(crate) mod page;
 pub(crate) mod text;

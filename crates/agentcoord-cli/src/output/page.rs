@@ -210,6 +210,15 @@ impl Page {
         }
     }
 
+    /// Adds a table with at most `most` rows, followed by how many more there are.
+    pub(crate) fn excerpt(&mut self, grid: Grid, most: usize) {
+        let hidden = grid.len().saturating_sub(most);
+        self.table(grid, most);
+        if hidden > 0 {
+            self.toned(Tone::Faint, format!("and {hidden} more"));
+        }
+    }
+
     fn table(&mut self, grid: Grid, most: usize) {
         if let Some(none) = grid.none.as_ref().filter(|_| grid.rows().is_empty()) {
             self.line(none);

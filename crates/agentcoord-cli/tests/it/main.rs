@@ -48,6 +48,7 @@ mod readme;
 mod recorder;
 mod reference;
 mod released;
+mod report;
 mod round_trips;
 mod running;
 mod screen;

@@ -18,7 +18,7 @@ fn repository() -> PathBuf {
 }
 
 /// The guides whose console blocks run on both backends.
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 9] = [
     "docs/guides/coding-agents.md",
     "docs/guides/locks.md",
     "docs/guides/tasks.md",
@@ -26,6 +26,7 @@ const PAGES: [&str; 8] = [
     "docs/guides/board.md",
     "docs/guides/approvals.md",
     "docs/guides/supervising.md",
+    "docs/guides/history.md",
     "docs/guides/audit.md",
 ];
 

@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Supervise agents",
         &[
-            "status", "inbox", "approve", "reject", "hung", "top", "serve", "notify", "log", "watch",
+            "status", "inbox", "approve", "reject", "hung", "top", "serve", "notify", "log", "report", "watch",
         ],
     ),
     (

@@ -6,7 +6,7 @@ use agentcoord::escape::{escape_block, escape_line};
 const SYNTAX: &str = r"\`*_[]|~#$^{}";
 
 /// Escapes text for a heading, a table cell or the middle of a line.
-pub(super) fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     let text = escape_line(text);
     let mut escaped = String::with_capacity(text.len());
 
@@ -37,7 +37,7 @@ fn is_syntax(before: &str, c: char, after: &str) -> bool {
 }
 
 /// Formats several lines as an indented code block, in which nothing is markup. It has to follow a blank line.
-pub(super) fn code_block(text: &str) -> String {
+pub(crate) fn code_block(text: &str) -> String {
     escape_block(text).lines().map(|line| format!("    {line}\n")).collect()
 }
 

@@ -1,7 +1,5 @@
 //! `export`: writes STATUS.md and BOARD.md.
 
-mod markdown;
-
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -11,10 +9,10 @@ use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 
-use self::markdown::{code_block, escape};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::markdown::{code_block, escape};
 use crate::output::{Fact, Stamp};
 
 /// The first line of every exported file. A file that doesn't start with it is only replaced with `--force`.

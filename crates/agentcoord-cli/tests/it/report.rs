@@ -1,0 +1,293 @@
+//! `report`: its three formats, and its history on real backends, across failovers and pruning.
+
+use agentcoord::core::op::Actor;
+use agentcoord::outcome::{self, Landing, LandingResult, Outcome, Refusal};
+use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::size;
+use pulldown_cmark::{Event, Options, Parser, Tag};
+use serde_json::{Value, json};
+
+use crate::conversation::Conversation;
+use crate::terminal::{Repository, Terminal, Transcript};
+
+const HOSTILE: &str = "\u{1b}[2J\u{202e}| <img src=x> [a](http://b) `c` **d**\n# e";
+
+fn finish_task(agent: &Terminal, title: &str) {
+    let id = start_task(agent, title);
+    agent.data(&["tasks", "done", &id]);
+}
+
+fn start_task(agent: &Terminal, title: &str) -> String {
+    let id = agent.run(&["tasks", "add", title, "-o", "id"]).stdout.trim().to_owned();
+    agent.data(&["tasks", "claim", &id]);
+    id
+}
+
+fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
+    let items = list.as_array().unwrap().iter();
+    items.map(|item| item[field].as_str().unwrap()).collect()
+}
+
+/// Records one outcome of every kind, with `text` in every field.
+async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: impl Fn(&str) -> String) {
+    let session = CoordinationClient::session("recorder")
+        .dir(repository.root())
+        .backend(BackendChoice::Files)
+        .await
+        .unwrap();
+
+    let landing = |branch, task: Option<&str>, result| Outcome::LandingFinished {
+        landing: Landing {
+            branch: text(branch),
+            target: text("main"),
+            task: task.map(str::to_owned),
+        },
+        result,
+        millis: 0,
+    };
+    let refusal = Outcome::Refused(Refusal {
+        paths: vec![text("src/a.rs")],
+        holder: text("ben"),
+        lock: None,
+        command: Some(text("git stash")),
+    });
+    let paths = vec![text("src/a.rs"), text("src/b.rs")];
+    let commit = text("abcdefabcdef");
+    let reason = text("make exited with 2");
+
+    for outcome in [
+        refusal.clone(),
+        refusal,
+        landing("parse", Some(task), LandingResult::Conflict { paths }),
+        landing("parse", Some(task), LandingResult::Landed { commit }),
+        landing("docs", None, LandingResult::CheckFailed { reason }),
+    ] {
+        outcome::record(session.connection(), &Actor::System, who, outcome).await;
+    }
+    session.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn report_tells_the_story_as_text_markdown_and_json() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let ada = person.agent("ada");
+    let task = start_task(&ada, "Parse dates");
+    record_outcomes(&repository, "agent:ada", &task, str::to_owned).await;
+    ada.data(&["tasks", "done", &task]);
+
+    let mut settings = insta::Settings::clone_current();
+    settings.add_filter(r"\b\d+s\b", "0s");
+    let _guard = settings.bind_to_scope();
+    let mut transcript = Transcript::new(&repository);
+    transcript.run("", &person, &["report"]);
+    transcript.run("", &person, &["report", "--since", "8h", "--markdown"]);
+    transcript.check("report");
+
+    let report = person.data(&["report"]);
+    assert_eq!(column(&report["failures"], "kind"), ["conflict", "check_failed"]);
+    assert_eq!(report["landed"][0]["task"], json!({"id": task, "title": "Parse dates"}));
+    assert_eq!(report["collisions"][0]["attempts"], 2);
+    assert_eq!(report["agents"][0]["working_ms"], report["finished"][0]["duration_ms"]);
+    assert_eq!(
+        report["contested_files"][0],
+        json!({"path": "src/a.rs", "refusals": 1, "waits": 0, "conflicts": 1})
+    );
+}
+
+#[test]
+fn report_of_an_empty_workspace_says_so_and_registers_nobody() {
+    let repository = Repository::new();
+    let ada = repository.terminal().agent("ada");
+
+    assert_eq!(ada.run(&["report"]).stdout, "Last 24h: no recorded work.\n");
+    assert_eq!(ada.data(&["report"])["complete_since"], Value::Null);
+    assert_eq!(repository.terminal().data(&["agents", "--all"])["items"], json!([]));
+
+    for (arguments, complaint) in [
+        (["--since", "2999-01-01"], "must be in the past"),
+        (["--since", "lunch"], "a time such as"),
+        (["--markdown", "--json"], "can't be combined"),
+    ] {
+        let said = ada.run(&[&["report"], &arguments[..]].concat());
+        assert_eq!(said.exit, 2, "{arguments:?}");
+        assert!(said.stderr.contains(complaint), "{}", said.stderr);
+    }
+}
+
+#[test]
+fn coding_agent_works_during_its_turn_and_not_after_it() {
+    let repository = Repository::new();
+    let coding = Conversation::new(&repository, "claude-code", "one");
+    coding.fire("UserPromptSubmit");
+    coding.write("src/a.rs", "fn b() {}\n");
+    coding.fire("Stop");
+
+    let agents = || repository.terminal().data(&["report"])["agents"].take();
+    let after_turn = agents();
+    assert_eq!(column(&after_turn, "name"), [coding.name()]);
+    assert!(after_turn[0]["working_ms"].as_u64() > Some(0));
+    assert_eq!(agents(), after_turn);
+}
+
+#[tokio::test]
+async fn hostile_text_is_only_ever_shown_as_text() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let agent = person.agent("<b>*x*|");
+    let one_line = "| <img src=x> [a](http://b) `c` **d**";
+    finish_task(&agent, one_line);
+    let task = start_task(&agent, one_line);
+    agent.data(&["tasks", "fail", &task, "-m", HOSTILE]);
+    record_outcomes(&repository, &format!("agent:{HOSTILE}"), HOSTILE, |_| {
+        HOSTILE.to_owned()
+    })
+    .await;
+
+    let [text, markdown, json] = [&[][..], &["--markdown"], &["--json"]].map(|flags| {
+        let said = person.run(&[&["report"], flags].concat());
+        assert_eq!(said.exit, 0, "{}", said.stderr);
+        said.stdout
+    });
+    for output in [&text, &markdown, &json] {
+        assert!(!output.contains(['\u{1b}', '\u{202e}']), "{output}");
+        assert!(!output.contains("\n# e"), "{output}");
+    }
+    assert_eq!(person.data(&["report"])["landed"][0]["branch"], HOSTILE);
+
+    let mut cells_with_the_whole_text = 0;
+    let mut cell = String::new();
+    for event in Parser::new_ext(&markdown, Options::all() - Options::ENABLE_SMART_PUNCTUATION) {
+        match event {
+            Event::Text(part) => cell += &part,
+            Event::End(_) => cells_with_the_whole_text += usize::from(std::mem::take(&mut cell).contains(one_line)),
+            Event::Start(
+                Tag::Heading { .. } | Tag::Paragraph | Tag::Table(_) | Tag::TableHead | Tag::TableRow | Tag::TableCell,
+            ) => {}
+            other => panic!("{other:?} in {markdown}"),
+        }
+    }
+    assert!(cells_with_the_whole_text > 10, "{markdown}");
+}
+
+#[tokio::test]
+async fn long_lists_are_only_cut_in_text() {
+    let repository = Repository::new();
+    let builder = CoordinationClient::session("ada").dir(repository.root());
+    let ada = builder.backend(BackendChoice::Files).await.unwrap();
+    for number in 0..13 {
+        ada.create_task(format!("Job {number}").as_str()).await.unwrap();
+        let task = ada.claim_task([]).await.unwrap().unwrap();
+        task.complete("done").await.unwrap();
+    }
+
+    let person = repository.terminal();
+    let text = person.run(&["report"]).stdout;
+    assert!(text.contains("Job 3\nand 3 more\n"), "{text}");
+    assert_eq!(person.run(&["report", "--markdown"]).stdout.matches("Job").count(), 13);
+    assert_eq!(column(&person.data(&["report"])["finished"], "title").len(), 13);
+}
+
+#[test]
+fn report_says_when_its_range_has_been_pruned() {
+    let (server, repository) = (RedisServer::start(), Repository::new());
+    let person = repository.on_redis(&server.url());
+    finish_task(&person.agent("ada"), "Pruned");
+    server.command(&["XTRIM", "ac:{shared}:1:events", "MAXLEN", "0"]);
+    assert!(person.data(&["report"])["complete_since"].is_string());
+
+    finish_task(&person.agent("ada"), "Kept");
+    let report = person.data(&["report"]);
+    assert_eq!(column(&report["finished"], "title"), ["Kept"]);
+    assert!(report["complete_since"].is_string());
+    assert!(person.run(&["report"]).stdout.contains("only complete since"));
+
+    let after_the_gap = report["finished"][0]["at"].as_str().unwrap();
+    let recent = person.data(&["report", "--since", after_the_gap]);
+    assert_eq!(recent["complete_since"], Value::Null);
+}
+
+/// Logs more events than a failback copies to Redis.
+async fn outgrow_the_copied_log(repository: &Repository, url: &str) {
+    let builder = CoordinationClient::session("builder").dir(repository.root());
+    let session = builder.redis_url(url).namespace("shared").await.unwrap();
+
+    for _ in 0..5_100 {
+        let checked = Outcome::Checked {
+            failure: None,
+            millis: 0,
+        };
+        outcome::record(session.connection(), &Actor::System, "human:eve", checked).await;
+    }
+    session.close().await.unwrap();
+}
+
+/// Has the same effect on Redis as a log that was too long to copy, but takes no time.
+fn drop_the_copied_log(server: &RedisServer) {
+    let script = "for _, key in ipairs(redis.call('KEYS', '*:events')) do redis.call('XTRIM', key, 'MAXLEN', 1) end";
+    server.command(&["EVAL", script, "0"]);
+}
+
+#[tokio::test]
+async fn history_survives_failovers_and_failbacks_on_the_machine_that_has_the_replica() {
+    let (mut server, repository) = (RedisServer::start(), Repository::new());
+    let person = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", &server.url())
+        .variable("AGENTCOORD_NAMESPACE", "shared");
+    let ada = person.agent("ada");
+
+    finish_task(&ada, "On Redis");
+    let across = start_task(&ada, "Across");
+    server.kill9();
+    finish_task(&ada, "On SQLite");
+    if size::is_full() {
+        outgrow_the_copied_log(&repository, &server.url()).await;
+    }
+
+    let fail_back = |server: &RedisServer| {
+        person.data(&["store", "use", "redis"]);
+        if !size::is_full() {
+            drop_the_copied_log(server);
+        }
+    };
+    server.restart_empty();
+    fail_back(&server);
+    ada.data(&["tasks", "done", &across]);
+
+    let check = |switches: &[&str]| {
+        let report = person.data(&["report"]);
+        assert_eq!(
+            column(&report["finished"], "title"),
+            ["On Redis", "On SQLite", "Across"]
+        );
+        assert!(report["finished"][2]["duration_ms"].is_u64());
+        assert_eq!(column(&report["backend_switches"], "to"), switches);
+        assert_eq!(report["complete_since"], Value::Null);
+
+        let log = person.data(&["log", "-n", "10000"]).to_string();
+        assert!(log.contains("On Redis") && log.contains("On SQLite"), "{log}");
+    };
+    check(&["files", "redis"]);
+    assert!(
+        person
+            .run(&["report"])
+            .stdout
+            .contains("3 tasks finished, 1 fallback to SQLite.")
+    );
+
+    person.data(&["store", "use", "sqlite"]);
+    check(&["files", "redis", "files"]);
+    fail_back(&server);
+    check(&["files", "redis", "files", "redis"]);
+
+    // A shared workspace has no replica, on any machine.
+    person.data(&["store", "share"]);
+    let other_machine = Repository::new();
+    for terminal in [person, other_machine.on_redis(&server.url())] {
+        let report = terminal.data(&["report"]);
+        assert!(!column(&report["finished"], "title").contains(&"On Redis"));
+        assert!(report["complete_since"].is_string());
+    }
+}
