@@ -25,7 +25,7 @@ mod workspace;
 
 pub use self::error::BuildQueueError;
 pub use self::in_process::{BuildSlots, Slot};
-pub use self::keeper::{Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand};
+pub use self::keeper::{BuildOwner, Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand};
 pub use self::names::{BUILD, SLOT_PREFIX, SlotNameError, find_slot_name};
 pub use self::nesting::{HeldSlot, Loan};
 pub use self::queue::BuildQueue;

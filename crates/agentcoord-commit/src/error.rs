@@ -1,5 +1,6 @@
 //! Why an agent's files couldn't be committed or checked.
 
+use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord_caller::CallerError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
@@ -76,6 +77,8 @@ pub struct Conflict {
     pub path: String,
     /// The agent's name.
     pub holder: String,
+    /// The number of its lock.
+    pub lock: Token,
 }
 
 pub(crate) fn list_paths(paths: &[RepoPath]) -> String {
@@ -86,7 +89,7 @@ fn list_conflicts(conflicts: &[Conflict]) -> String {
     let listed = conflicts
         .iter()
         .take(MAX_LISTED_CONFLICTS)
-        .map(|Conflict { path, holder }| format!("{path} ({holder})"))
+        .map(|Conflict { path, holder, .. }| format!("{path} ({holder})"))
         .collect::<Vec<_>>()
         .join(", ");
 
@@ -105,6 +108,7 @@ mod tests {
         let conflicts = ["a", "b", "c", "d", "e", "f", "g"].map(|path| Conflict {
             path: path.to_owned(),
             holder: "x".to_owned(),
+            lock: Token(1),
         });
 
         assert_eq!(list_conflicts(&conflicts[..5]), "a (x), b (x), c (x), d (x), e (x)");

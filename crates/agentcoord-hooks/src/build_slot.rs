@@ -11,10 +11,11 @@ use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::redact;
 use agentcoord::duration::millis;
 use agentcoord::escape::quote;
+use agentcoord::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
 use agentcoord_build_queue::{
-    BUILD, BuildQueue, Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand,
+    BUILD, BuildOwner, BuildQueue, Busy, Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT, SlotRequest, WatchedCommand,
     describe_busy_slots,
 };
 use agentcoord_caller::find_command_parent;
@@ -25,7 +26,7 @@ use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::integrations::Reply;
 
-/// A shorter wait doesn't show up in the agent's status.
+/// A shorter wait doesn't show up in the agent's status or the event log.
 const NOTICEABLE_WAIT: Duration = Duration::from_secs(1);
 
 /// How often a waiting agent's locks are renewed. They'd expire after ten minutes.
@@ -57,17 +58,21 @@ impl EventHandler {
         let wait_started = Instant::now();
         let slot = match self.wait_for_keeper(keeper, &agent, &command).await? {
             KeeperReply::Granted(slot) => slot,
-            KeeperReply::Busy(Busy { running, waiting }) => {
-                return Ok(Reply::BlockTool(format!(
-                    "This machine is busy: {}, and {waiting} more commands are waiting. Do something else, then run \
-                     the same command again later.",
-                    describe_busy_slots(&running)
-                )));
+            KeeperReply::Busy(busy) => {
+                self.record_slot_wait(&agent, &command, wait_started.elapsed()).await;
+                return Ok(Reply::BlockTool(describe_busy_machine(&busy)));
             }
         };
 
         let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
-        slot.hold_for(&upcoming_command(command))?;
+        let waited = slot.waited;
+        let owner = BuildOwner {
+            agent: agent.name.clone(),
+            session: agent.owner.session.clone(),
+            command: redact::command(&command).to_string(),
+        };
+        slot.hold_for(&upcoming_command(command.clone()), Some(&owner))?;
+        self.record_slot_wait(&agent, &command, waited).await;
 
         // If this fails, the agent's next event corrects its status.
         if wait_started.elapsed() >= NOTICEABLE_WAIT
@@ -82,6 +87,16 @@ impl EventHandler {
     pub(crate) fn release_build_slot(&self) {
         if let Some(command) = find_heavy_command(&self.event, self.settings()) {
             BuildQueue::new(self.settings()).report_finished(&upcoming_command(command));
+        }
+    }
+
+    async fn record_slot_wait(&self, agent: &Agent, command: &str, waited: Duration) {
+        if waited >= NOTICEABLE_WAIT {
+            let outcome = Outcome::WaitedForSlot {
+                command: redact::command(command).to_string(),
+                millis: millis(waited),
+            };
+            self.record_outcome(&agent.principal(), outcome).await;
         }
     }
 
@@ -132,4 +147,34 @@ fn describe_wait(slot: &KeptSlot) -> Option<String> {
     Some(format!(
         "This command waited {seconds} s for a build slot, because {reason}."
     ))
+}
+
+fn describe_busy_machine(busy: &Busy) -> String {
+    let running = describe_busy_slots(&busy.running);
+    let waiting = match busy.waiting {
+        0 => String::new(),
+        1 => ", and 1 more command is waiting".to_owned(),
+        count => format!(", and {count} more commands are waiting"),
+    };
+
+    format!("This machine is busy: {running}{waiting}. Do something else, then run the same command again later.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn busy_machine_only_mentions_commands_that_are_waiting() {
+        let describe = |waiting| {
+            describe_busy_machine(&Busy {
+                running: Vec::new(),
+                waiting,
+            })
+        };
+
+        assert!(!describe(0).contains("waiting"));
+        assert!(describe(1).contains("1 more command is waiting."));
+        assert!(describe(2).contains("2 more commands are waiting."));
+    }
 }

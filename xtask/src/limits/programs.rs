@@ -18,6 +18,8 @@ const LIMITS: &str = "
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
+/// How long a hook waits for a refusal to be added to the event log.
+-hooks/src/handler/outcomes.rs RECORDING_TIMEOUT; // ms
 /// Characters of a command shown to others.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
 /// Characters of a prompt shown to others.

@@ -9,7 +9,7 @@ use agentcoord::core::ids::Token;
 use agentcoord_system::signals::in_background;
 use tokio::sync::oneshot;
 
-use super::protocol::{Busy, Response, SlotRequest, read_message, write_message};
+use super::protocol::{BuildOwner, Busy, Response, SlotRequest, read_message, write_message};
 use super::watch::WatchedCommand;
 use crate::error::BuildQueueError;
 use crate::queue::BuildQueue;
@@ -107,7 +107,14 @@ pub struct KeptSlot {
 
 impl KeptSlot {
     /// Tells the keeper to hold the slot until `command` exits, even if this process exits first.
-    pub fn hold_for(self, command: &WatchedCommand) -> Result<(), BuildQueueError> {
-        write_message(self.keeper, command).map_err(BuildQueueError::KeeperGone)
+    /// With an `owner`, the keeper also reports the build when it gives the slot back.
+    pub fn hold_for(mut self, command: &WatchedCommand, owner: Option<&BuildOwner>) -> Result<(), BuildQueueError> {
+        write_message(&mut self.keeper, command).map_err(BuildQueueError::KeeperGone)?;
+
+        if let Some(owner) = owner {
+            // An older keeper has closed the pipe by now, but it still holds the slot.
+            drop(write_message(&mut self.keeper, owner));
+        }
+        Ok(())
     }
 }

@@ -13,5 +13,5 @@ mod server;
 mod watch;
 
 pub use self::client::{Keeper, KeeperReply, KeptSlot, MAX_HOOK_WAIT};
-pub use self::protocol::{Busy, SlotRequest};
+pub use self::protocol::{BuildOwner, Busy, SlotRequest};
 pub use self::watch::WatchedCommand;

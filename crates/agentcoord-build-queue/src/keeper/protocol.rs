@@ -3,11 +3,12 @@
 //! 1. The caller passes a [`SlotRequest`] as command-line arguments.
 //! 2. The keeper writes a [`Response`] as one line of JSON.
 //! 3. If it got a slot, the caller writes a [`WatchedCommand`](super::WatchedCommand) as one line of JSON.
+//! 4. It may add a [`BuildOwner`] on a second line, which older keepers never read. Then it closes the pipe.
 
 use std::io::{self, BufRead, Write};
 use std::time::Duration;
 
-use agentcoord::core::ids::Token;
+use agentcoord::core::ids::{Id, Token};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,17 @@ pub struct Busy {
     pub running: Vec<BusySlot>,
     /// How many other commands are waiting.
     pub waiting: usize,
+}
+
+/// Whose build a keeper holds a slot for, if the caller won't be around to record the end of it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BuildOwner {
+    /// The agent's name.
+    pub agent: String,
+    /// Its session in the repository's workspace.
+    pub session: Id,
+    /// The command, with its secrets removed.
+    pub command: String,
 }
 
 pub(super) fn write_message(mut writer: impl Write, message: &impl Serialize) -> io::Result<()> {

@@ -1,13 +1,13 @@
 //! What a keeper process does: it waits for a slot, reports it, and holds it while the command runs.
 
-use std::io::{BufRead, Write};
+use std::io::{self, BufRead, Write};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::{Error, Permit, PermitBuilder, duration, process};
 use tokio::task::spawn_blocking;
 
-use super::protocol::{Busy, Grant, Response, SlotRequest, read_message, write_message};
+use super::protocol::{BuildOwner, Busy, Grant, Response, SlotRequest, read_message, write_message};
 use super::registry::Registry;
 use super::watch::{CommandState, ProcessSnapshot, WatchedCommand, Watcher};
 use crate::error::BuildQueueError;
@@ -23,12 +23,15 @@ impl BuildQueue<'_> {
     ///
     /// `input` and `output` lead to the process that called [`BuildQueue::start_keeper`]. That process may be killed
     /// while it waits, and mustn't keep its place in the queue, so `caller_gone` should resolve when it has exited.
+    ///
+    /// If the caller names a [`BuildOwner`], `on_built` is called with the time held whenever the slot is given back.
     pub async fn run_keeper(
         self,
         request: SlotRequest<'_>,
         input: impl BufRead + Send + 'static,
         output: impl Write,
         caller_gone: impl Future<Output = ()>,
+        on_built: impl AsyncFn(&BuildOwner, Duration),
     ) -> Result<(), BuildQueueError> {
         let name = request.name;
         let workspace = MachineWorkspace::new(self);
@@ -70,15 +73,27 @@ impl BuildQueue<'_> {
         respond(output, &Response::Granted(grant));
 
         // A caller that exits without naming a command hasn't started one, so the slot is released at once.
-        if let Ok(Ok(command)) = spawn_blocking(move || read_message(input)).await {
+        if let Ok(Ok((command, owner))) = spawn_blocking(move || read_command(input)).await {
             let reacquire = acquire.prefer(permit.slot()).wait(Duration::ZERO);
             let watcher = Watcher::new(command, earlier_processes);
-            hold_until_exit(&registry, name, permit, &reacquire, watcher).await?;
+            let on_release = async |held| {
+                if let Some(owner) = &owner {
+                    on_built(owner, held).await;
+                }
+            };
+            hold_until_exit(&registry, name, permit, &reacquire, watcher, on_release).await?;
         }
 
         registry.unregister();
         Ok(client.close().await?)
     }
+}
+
+fn read_command(mut input: impl BufRead) -> io::Result<(WatchedCommand, Option<BuildOwner>)> {
+    let command = read_message(&mut input)?;
+
+    // The second line is optional.
+    Ok((command, read_message(input).ok()))
 }
 
 fn parent_process() -> Option<ProcessIdentity> {
@@ -113,9 +128,10 @@ async fn hold_until_exit(
     permit: Permit,
     reacquire: &PermitBuilder,
     mut watcher: Watcher,
+    on_release: impl AsyncFn(Duration),
 ) -> Result<(), BuildQueueError> {
     registry.register(name, &permit, watcher.command().clone());
-    let mut held = Some(permit);
+    let mut held = Some((permit, Instant::now()));
 
     loop {
         let poll = {
@@ -129,14 +145,27 @@ async fn hold_until_exit(
         (watcher, state) = poll.await.map_err(BuildQueueError::Watch)?;
 
         match state {
-            CommandState::Finished => return Ok(()),
-            // That may last for hours, so others get the slot in the meantime.
-            CommandState::Idle => held = None,
+            // A command may be idle for hours, so others get the slot in the meantime.
+            CommandState::Finished | CommandState::Idle => {
+                let is_finished = state == CommandState::Finished;
+
+                if let Some((permit, since)) = held.take() {
+                    // This only fails if the slot is already gone.
+                    drop(permit.release().await);
+                    // A command that's still waiting for a person's permission hasn't built anything.
+                    if is_finished || watcher.has_started() {
+                        on_release(since.elapsed()).await;
+                    }
+                }
+                if is_finished {
+                    return Ok(());
+                }
+            }
             // The command runs whether or not a slot is free. If one is, taking it shows others that it's in use.
             CommandState::Active if held.is_none() => {
                 if let Ok(permit) = reacquire.clone().await {
                     registry.register(name, &permit, watcher.command().clone());
-                    held = Some(permit);
+                    held = Some((permit, Instant::now()));
                 }
             }
             CommandState::Active => {}

@@ -101,6 +101,10 @@ impl Watcher {
         &self.command
     }
 
+    pub(super) fn has_started(&self) -> bool {
+        self.has_started
+    }
+
     /// Blocks for a while, and then returns the command's state. A coding agent's report that the command has finished
     /// only counts if none of its processes are running.
     pub(super) fn poll(&mut self, is_reported_finished: impl FnOnce() -> bool) -> CommandState {

@@ -4,11 +4,12 @@
 
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::CompleteTask;
+use agentcoord::outcome::{self, Refusal};
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{
-    AgentLocks, Candidate, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection, create_commit,
-    lock_conflicts, message,
+    AgentLocks, Candidate, CommitError, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection,
+    create_commit, lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::is_our_git_hook;
@@ -22,6 +23,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
 use crate::operations::locks::guard::{LockRequest, with_locks};
+use crate::operations::outcomes::record_outcome;
 use crate::operations::selection::select_files;
 use crate::operations::tasks::claimed::ClaimedTask;
 use crate::operations::tasks::next::claim_next_task;
@@ -147,12 +149,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         owner => owner?,
     };
     let Some(message) = &args.message else {
-        lock_conflicts::check_staged_files(invocation, owner.as_ref()).await?;
+        let verdict = lock_conflicts::check_staged_files(invocation, owner.as_ref()).await;
+        record_if_refused(context, "git commit", verdict).await?;
         return Ok(View::default());
     };
 
     let selection = select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await?;
-    lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await?;
+    let verdict = lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await;
+    record_if_refused(context, "agentcoord commit", verdict).await?;
 
     // Find the task first, so that nothing is committed if there's none to complete.
     let task = if args.done {
@@ -217,6 +221,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         }
     }
     Ok(view)
+}
+
+/// Passes a verdict on, after recording it if another agent's lock is in the way of `command`.
+async fn record_if_refused(
+    context: &Context,
+    command: &str,
+    verdict: Result<(), CommitError>,
+) -> Result<(), CommitError> {
+    if let Err(CommitError::LockedByOthers { conflicts, .. }) = &verdict
+        && let Some(first) = conflicts.first()
+    {
+        let same_holder = conflicts.iter().filter(|conflict| conflict.holder == first.holder);
+        let refusal = Refusal {
+            paths: same_holder.map(|conflict| conflict.path.clone()).collect(),
+            holder: first.holder.clone(),
+            lock: Some(first.lock),
+            command: Some(command.to_owned()),
+        };
+        record_outcome(context, outcome::Outcome::Refused(refusal)).await;
+    }
+    verdict
 }
 
 fn begin_commit<'a>(context: &'a Context, selection: &Selection) -> PendingCommit<'a> {

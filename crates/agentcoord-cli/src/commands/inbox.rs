@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::blocked::{find_blocks, view_needs};
 use crate::output::needs::{self, NeedView};
 use crate::output::{Page, Render, items};
 
@@ -54,9 +55,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let omitted = backlog.omitted();
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    let blocks = find_blocks(&store, &agents).await?;
 
     Ok(View {
-        items: needs.iter().map(NeedView::from).collect(),
+        items: view_needs(&needs, &blocks),
         omitted,
         check: args.check,
         is_for_agent: is_agent(context.settings()),

@@ -11,6 +11,7 @@ use super::locks::listing::LockList;
 use super::tasks::listing::TaskList;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::blocked::{Block, find_block};
 use crate::output::{Page, Render, Tone};
 
 /// The maximum number of locks, approvals and unread messages to report.
@@ -32,6 +33,8 @@ pub(crate) struct View {
     unread: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     landing: Option<Landing>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocked: Option<Block>,
 }
 
 impl Render for View {
@@ -39,6 +42,9 @@ impl Render for View {
         page.line(format!("you are {}", self.name));
         if self.locks.ids().is_empty() && self.tasks.ids().is_empty() {
             page.line("you have no locks and no tasks");
+        }
+        if let Some(block) = &self.blocked {
+            page.toned(Tone::Warn, format!("you are {}", block.describe()));
         }
         let lists: [&dyn Render; 3] = [&self.locks, &self.tasks, &self.approvals];
         for list in lists.into_iter().filter(|list| !list.ids().is_empty()) {
@@ -81,12 +87,14 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         (None, person.clone(), person)
     };
 
-    let unread = context.store().await?.board().unread(&principal, MOST).await?;
+    let store = context.store().await?;
+    let (unread, blocked) = tokio::join!(store.board().unread(&principal, MOST), find_block(&store, &name));
     Ok(View {
         locks: LockList::read(context, Some(&name), MOST).await?,
         tasks: TaskList::claimed_by(context, &name).await?,
         approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
-        unread,
+        unread: unread?,
+        blocked: blocked?,
         landing: find_agents_landing(context, &name),
         id,
         name,

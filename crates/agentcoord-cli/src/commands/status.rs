@@ -21,8 +21,9 @@ use super::land::listing::{Landing, landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events;
+use crate::events::{self, Detail};
 use crate::exit::Exit;
+use crate::operations::blocked::{find_blocks, view_needs};
 use crate::output::needs::{self, NeedView};
 use crate::output::text::count;
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
@@ -77,6 +78,8 @@ struct Audit {
 struct Locks {
     held: usize,
     waiting: u64,
+    /// The agents that were refused a lock, and aren't in the queue for one.
+    blocked: u64,
 }
 
 impl Render for View {
@@ -98,7 +101,8 @@ impl Render for View {
         page.gap();
         page.line(format!(
             "locks   {} held, {} waiting",
-            self.locks.held, self.locks.waiting
+            self.locks.held,
+            self.locks.waiting + self.locks.blocked
         ));
         let tasks = self.tasks.iter().filter(|(_, n)| **n > 0);
         let tasks: Vec<String> = tasks
@@ -183,7 +187,7 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
             return Ok(exit);
         }
         if !is_screen() && context.options().format == Format::Table {
-            return events::print_events(context, stream, Vec::new()).await;
+            return events::print_events(context, stream, Vec::new(), Detail::Normal).await;
         }
         let change = async {
             tokio::time::sleep(PAUSE).await;
@@ -234,19 +238,25 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    let blocks = find_blocks(&store, &agents).await?;
+    let unqueued = blocks.values().filter(|block| !block.is_queued);
     Ok(View {
         landing,
         machine: BuildQueue::new(context.settings()).usage().await,
-        needs: needs.iter().map(NeedView::from).collect(),
+        needs: view_needs(&needs, &blocks),
         omitted,
         locks: Locks {
             held: agents.iter().map(|a| a.locks.len()).sum(),
             waiting: count(state.counts.lock_waiters),
+            blocked: unqueued.count() as u64,
         },
         agents: view::by_urgency(
             agents
                 .into_iter()
-                .map(|agent| AgentView::new(agent, stuck_after))
+                .map(|agent| {
+                    let block = blocks.get(&agent.name).cloned();
+                    AgentView::new(agent, stuck_after).with_block(block)
+                })
                 .collect(),
         ),
         tasks: TaskStatus::ALL

@@ -3,13 +3,14 @@
 use std::io::{BufReader, stdin};
 use std::time::Duration;
 
-use agentcoord_build_queue::{BuildQueue, SlotRequest};
+use agentcoord_build_queue::{BuildOwner, BuildQueue, SlotRequest};
 use agentcoord_system::signals::leave_terminal;
 use agentcoord_system::terminal::reader_gone;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::outcomes::record_kept_build;
 use crate::output;
 use crate::process::wait_in_thread;
 
@@ -37,9 +38,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         max_wait: Duration::from_millis(args.max_wait_ms),
     };
     let caller_gone = wait_in_thread("agentcoord-caller", reader_gone)?;
+    let on_built = async |owner: &BuildOwner, held| record_kept_build(context, owner, held).await;
 
     BuildQueue::new(context.settings())
-        .run_keeper(request, BufReader::new(stdin()), output::stdout(), caller_gone)
+        .run_keeper(
+            request,
+            BufReader::new(stdin()),
+            output::stdout(),
+            caller_gone,
+            on_built,
+        )
         .await?;
     Ok(Exit::Done)
 }

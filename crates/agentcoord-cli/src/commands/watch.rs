@@ -4,7 +4,7 @@ use agentcoord::core::ids::Csn;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events;
+use crate::events::{self, Detail};
 use crate::exit::Exit;
 
 /// Where to begin, and which events to show.
@@ -18,12 +18,15 @@ pub(crate) struct Args {
     /// Start after the event with this number [default: new events only]
     #[arg(long, value_name = "CSN")]
     since: Option<u64>,
-    /// Only show events of this kind (can be repeated)
-    #[arg(long = "noun", value_name = "NOUN", value_parser = ["lock", "agent", "task", "board", "approval", "audit"])]
+    /// Only show events of this kind (can be repeated); `history` covers refusals, landings, checks and builds
+    #[arg(long = "noun", value_name = "NOUN", value_parser = ["lock", "agent", "task", "board", "approval", "audit", "history"])]
     nouns: Vec<String>,
+    /// Also show internal locks, helper sessions, renewals and every repeat of a refusal, as JSON always does
+    #[arg(long)]
+    all: bool,
 }
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let stream = context.connection().await?.events(args.since.map(Csn));
-    events::print_events(context, stream, args.nouns).await
+    events::print_events(context, stream, args.nouns, Detail::from_flag(args.all)).await
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agentcoord::{EventStream, Live};
 
+use super::detail::Detail;
 use super::formatter::EventFormatter;
 use crate::context::Context;
 use crate::error::CliError;
@@ -21,12 +22,13 @@ pub(crate) async fn print_events(
     context: &Context,
     mut stream: EventStream,
     nouns: Vec<String>,
+    detail: Detail,
 ) -> Result<Exit, CliError> {
     let mut stop = StopConditions::for_output()?;
     let housekeeping = context.run_housekeeping();
     tokio::pin!(housekeeping);
 
-    let mut formatter = EventFormatter::new(context).only_nouns(nouns);
+    let mut formatter = EventFormatter::new(context).only_nouns(nouns).with_detail(detail);
     formatter.load_held_locks().await?;
 
     loop {
@@ -36,11 +38,11 @@ pub(crate) async fn print_events(
             never = &mut housekeeping => match never {},
         };
 
-        let mut text = formatter.format(item).await?;
+        let mut text = formatter.format_for_stream(item).await?;
         while text.len() < MAX_BATCH_BYTES
             && let Some(item) = stream.ready()
         {
-            text += &formatter.format(item).await?;
+            text += &formatter.format_for_stream(item).await?;
         }
 
         if let Some(exit) = write(&text).break_value() {

@@ -1,15 +1,21 @@
 //! Formats the items of an event stream as lines or JSON objects.
 
+use std::collections::HashSet;
+
 use agentcoord::Live;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::record::Event;
 use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::escape::escape_line;
+use agentcoord::outcome::{Outcome, Record};
 use serde::Serialize;
 
+use super::detail::Detail;
 use super::name_cache::NameCache;
+use super::outcomes::Repeats;
 use super::sentences::describe_event;
+use super::subjects::find_subject_session;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Format, Stamp, json};
@@ -20,12 +26,23 @@ pub(crate) struct EventFormatter<'a> {
     context: &'a Context,
     /// The nouns to show, such as `lock`. If this is empty, every event is shown.
     nouns: Vec<String>,
+    detail: Detail,
     names: NameCache,
+    /// Those whose latest refusal [`EventFormatter::format_for_stream`] has already shown.
+    refused: HashSet<String>,
+}
+
+/// An item of an event stream, ready for output.
+pub(crate) struct Line {
+    /// This is empty if the item is hidden.
+    pub(crate) text: String,
+    /// If the item is a refusal: who was refused, and how many times in a row.
+    pub(crate) refusal: Option<(String, Repeats)>,
 }
 
 /// An event in words.
 pub(crate) struct Description {
-    /// Who caused it, such as `agent:finch` or `human:ada`.
+    /// Who caused it, or who an outcome happened to, such as `agent:finch` or `human:ada`.
     pub(crate) actor: String,
     /// What happened, or `None` for an internal event.
     pub(crate) sentence: Option<String>,
@@ -36,13 +53,19 @@ impl<'a> EventFormatter<'a> {
         Self {
             context,
             nouns: Vec::new(),
+            detail: Detail::Normal,
             names: NameCache::default(),
+            refused: HashSet::new(),
         }
     }
 
     /// Hides events about other nouns, unless `nouns` is empty.
     pub(crate) fn only_nouns(self, nouns: Vec<String>) -> Self {
         Self { nouns, ..self }
+    }
+
+    pub(crate) fn with_detail(self, detail: Detail) -> Self {
+        Self { detail, ..self }
     }
 
     /// Reads the locks that are held right now, so that their release can be described by path.
@@ -52,31 +75,80 @@ impl<'a> EventFormatter<'a> {
         Ok(())
     }
 
-    /// Formats an item as a line of output. The result is empty if the item is hidden.
-    pub(crate) async fn format(&mut self, item: Live) -> Result<String, CliError> {
+    /// Formats an item as a line of output.
+    pub(crate) async fn format(&mut self, item: Live) -> Result<Line, CliError> {
         let format = self.context.options().format;
+        let mut refusal = None;
 
-        match item {
-            Live::Event(event) => self.format_event(&event, format).await,
-            Live::Gap { from, to } => Ok(format_missing_range("gap", from, to, format)),
-            Live::Lost { from, to } => Ok(format_missing_range("lost", from, to, format)),
-            Live::Ahead { since, last } => Ok(format_unknown_start(since, last, format)),
+        let text = match item {
+            Live::Event(event) => {
+                refusal = Record::from_event(&event)
+                    .filter(|record| matches!(record.outcome, Outcome::Refused(_)))
+                    .map(|record| (record.who, Repeats::from_event(&event)));
+                self.format_event(&event, format).await?
+            }
+            Live::Gap { from, to } => format_missing_range("gap", from, to, format),
+            Live::Lost { from, to } => format_missing_range("lost", from, to, format),
+            Live::Ahead { since, last } => format_unknown_start(since, last, format),
+        };
+        Ok(Line { text, refusal })
+    }
+
+    /// Formats an item for output that can't take a line back. People see a refusal the first time, and again if it's
+    /// repeated so often that the event log stops counting.
+    pub(super) async fn format_for_stream(&mut self, item: Live) -> Result<String, CliError> {
+        let Line { text, refusal } = self.format(item).await?;
+
+        if let Some((who, repeats)) = refusal
+            && self.context.options().format == Format::Table
+            && self.detail == Detail::Normal
+        {
+            let was_shown = !self.refused.insert(who) && repeats.count > 1;
+            if was_shown && !repeats.is_capped {
+                return Ok(String::new());
+            }
         }
+        Ok(text)
     }
 
     /// Works out who caused an event and what happened.
     pub(crate) async fn describe(&mut self, event: &Event) -> Result<Description, CliError> {
+        let mut description = self.describe_in_detail(event, self.detail).await?;
+
+        // An agent has no session to act through until it has registered, so the event names the system instead.
+        if event.verb == "agent/register"
+            && let Some(session) = find_subject_session(event, "register")
+        {
+            description.actor = format!("agent:{}", session.name);
+        }
+        Ok(description)
+    }
+
+    async fn describe_in_detail(&mut self, event: &Event, detail: Detail) -> Result<Description, CliError> {
         self.names.prepare_for_event(self.context, event).await?;
-        let actor = self.names.actor_name(&event.actor);
-        let sentence = describe_event(event, &actor, &self.names);
+        let actor = match Record::from_event(event) {
+            Some(record) => record.who,
+            None => self.names.actor_name(&event.actor),
+        };
+        let sentence = describe_event(event, &actor, &self.names, detail);
         self.names.finish_event(event);
 
         Ok(Description { actor, sentence })
     }
 
     async fn format_event(&mut self, event: &Event, format: Format) -> Result<String, CliError> {
+        let detail = if format == Format::Table {
+            self.detail
+        } else {
+            Detail::All
+        };
+
         // Describe even hidden events, because later ones need the names and paths in them.
-        let description = self.describe(event).await?;
+        let mut description = self.describe_in_detail(event, detail).await?;
+        if let Some(sentence) = &mut description.sentence {
+            *sentence += &Repeats::from_event(event).to_string();
+        }
+
         if !self.is_wanted(event) {
             return Ok(String::new());
         }
@@ -106,6 +178,9 @@ struct EventView<'a> {
     by: &'a str,
     text: &'a str,
     changes: Vec<ChangeView<'a>>,
+    /// The refusal, landing, check, build or wait that the event recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record: Option<Record>,
 }
 
 /// A record that was written or deleted.
@@ -142,6 +217,7 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
         by: &actor,
         text: &text,
         changes: changes.collect(),
+        record: Record::from_event(event),
     };
     let object =
         serde_json::to_string(&view).map_err(|cause| CliError::internal("could not write an event as JSON", cause))?;

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord::core::op::{Actor, decode};
-use agentcoord::core::record::{Event, LockRecord, SessionRecord};
-use agentcoord::core::table::Table;
-use agentcoord_history::records::written_records;
+use agentcoord::core::record::{Event, LockRecord, LockTicketRecord, SessionRecord};
+use agentcoord::core::table::{Record, Table};
+use agentcoord_history::records::{deleted_keys, written_records};
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -18,17 +18,18 @@ const MAX_ENTRIES: usize = 20_000;
 #[derive(Debug, Default)]
 pub(super) struct NameCache {
     names_by_session: HashMap<String, String>,
-    paths_by_token: HashMap<String, String>,
+    /// The paths of locks and of queued requests, by their table and key.
+    paths: HashMap<(Table, String), Vec<LockPath>>,
     /// What each agent last said it was working on.
     work_by_session: HashMap<String, String>,
 }
 
 impl NameCache {
-    /// Remembers the locks that already exist, because the event that releases a lock doesn't contain its paths.
+    /// Remembers the locks that already exist, because the event that deletes a lock may not contain its paths.
     pub(super) fn add_held_locks(&mut self, locks: Vec<(LockPath, PathState)>) {
         for lock in locks.into_iter().flat_map(|(_, state)| state.holders) {
-            self.paths_by_token
-                .insert(lock.number.to_string(), join_paths(&lock.paths));
+            self.paths
+                .insert((Table::Lock, lock.number.to_string()), lock.record.paths);
         }
     }
 
@@ -43,7 +44,11 @@ impl NameCache {
                 Table::Lock => {
                     let lock: LockRecord = decode(&image.record, "lock")?;
                     self.names_by_session.insert(lock.session.to_string(), lock.name);
-                    self.paths_by_token.insert(image.key.clone(), join_paths(&lock.paths));
+                    self.paths.insert((Table::Lock, image.key.clone()), lock.paths);
+                }
+                Table::LockTicket => {
+                    let ticket: LockTicketRecord = decode(&image.record, "lock request")?;
+                    self.paths.insert((Table::LockTicket, image.key.clone()), ticket.paths);
                 }
                 _ => {}
             }
@@ -67,14 +72,13 @@ impl NameCache {
                 .insert(session.key, session.record.working_on.unwrap_or_default());
         }
         for image in event.images.iter().filter(|image| image.record.is_empty()) {
-            self.paths_by_token.remove(&image.key);
+            self.paths.remove(&(image.table, image.key.clone()));
         }
 
-        for map in [
-            &mut self.names_by_session,
-            &mut self.paths_by_token,
-            &mut self.work_by_session,
-        ] {
+        if self.paths.len() > MAX_ENTRIES {
+            self.paths.clear();
+        }
+        for map in [&mut self.names_by_session, &mut self.work_by_session] {
             if map.len() > MAX_ENTRIES {
                 map.clear();
             }
@@ -93,12 +97,9 @@ impl NameCache {
         }
     }
 
-    /// Names a lock by its paths, or by its token if they aren't known.
-    pub(super) fn lock_name(&self, token: &str) -> String {
-        match self.paths_by_token.get(token) {
-            Some(paths) => paths.clone(),
-            None => format!("lock {token}"),
-        }
+    /// Returns the paths of the lock or queued request that an event deleted, if they're known.
+    pub(super) fn deleted_paths<T: Record>(&self, event: &Event) -> Option<Vec<LockPath>> {
+        deleted_keys::<T>(event).find_map(|key| self.paths.get(&(T::TABLE, key.to_owned())).cloned())
     }
 
     /// Whether a session has already announced that it's working on `work`.

@@ -2,49 +2,65 @@
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::SessionKind;
+use agentcoord::core::lock::{ReleaseLock, RevokeLock};
 use agentcoord::core::record::{
     ApprovalRecord, AuditRecord, Event, LockRecord, LockTicketRecord, SessionRecord, TaskRecord, TaskTicketRecord,
     ThreadRecord,
 };
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
-use agentcoord_history::records::{deleted_keys, reply, written_records};
+use agentcoord::core::task::{TaskStatus, TurnTasks};
+use agentcoord::outcome::Record;
+use agentcoord_history::records::{reply, written_records};
 
+use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
-use crate::output::text::shorten_principal;
+use super::outcomes::describe_outcome;
+use super::subjects::{find_subject_session, find_subject_tasks};
+use crate::output::text::{describe_activity, shorten_principal};
 
-/// Describes what `actor` did and what followed from it. Internal events have no description.
-pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache) -> Option<String> {
+/// If a worker completes or claims more tasks than this at once, they're counted instead of named.
+const MAX_NAMED_TASKS: usize = 3;
+
+/// Describes what `actor` did and what followed from it. Internal events have no description, and neither do those that
+/// `detail` hides.
+pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache, detail: Detail) -> Option<String> {
     let who = shorten_principal(actor);
 
-    let mut parts: Vec<String> = describe_action(event, who, names).into_iter().collect();
-    parts.extend(describe_side_effects(event));
+    let mut parts: Vec<String> = describe_action(event, who, names, detail).into_iter().collect();
+    parts.extend(describe_side_effects(event, detail));
 
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
-fn describe_action(event: &Event, who: &str, names: &NameCache) -> Option<String> {
+fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) -> Option<String> {
+    if detail != Detail::All && matches!(event.verb.as_str(), "lock/renew" | "task/extend" | "board/read") {
+        return None;
+    }
+
     let (noun, verb) = event.verb.split_once('/').unwrap_or((&event.verb, ""));
 
     match noun {
-        "agent" => describe_agent_event(event, verb, who, names),
-        "lock" => describe_lock_event(event, verb, who, names),
+        "agent" => describe_agent_event(event, verb, who, names, detail),
+        "lock" => describe_lock_event(event, verb, who, names, detail),
+        "task" if verb == "turn" => describe_worker_batch(event, who),
         "task" => describe_task_event(event, verb, who),
         "board" => describe_board_event(event, verb, who),
         "approval" => describe_approval_event(event, verb, who),
         "audit" => describe_audit_event(event, who),
+        "history" => Record::from_event(event).map(|record| describe_outcome(who, &record.outcome)),
         _ => None,
     }
 }
 
 /// Describes the sessions that ended along the way, and the locks and tasks that were offered to waiting agents.
-fn describe_side_effects(event: &Event) -> Vec<String> {
+fn describe_side_effects(event: &Event, detail: Detail) -> Vec<String> {
     let mut effects = Vec::new();
 
     // For these two verbs, the action itself already says that the session ended.
     if !matches!(event.verb.as_str(), "agent/deregister" | "agent/evict") {
         for session in written_records::<SessionRecord>(event) {
             if session.ended_at.is_some()
+                && detail.shows_session(&session)
                 && let Some(reason) = &session.reason
             {
                 effects.push(format!("{}'s session ended ({reason})", session.name));
@@ -52,7 +68,9 @@ fn describe_side_effects(event: &Event) -> Vec<String> {
         }
     }
 
-    for lock in written_records::<LockRecord>(event).filter(|lock| lock.offer.is_some()) {
+    for lock in
+        written_records::<LockRecord>(event).filter(|lock| lock.offer.is_some() && detail.shows_lock(&lock.paths))
+    {
         effects.push(format!(
             "{} was offered the lock on {}",
             lock.name,
@@ -69,9 +87,13 @@ fn describe_side_effects(event: &Event) -> Vec<String> {
     effects
 }
 
-fn describe_agent_event(event: &Event, verb: &str, who: &str, names: &NameCache) -> Option<String> {
-    let session = written_records::<SessionRecord>(event).next()?;
+fn describe_agent_event(event: &Event, verb: &str, who: &str, names: &NameCache, detail: Detail) -> Option<String> {
+    let session = find_subject_session(event, verb)?;
     let name = &session.name;
+
+    if matches!(verb, "register" | "deregister") && !detail.shows_session(&session) {
+        return None;
+    }
 
     Some(match verb {
         "register" => match &session.role {
@@ -100,7 +122,7 @@ fn describe_agent_update(session: &Keyed<SessionRecord>, who: &str, names: &Name
     {
         return Some(match activity {
             Activity::Idle => format!("{who} finished its turn"),
-            _ => format!("{who} {status}"),
+            _ => format!("{who} is {}", describe_activity(activity)),
         });
     }
 
@@ -113,58 +135,108 @@ fn describe_agent_update(session: &Keyed<SessionRecord>, who: &str, names: &Name
     (!facts.is_empty()).then(|| format!("{who}: {}", facts.join(", ")))
 }
 
-fn describe_lock_event(event: &Event, verb: &str, who: &str, names: &NameCache) -> Option<String> {
-    let removed: Vec<String> = deleted_keys::<LockRecord>(event)
-        .map(|token| names.lock_name(token))
-        .collect();
-
-    Some(match verb {
-        "acquire" | "confirm" => describe_lock_request(event)?,
-        "renew" => {
-            let lock = written_records::<LockRecord>(event).next()?;
-            format!("{who} renewed {}", join_paths(&lock.paths))
+fn describe_lock_event(event: &Event, verb: &str, who: &str, names: &NameCache, detail: Detail) -> Option<String> {
+    let (action, paths) = match verb {
+        "acquire" | "confirm" => return describe_lock_request(event, detail),
+        "revoke" => return describe_revocation(event, who),
+        "renew" => (
+            "renewed",
+            Some(written_records::<LockRecord>(event).next()?.record.paths),
+        ),
+        "release" => {
+            let released = reply::<ReleaseLock>(event).map(|released| released.paths);
+            (
+                "released",
+                released.or_else(|| names.deleted_paths::<LockRecord>(event)),
+            )
         }
-        "release" if removed.is_empty() => format!("{who} released part of a lock"),
-        "release" => format!("{who} released {}", removed.join(", ")),
-        "revoke" if !removed.is_empty() => format!("{who} revoked {}", removed.join(", ")),
-        "withdraw" => format!("{who} stopped waiting for a lock"),
+        "withdraw" => {
+            let awaited = names.deleted_paths::<LockTicketRecord>(event);
+            (
+                "stopped waiting for",
+                awaited.or_else(|| names.deleted_paths::<LockRecord>(event)),
+            )
+        }
         _ => return None,
-    })
+    };
+
+    match paths {
+        Some(paths) => detail
+            .shows_lock(&paths)
+            .then(|| format!("{who} {action} {}", join_paths(&paths))),
+        None => Some(format!("{who} {action} a lock")),
+    }
 }
 
 /// Describes a request for a lock, which was either granted or queued.
-fn describe_lock_request(event: &Event) -> Option<String> {
-    if let Some(lock) = written_records::<LockRecord>(event).find(|lock| lock.offer.is_none()) {
-        let sentence = format!("{} locked {}", lock.name, join_paths(&lock.paths));
-        return Some(with_reason(sentence, lock.intent.as_deref()));
-    }
+fn describe_lock_request(event: &Event, detail: Detail) -> Option<String> {
+    let granted = written_records::<LockRecord>(event).find(|lock| lock.offer.is_none());
 
-    let ticket = written_records::<LockTicketRecord>(event).next()?;
-    let sentence = format!("{} is waiting for {}", ticket.name, join_paths(&ticket.paths));
-    Some(with_reason(sentence, ticket.intent.as_deref()))
-}
-
-/// Finds the tasks that a request was about.
-///
-/// Its event also has every other task that the step touched, such as dependents and expired claims, in no useful order.
-/// Only the reply tells them apart.
-fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRecord>> {
-    let keys = match verb {
-        "create" => reply::<CreateTasks>(event).map(|created| {
-            let new_tasks = created.items.into_iter().filter(|task| !task.duplicate);
-            new_tasks.map(|task| task.key).collect()
-        }),
-        "claim" | "confirm" => match reply::<ClaimTask>(event) {
-            Some(Claim::Claimed(claim)) => Some(vec![claim.key]),
-            _ => None,
-        },
-        "withdraw" => reply::<WithdrawTask>(event).map(|withdrawn| Vec::from_iter(withdrawn.key)),
-        // The other verbs with a description all have the same reply.
-        _ => reply::<CancelTask>(event).map(|changed| vec![changed.key]),
+    let (name, action, paths, intent) = if let Some(Keyed { record: lock, .. }) = granted {
+        (lock.name, "locked", lock.paths, lock.intent)
+    } else {
+        let ticket = written_records::<LockTicketRecord>(event).next()?.record;
+        (ticket.name, "is waiting for", ticket.paths, ticket.intent)
     };
 
-    let keys = keys.unwrap_or_default();
-    written_records(event).filter(|task| keys.contains(&task.key)).collect()
+    let sentence = format!("{name} {action} {}", join_paths(&paths));
+    detail
+        .shows_lock(&paths)
+        .then(|| with_reason(sentence, intent.as_deref()))
+}
+
+fn describe_revocation(event: &Event, who: &str) -> Option<String> {
+    let grants = reply::<RevokeLock>(event)?.grants;
+    let losses: Vec<String> = grants
+        .iter()
+        .map(|grant| format!("{} from {}", join_paths(&grant.paths), grant.name))
+        .collect();
+
+    (!losses.is_empty()).then(|| format!("{who} revoked {}", losses.join(", ")))
+}
+
+/// Describes the step in which a worker reports the tasks that it has finished, and claims the next ones.
+fn describe_worker_batch(event: &Event, who: &str) -> Option<String> {
+    let batch = reply::<TurnTasks>(event)?;
+    let tasks: Vec<Keyed<TaskRecord>> = written_records(event).collect();
+    let find_task = |key: &str| tasks.iter().find(|task| task.key == key);
+
+    let mut completed = Vec::new();
+    let mut failures = Vec::new();
+    for ended in batch.ends.iter().flatten() {
+        let Some(task) = find_task(&ended.key) else { continue };
+        if ended.status == TaskStatus::Completed {
+            completed.push(task);
+        } else {
+            failures.push(describe_failure(task, ended.status));
+        }
+    }
+    let claimed: Vec<_> = batch.claims.iter().filter_map(|claim| find_task(&claim.key)).collect();
+
+    let mut parts = Vec::from_iter(list_tasks("completed", &completed));
+    parts.extend(failures);
+    parts.extend(list_tasks("claimed", &claimed));
+    (!parts.is_empty()).then(|| format!("{who} {}", parts.join("; ")))
+}
+
+fn list_tasks(action: &str, tasks: &[&Keyed<TaskRecord>]) -> Option<String> {
+    match tasks.len() {
+        0 => None,
+        1..=MAX_NAMED_TASKS => {
+            let labels: Vec<String> = tasks.iter().map(|task| label_task(task)).collect();
+            Some(format!("{action} {}", labels.join(", ")))
+        }
+        count => Some(format!("{action} {count} tasks")),
+    }
+}
+
+fn describe_failure(task: &Keyed<TaskRecord>, status: TaskStatus) -> String {
+    let sentence = format!("failed {}, now {}", label_task(task), status.word());
+    with_reason(sentence, task.error.as_deref())
+}
+
+fn label_task(task: &Keyed<TaskRecord>) -> String {
+    format!("{} {}", task.key, task.title)
 }
 
 fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
@@ -179,7 +251,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         return is_waiting.then(|| format!("{who} is waiting for a task"));
     };
 
-    let label = format!("{} {}", task.key, task.title);
+    let label = label_task(task);
     Some(match verb {
         "create" => format!("{who} added {label}"),
         "claim" | "confirm" => format!("{who} claimed {label}"),
@@ -191,10 +263,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         }
         "extend" => format!("{who} extended the claim on {label}"),
         "complete" | "settle" => format!("{who} completed {label}"),
-        "fail" => with_reason(
-            format!("{who} failed {label}, now {}", task.status.word()),
-            task.error.as_deref(),
-        ),
+        "fail" => format!("{who} {}", describe_failure(task, task.status)),
         "release" | "withdraw" => format!("{who} released {label}"),
         "snooze" => with_reason(format!("{who} snoozed {label}"), task.note.as_deref()),
         "assign" if task.session.is_some() => {

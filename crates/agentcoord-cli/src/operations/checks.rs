@@ -5,20 +5,24 @@ use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use agentcoord::core::redact;
+use agentcoord::duration;
+use agentcoord::outcome::Outcome;
 use agentcoord::settings::{CommittedSettings, Settings};
 use agentcoord_build_queue::{BuildQueue, Slot};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::detect_check;
-use agentcoord_land::{Failure, Recipe};
+use agentcoord_land::{Failure, Recipe, Step};
 use anstream::adapter::strip_str;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, with_locks};
+use crate::operations::outcomes::{record_outcome, record_slot_wait};
 use crate::output;
 use crate::process::Signals;
 
@@ -74,7 +78,7 @@ pub(crate) async fn run_check(
 ) -> Result<Checked, CliError> {
     let settings = context.settings();
     let recipe = require_recipe(settings, checkout, None)?;
-    let check = TreeCheck::new(settings, checkout, recipe, candidate)?;
+    let check = TreeCheck::new(settings, checkout, recipe.clone(), candidate)?;
     if let Some(tree) = check.find_earlier_pass()? {
         return Ok(Checked::Passed(tree));
     }
@@ -87,16 +91,19 @@ pub(crate) async fn run_check(
         "the check of {}",
         context.invocation().agent_name().unwrap_or("a commit")
     );
+    let wait_started = Instant::now();
     let slot = match &slots {
-        None => Slot::default(),
+        None => Ok(Slot::default()),
         Some(slots) => tokio::select! {
-            slot = slots.acquire(&intent, Vec::new) => slot,
+            slot = slots.acquire(&intent, Vec::new) => Ok(slot),
             never = announce_wait_for_slot(context) => match never {},
-            exit = signals.next() => return Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
+            exit = signals.next() => Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
         },
     };
+    record_slot_wait(context, &redact::command(&recipe.check), wait_started.elapsed()).await;
+    let slot = slot?;
 
-    let checked = run_under_check_lock(context, &check, &slot).await;
+    let checked = run_under_check_lock(context, &check, &recipe, &slot).await;
 
     slot.release().await;
     if let Some(slots) = slots {
@@ -111,8 +118,13 @@ async fn announce_wait_for_slot(context: &Context) -> Infallible {
     std::future::pending().await
 }
 
-async fn run_under_check_lock(context: &Context, check: &TreeCheck<'_>, slot: &Slot) -> Result<Checked, CliError> {
-    let request = LockRequest::exclusive(CHECK_LOCK, "check").with_intent("runs the check".to_owned());
+async fn run_under_check_lock(
+    context: &Context,
+    check: &TreeCheck<'_>,
+    recipe: &Recipe,
+    slot: &Slot,
+) -> Result<Checked, CliError> {
+    let request = LockRequest::exclusive(CHECK_LOCK, "check").with_intent("running the check".to_owned());
 
     with_locks(context, request, async |lock| {
         let options = RunOptions {
@@ -127,15 +139,35 @@ async fn run_under_check_lock(context: &Context, check: &TreeCheck<'_>, slot: &S
 
         let mut interruption = Exit::Failed;
         let stop = async { interruption = lock.interrupted().await };
+        let started = Instant::now();
         let result = check.run(options, stop).await?;
+        record_check(context, recipe, &result, started.elapsed()).await;
 
         Ok(match result {
             CheckResult::Passed(tree) => Checked::Passed(tree),
-            CheckResult::Failed(failure) => Checked::Failed(exit_for_failure(failure)),
+            CheckResult::Failed(_, failure) => Checked::Failed(exit_for_failure(failure)),
             CheckResult::Stopped => Checked::Failed(interruption),
         })
     })
     .await
+}
+
+async fn record_check(context: &Context, recipe: &Recipe, result: &CheckResult, elapsed: Duration) {
+    let failure = match result {
+        CheckResult::Passed(_) => None,
+        CheckResult::Failed(step, failure) => {
+            let command = match step {
+                Step::Setup => recipe.setup.as_deref().unwrap_or_default(),
+                Step::Check => &recipe.check,
+            };
+            Some(format!("`{}` ({failure})", redact::command(command)))
+        }
+        // An interrupted check says nothing about the changes.
+        CheckResult::Stopped => return,
+    };
+
+    let millis = duration::millis(elapsed);
+    record_outcome(context, Outcome::Checked { failure, millis }).await;
 }
 
 fn exit_for_failure(failure: Failure) -> Exit {

@@ -2,9 +2,11 @@
 //! with next steps. Commands use these rather than each other.
 
 pub(crate) mod agents;
+pub(crate) mod blocked;
 pub(crate) mod board;
 pub(crate) mod checks;
 pub(crate) mod locks;
+pub(crate) mod outcomes;
 pub(crate) mod reinstall;
 pub(crate) mod selection;
 pub(crate) mod session;

@@ -34,6 +34,34 @@ pub(crate) struct NeedView {
     /// The tasks that can't start until this is resolved.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     blocks: Vec<BlockedTask>,
+    /// The agents that are blocked on this agent's locks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    blocked_agents: Vec<String>,
+}
+
+impl NeedView {
+    /// Builds the view of a need. If it's about an agent, the view names those that it's blocking, and its own block.
+    pub(crate) fn with_blocks(need: &Need, mut blocked_agents: Vec<String>, own_block: Option<String>) -> Self {
+        let mut view = Self::from(need);
+
+        // A hung agent's description already names those that are queued for its locks.
+        let queued = match &need.reason {
+            Reason::Silent(agent) | Reason::Stuck(agent) => agent.waiters.as_slice(),
+            Reason::Prompt { .. } | Reason::TurnOver { .. } => &[],
+            _ => return view,
+        };
+        view.blocked_agents.clone_from(&blocked_agents);
+        blocked_agents.retain(|name| !queued.contains(name));
+
+        // These come first, because a narrow table cuts off the end.
+        let blocking = (!blocked_agents.is_empty()).then(|| format!("blocking {}", brief(&blocked_agents)));
+        let parts: Vec<String> = [blocking, own_block, Some(view.description)]
+            .into_iter()
+            .flatten()
+            .collect();
+        view.description = parts.join("; ");
+        view
+    }
 }
 
 impl From<&Need> for NeedView {
@@ -62,6 +90,7 @@ impl From<&Need> for NeedView {
             location: location.map(ToString::to_string),
             expires_at,
             blocks,
+            blocked_agents: Vec::new(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Formats counts, short lists and errors for people.
 
+use agentcoord::activity::Activity;
 use agentcoord::escape::escape_line;
 
 use crate::error::CliError;
@@ -27,6 +28,17 @@ pub(crate) fn shorten_principal(principal: &str) -> &str {
         .strip_prefix("agent:")
         .filter(|name| !name.to_ascii_lowercase().contains("human:"))
         .unwrap_or(principal)
+}
+
+/// Describes what a coding agent is doing. The stored status is worded differently, because other versions parse it.
+pub(crate) fn describe_activity(activity: Activity<'_>) -> String {
+    match activity {
+        Activity::Working => "working".to_owned(),
+        Activity::Idle => "idle".to_owned(),
+        Activity::Running(command) => format!("running {command}"),
+        Activity::WaitingForSlot(command) => format!("waiting for a build slot: {command}"),
+        Activity::Asking(subject) => format!("waiting for your answer: {subject}"),
+    }
 }
 
 /// Returns the first word, followed by how many more there are, as in `a.rs +2`.

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events::EventFormatter;
+use crate::events::{EventFormatter, Line};
 use crate::exit::Exit;
 
 /// The shortest time between two refreshes, so that a burst of events only causes a few.
@@ -24,7 +24,7 @@ pub(super) struct EventFeed<'a> {
     stream: EventStream,
     formatter: EventFormatter<'a>,
     /// Oldest first.
-    lines: VecDeque<String>,
+    lines: VecDeque<Line>,
 }
 
 impl<'a> EventFeed<'a> {
@@ -55,7 +55,7 @@ impl<'a> EventFeed<'a> {
 
         while let Some(item) = next {
             match self.formatter.format(item).await {
-                Ok(text) => self.lines.extend(text.lines().map(str::to_owned)),
+                Ok(line) => self.add_line(line),
                 // An agent's name couldn't be looked up. The log can do without this line.
                 Err(error) if error.exit == Exit::Unavailable => {}
                 Err(error) => return Err(error),
@@ -68,6 +68,22 @@ impl<'a> EventFeed<'a> {
         Ok(())
     }
 
+    /// Adds a line to the log. A repeated refusal replaces the line for the previous time.
+    fn add_line(&mut self, line: Line) {
+        if let Some((who, repeats)) = &line.refusal
+            && repeats.count > 1
+        {
+            let is_own_refusal = |earlier: &Line| earlier.refusal.as_ref().is_some_and(|(refused, _)| refused == who);
+            if let Some(index) = self.lines.iter().rposition(is_own_refusal) {
+                self.lines.remove(index);
+            }
+        }
+
+        if !line.text.is_empty() {
+            self.lines.push_back(line);
+        }
+    }
+
     /// Publishes the log after every change. This only returns on an error that waiting won't fix.
     pub(super) async fn publish(mut self, log: &watch::Sender<EventLog>) -> CliError {
         loop {
@@ -75,7 +91,8 @@ impl<'a> EventFeed<'a> {
                 return error;
             }
 
-            log.send_replace(self.lines.iter().rev().cloned().collect());
+            let lines = self.lines.iter().rev().flat_map(|line| line.text.lines());
+            log.send_replace(lines.map(str::to_owned).collect());
             tokio::time::sleep(MIN_REFRESH_INTERVAL).await;
         }
     }

@@ -39,6 +39,7 @@ mod names;
 mod needs;
 mod notify;
 mod outages;
+mod outcomes;
 mod owners;
 mod plans;
 mod prompts;

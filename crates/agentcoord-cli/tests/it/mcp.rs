@@ -169,3 +169,17 @@ fn reference_lists_every_tool_and_parameter() {
         }
     }
 }
+
+#[test]
+fn refused_lock_is_recorded_under_the_client() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.agent("raven").data(&["locks", "acquire", "a.rs"]);
+    let server = Server::start(&terminal, MCP, 256);
+
+    let reply = server.call("lock_acquire", &json!({"paths": ["a.rs"], "intent": "x"}));
+
+    let entry = &terminal.data(&["log", "a.rs"])["items"][0];
+    assert_eq!(entry["by"], "agent:amber", "{reply:?}");
+    assert_eq!(entry["what"], "was blocked on a.rs by raven");
+}

@@ -141,7 +141,7 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
     for (row, [_, agent, what]) in rows.iter().zip(&expected) {
         assert!(row.contains(agent) && row.contains(what), "{status}");
     }
-    assert!(status.contains("runs cargo test: Change src/a.rs"), "{status}");
+    assert!(status.contains("running cargo test: Change src/a.rs"), "{status}");
     let place = person.data(&["inbox"])["items"][1]["place"].take();
     let name = repository.root().file_name().unwrap().to_string_lossy().into_owned();
     assert!(place.as_str().unwrap().starts_with(&name), "{place}");

@@ -425,3 +425,22 @@ fn scheduled_tasks_say_when_they_start() {
     let page = Server::start(&terminal, &[]).get("/tasks").body;
     assert!(page.contains("starts in 3h"), "{page}");
 }
+
+#[test]
+fn blocked_agent_and_its_repeated_refusals_are_shown_once() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.agent("raven").data(&["locks", "acquire", "src/"]);
+    for _ in 0..3 {
+        terminal.agent("wren").run(&["locks", "acquire", "src/<b>.rs"]);
+    }
+    let server = Server::start(&terminal, &[]);
+
+    let home = server.get("/").body;
+    assert!(home.contains("raven: src/&lt;b&gt;.rs"), "{home}");
+    let log = server.get("/log").body;
+    assert!(
+        log.matches("was blocked").count() == 1 && log.contains("(3 times)"),
+        "{log}"
+    );
+}

@@ -288,7 +288,10 @@ fn hooks_that_only_sh_understands_are_replaced() {
     for repository in [&old, &old, &new] {
         repository.terminal().data(&["init", "--host", "claude-code", "--yes"]);
     }
-    assert_eq!(read(&old.root(), CLAUDE), read(&new.root(), CLAUDE));
+
+    // An upgrade only changes the commands, so an entry keeps its status message.
+    let upgraded = read(&old.root(), CLAUDE).replace("waiting for its turn", "waiting for a build slot");
+    assert_eq!(upgraded, read(&new.root(), CLAUDE));
 }
 
 #[test]

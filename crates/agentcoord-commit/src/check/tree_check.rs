@@ -47,7 +47,7 @@ pub enum CheckResult {
     /// This tree has passed, now or earlier.
     Passed(TreeId),
     /// The check or its setup failed.
-    Failed(Failure),
+    Failed(Step, Failure),
     /// The caller stopped it.
     Stopped,
 }
@@ -89,7 +89,7 @@ impl<'a> TreeCheck<'a> {
 
     /// Runs the check until it exits or `stop` resolves, unless the candidate has already passed.
     pub async fn run(&self, options: RunOptions<'_>, stop: impl Future<Output = ()>) -> Result<CheckResult> {
-        // The files may have changed while the caller was waiting for its turn.
+        // The files may have changed while the caller was waiting for a build slot.
         let tree = self.current_tree()?;
         if self.has_passed(&tree) {
             return Ok(CheckResult::Passed(tree));
@@ -124,7 +124,7 @@ impl<'a> TreeCheck<'a> {
                 if let Failure::ExitCode(_) = failure {
                     worktree.release();
                 }
-                Ok(CheckResult::Failed(failure))
+                Ok(CheckResult::Failed(step, failure))
             }
             Verdict::Stopped => Ok(CheckResult::Stopped),
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use agentcoord::core::boxed;
+use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord_caller::{Invocation, LockOwner, is_in_owner_chain};
@@ -13,8 +14,8 @@ use super::path_map::PathMapper;
 use super::selection::Selection;
 use crate::error::{CommitError, Conflict, Result};
 
-/// The name of the agent that holds each locked path.
-type Holders = BTreeMap<LockPath, String>;
+/// The name of the agent that holds each locked path, and the number of its lock.
+type Holders = BTreeMap<LockPath, (String, Token)>;
 
 /// Fails if another agent has locked one of the selected files.
 pub async fn check_selection(invocation: &Invocation, owner: Option<&LockOwner>, selection: &Selection) -> Result<()> {
@@ -62,7 +63,7 @@ async fn list_other_holders(invocation: &Invocation, owner: Option<&LockOwner>) 
     let mut holders = Holders::new();
     for (path, state) in store.locks().list().await? {
         if let Some(lock) = state.holders.into_iter().find(blocks_commit) {
-            holders.insert(path, lock.record.name);
+            holders.insert(path, (lock.record.name, lock.record.number));
         }
     }
     Ok(holders)
@@ -73,11 +74,12 @@ fn find_conflicts(files: &[String], holders: &Holders) -> Vec<Conflict> {
     let find_conflict = |file: &String| {
         // Nobody can have locked a file whose name isn't a valid lock path.
         let covering = LockPath::parse(file).ok()?.covering();
-        let holder = covering.iter().find_map(|path| holders.get(path))?;
+        let (holder, lock) = covering.iter().find_map(|path| holders.get(path))?;
 
         Some(Conflict {
             path: file.clone(),
             holder: holder.clone(),
+            lock: *lock,
         })
     };
     files.iter().filter_map(find_conflict).collect()
@@ -89,8 +91,12 @@ mod tests {
 
     #[test]
     fn a_lock_on_a_directory_covers_the_files_in_it() {
-        let holders = [("src/", "finch"), ("src/a.rs", "wren"), ("README.md", "wren")]
-            .map(|(path, holder)| (LockPath::parse(path).expect("a valid path"), holder.to_owned()));
+        let holders = [("src/", "finch"), ("src/a.rs", "wren"), ("README.md", "wren")].map(|(path, holder)| {
+            (
+                LockPath::parse(path).expect("a valid path"),
+                (holder.to_owned(), Token(1)),
+            )
+        });
         let holders = Holders::from(holders);
 
         for (file, expected) in [

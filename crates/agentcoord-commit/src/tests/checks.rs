@@ -3,7 +3,7 @@
 use std::future::{pending, ready};
 
 use agentcoord_git::RepoPath;
-use agentcoord_land::{Failure, Recipe};
+use agentcoord_land::{Failure, Recipe, Step};
 
 use super::repository::Repository;
 use crate::error::Result;
@@ -58,7 +58,7 @@ async fn a_failed_setup_is_reported_after_its_log() -> Result<()> {
     let result = check.run(options(&repository), pending()).await?;
 
     let notices = repository.notices();
-    assert_eq!(result, CheckResult::Failed(Failure::ExitCode(3)));
+    assert_eq!(result, CheckResult::Failed(Step::Setup, Failure::ExitCode(3)));
     assert!(notices[0].ends_with("check.log"), "{notices:?}");
     assert_eq!(
         notices[1],

@@ -3,8 +3,9 @@
 use agentcoord::activity::Activity;
 
 use crate::event::change::Change;
-use crate::guard::{LockOutcome, Renewal};
+use crate::guard::{LockOutcome, Rejection, Renewal};
 use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
 use crate::handler::error::{HookError, Result};
 use crate::integrations::Reply;
 
@@ -36,7 +37,7 @@ impl EventHandler {
         let objections = [self.check_tree_wide(&agent).await?, self.check_git_ownership()];
         for objection in objections.into_iter().flatten() {
             if !self.is_warn_mode() {
-                return Ok(Reply::BlockTool(objection.to_refusal()));
+                return Ok(self.refuse(&agent, objection.into_rejection()));
             }
             warnings.push(objection.to_warning());
         }
@@ -44,13 +45,22 @@ impl EventHandler {
 
         let outcome = self.lock_changed_files(&agent, &mut warnings).await?;
         match outcome {
-            LockOutcome::Refused(reason) => return Ok(Reply::BlockTool(reason)),
+            LockOutcome::Refused(rejection) => return Ok(self.refuse(&agent, rejection)),
             _ if is_command => self.mark_agent_busy(&agent).await?,
             LockOutcome::NothingLocked => self.send_heartbeat(&agent).await?,
             // Taking a lock already counts as progress.
             LockOutcome::Locked => {}
         }
         Ok(Reply::from_lines(&warnings))
+    }
+
+    /// Refuses the tool call because of another agent's work. Every guard's refusal passes through here, so that all of
+    /// them are recorded.
+    fn refuse(&self, agent: &Agent, rejection: Rejection) -> Reply {
+        if let Some(cause) = rejection.cause {
+            self.note_refusal(agent.principal(), cause);
+        }
+        Reply::BlockTool(rejection.message)
     }
 
     /// Cleans up after a command that won't run, since no further event will mention it.

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
 use agentcoord::escape::mention;
+use agentcoord::outcome::Refusal;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,17 @@ struct Author {
     name: String,
     /// The key of the agent's conversation. An agent and its subagents work together, so this is what's compared.
     conversation: String,
+}
+
+impl Author {
+    fn to_refusal(&self) -> Refusal {
+        Refusal {
+            paths: Vec::new(),
+            holder: self.name.clone(),
+            lock: None,
+            command: None,
+        }
+    }
 }
 
 impl EventHandler {
@@ -121,6 +133,7 @@ impl Ownership {
                 mention(&author.name)
             ),
             advice: format!("To undo it with a new commit: git revert {short_id}"),
+            cause: author.to_refusal(),
         })
     }
 
@@ -151,6 +164,7 @@ impl Ownership {
                 Some(index) => format!("Yours is stash@{{{index}}}."),
                 None => "To see the entries: git stash list".to_owned(),
             },
+            cause: other.to_refusal(),
         })
     }
 
@@ -168,6 +182,7 @@ impl Ownership {
                 mention(&author.name)
             ),
             advice: "Wait until that's done, or use your own worktree: git worktree add".to_owned(),
+            cause: author.to_refusal(),
         })
     }
 

@@ -9,9 +9,12 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
 use agentcoord::duration::format_ahead;
 use agentcoord::escape::{mention, quote_excerpt};
+use agentcoord::outcome::Refusal;
 use agentcoord::{Error, Noun};
+use agentcoord_caller::{refusal_from_conflicts, refusal_from_locks};
 use agentcoord_system::quote::shell_quote;
 
+use super::objection::Rejection;
 use super::renewal::LOCK_TTL_MS;
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
@@ -24,8 +27,8 @@ pub(crate) enum LockOutcome {
     Locked,
     /// The tool may run, but there was nothing to lock. In warn mode, others may hold its files.
     NothingLocked,
-    /// The tool mustn't run, for this reason.
-    Refused(String),
+    /// The tool mustn't run.
+    Refused(Rejection),
 }
 
 /// The result of one lock request.
@@ -42,6 +45,7 @@ enum Attempt {
     Blocked {
         reason: String,
         paths: Vec<LockPath>,
+        cause: Option<Refusal>,
     },
 }
 
@@ -72,11 +76,13 @@ impl EventHandler {
                     Attempt::Blocked { reason, .. } if self.is_warn_mode() => warnings.push(format!(
                         "{reason} Your change is allowed anyway, but coordinate with the holder."
                     )),
-                    Attempt::Blocked { reason, paths } => {
+                    Attempt::Blocked { reason, paths, cause } => {
                         tracing::debug!(?paths, "refusing a change to locked files");
                         self.release_new_locks(agent, &grants).await?;
                         self.remember_refused_files(&checkout, &paths);
-                        return Ok(LockOutcome::Refused(describe_refusal(&reason, &paths)));
+
+                        let message = describe_refusal(&reason, &paths);
+                        return Ok(LockOutcome::Refused(Rejection { message, cause }));
                     }
                 }
             }
@@ -117,6 +123,7 @@ impl EventHandler {
                 return Ok(Attempt::Blocked {
                     reason: format!("You share the lock on this file with others: {reason}"),
                     paths: paths.to_vec(),
+                    cause: refusal_from_locks(&self.store().await?, &agent.name, paths).await,
                 });
             }
             outcome => outcome?,
@@ -140,7 +147,14 @@ impl EventHandler {
                 Ok(Attempt::Granted { grant, warnings })
             }
             Acquire::Contended { conflicts } => {
-                let agents = self.store().await?.agents().list(false).await?;
+                // Both reads share their round trips, so finding the cause doesn't delay the refusal.
+                let store = self.store().await?;
+                let (agents, cause) = tokio::join!(
+                    store.agents().list(false),
+                    refusal_from_conflicts(&store, &agent.name, paths, &conflicts)
+                );
+
+                let agents = agents?;
                 let sentences: Vec<String> = conflicts
                     .iter()
                     .map(|conflict| describe_conflict(conflict, &agents))
@@ -151,6 +165,7 @@ impl EventHandler {
                 Ok(Attempt::Blocked {
                     reason: sentences.join(" "),
                     paths,
+                    cause,
                 })
             }
             outcome => Err(HookError::UnexpectedLockOutcome(Box::new(outcome))),

@@ -35,4 +35,5 @@ mod tree_wide;
 pub(crate) mod trial_merge;
 
 pub(crate) use self::locking::LockOutcome;
+pub(crate) use self::objection::Rejection;
 pub(crate) use self::renewal::{LOCK_TTL, LOCK_TTL_MS, Renewal};

@@ -2,13 +2,15 @@
 //!
 //! A command whose effects are in doubt could change any file too, but that only earns a warning.
 
+use std::fmt;
 use std::path::Path;
 
 use agentcoord::Store;
-use agentcoord::core::ids::Id;
-use agentcoord::core::lock::Lock;
+use agentcoord::core::ids::{Id, Token};
+use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::escape::mention;
+use agentcoord::outcome::Refusal;
 use agentcoord_shell::Doubt;
 
 use super::objection::Objection;
@@ -17,6 +19,19 @@ use crate::handler::error::Result;
 use crate::handler::{EventHandler, is_file_path, is_in_other_checkout};
 
 const MAX_LISTED_FILES: usize = 5;
+
+/// A file that another agent holds.
+struct EndangeredFile {
+    path: LockPath,
+    holder: String,
+    lock: Token,
+}
+
+impl fmt::Display for EndangeredFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", mention(&self.path), mention(&self.holder))
+    }
+}
 
 impl EventHandler {
     /// Returns an objection if the event's command affects a whole checkout in which others hold files.
@@ -27,9 +42,8 @@ impl EventHandler {
             };
 
             let files = self.find_endangered_files(agent, root).await?;
-            if files.is_empty() {
-                continue;
-            }
+            let Some(first) = files.first() else { continue };
+            let same_holder = files.iter().filter(|file| file.holder == first.holder);
             tracing::debug!(root = %root.display(), "a tree-wide command would affect other agents' files");
 
             let place = if *root == self.settings().root {
@@ -43,6 +57,12 @@ impl EventHandler {
                     join_first_few(&files)
                 ),
                 advice: "Name individual files, or use your own worktree: git worktree add".to_owned(),
+                cause: Refusal {
+                    paths: same_holder.map(|file| file.path.to_string()).collect(),
+                    holder: first.holder.clone(),
+                    lock: Some(first.lock),
+                    command: None,
+                },
             }));
         }
         Ok(None)
@@ -74,7 +94,7 @@ impl EventHandler {
         )))
     }
 
-    async fn find_endangered_files(&self, agent: &Agent, root: &Path) -> Result<Vec<String>> {
+    async fn find_endangered_files(&self, agent: &Agent, root: &Path) -> Result<Vec<EndangeredFile>> {
         let checkout = self.checkout_id(root)?;
         let store = self.store().await?;
         let own_path = agent.owner_path(&store).await?;
@@ -83,11 +103,11 @@ impl EventHandler {
     }
 }
 
-/// Lists the files that others hold in a checkout, each with its holder's name.
+/// Lists the files that others hold in a checkout.
 ///
 /// Unlike an edit, a tree-wide command would also destroy the work of the agent's parent and subagents, so their locks
 /// count too. The exception is a lock that an ancestor took explicitly, which it shares with its descendants.
-async fn list_endangered_files(store: &Store, own_path: &str, checkout: &Id) -> Result<Vec<String>> {
+async fn list_endangered_files(store: &Store, own_path: &str, checkout: &Id) -> Result<Vec<EndangeredFile>> {
     let is_endangered = |lock: &&Lock| {
         let is_inherited = lock.checkout.is_none() && own_path.starts_with(&lock.owner);
         lock.owner != own_path && !is_inherited && !is_in_other_checkout(lock, checkout)
@@ -97,13 +117,19 @@ async fn list_endangered_files(store: &Store, own_path: &str, checkout: &Id) -> 
     for (path, state) in store.locks().list().await? {
         if is_file_path(&path) {
             let locks = state.holders.iter().filter(is_endangered);
-            files.extend(locks.map(|lock| format!("{} ({})", mention(&path), mention(&lock.name))));
+            files.extend(locks.map(|lock| EndangeredFile {
+                path: path.clone(),
+                holder: lock.name.clone(),
+                lock: lock.number,
+            }));
         }
     }
     Ok(files)
 }
 
-fn join_first_few(files: &[String]) -> String {
+fn join_first_few(files: &[impl ToString]) -> String {
+    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
+
     match files.split_at_checked(MAX_LISTED_FILES) {
         None | Some((_, [])) => files.join(", "),
         Some((listed, rest)) => format!("{} and {} more", listed.join(", "), rest.len()),

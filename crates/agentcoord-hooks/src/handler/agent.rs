@@ -10,7 +10,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::{Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION};
-use agentcoord_caller::{CallerError, IfUnknown};
+use agentcoord_caller::{CallerError, IfUnknown, Principal};
 
 use super::error::Result;
 use super::event_handler::EventHandler;
@@ -41,6 +41,13 @@ impl Agent {
 
     pub(crate) fn board_address(&self) -> String {
         format!("agent:{}", self.name)
+    }
+
+    pub(crate) fn principal(&self) -> Principal {
+        Principal {
+            actor: self.actor(),
+            name: self.board_address(),
+        }
     }
 
     /// Reads the path that its locks have as their owner. The paths of its ancestors are prefixes of it.

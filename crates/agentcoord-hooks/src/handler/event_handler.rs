@@ -1,11 +1,12 @@
 //! The inputs for handling one event in one repository.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use agentcoord::core::ids::Id;
+use agentcoord::outcome::Refusal;
 use agentcoord::settings::{HookMode, Settings};
 use agentcoord::{Connection, Store};
-use agentcoord_caller::{Conversation, Invocation, NoticeLog};
+use agentcoord_caller::{Conversation, Invocation, NoticeLog, Principal};
 
 use super::error::Result;
 use super::options::HookOptions;
@@ -25,6 +26,8 @@ pub(crate) struct EventHandler {
     /// Notices that come up along the way. They're added to the response.
     pub(crate) notices: Arc<NoticeLog>,
     pub(crate) state: StateFile,
+    /// Who was refused and why, if the tool call was refused because of another agent.
+    pub(super) refusal: OnceLock<(Principal, Refusal)>,
 }
 
 impl EventHandler {
@@ -47,6 +50,7 @@ impl EventHandler {
             invocation,
             notices,
             state,
+            refusal: OnceLock::new(),
         }
     }
 

@@ -7,6 +7,7 @@ mod checkouts;
 pub(crate) mod error;
 mod event_handler;
 pub(crate) mod options;
+pub(crate) mod outcomes;
 mod runtime;
 mod status;
 

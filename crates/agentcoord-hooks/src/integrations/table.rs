@@ -53,12 +53,12 @@ const STANDARD_FIELDS: EventFields = EventFields {
 const CLAUDE_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS }] }"#;
 
 /// The entry for shell commands. The status message is shown while the hook waits for a build slot.
-const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
+const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for a build slot" }] }"#;
 
 /// Codex has a separate field for the command to run on Windows.
 const CODEX_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS }] }"#;
 
-const CODEX_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for its turn" }] }"#;
+const CODEX_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for a build slot" }] }"#;
 
 /// Our MCP server, as most coding agents define one. Copilot CLI won't offer any tools without the last field.
 const STDIO_SERVER: &str = r#"{ "type": "stdio", "command": "agentcoord", "args": ["mcp"], "tools": ["*"] }"#;
@@ -251,7 +251,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "^(write_file|replace)$",
             shell_matcher: "^run_shell_command$",
             shell_entry: Some(
-                r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for its turn", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
+                r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for a build slot", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             ),
             competing_file: None,
             off_switch: None,

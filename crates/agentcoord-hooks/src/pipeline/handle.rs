@@ -1,8 +1,8 @@
 //! The entry point for an event.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, mpsc};
+use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
 use agentcoord::core::boxed;
@@ -18,6 +18,7 @@ use crate::event::Event;
 use crate::event::targets::{Effort, RepoChanges, group_by_repo};
 use crate::handler::error::{HookError, Result};
 use crate::handler::options::HookOptions;
+use crate::handler::outcomes::RECORDING_TIMEOUT;
 use crate::handler::{EventHandler, new_runtime};
 use crate::integrations::{EventKind, HookCall, Reply, Response};
 use crate::state::call_log::{CallLog, CallSource};
@@ -151,9 +152,31 @@ fn dispatch_with_time_limit(handler: Arc<EventHandler>) -> Result<Reply, Failure
         _ => STORE_TIMEOUT,
     };
 
-    let watchdog = Watchdog::spawn(move || new_runtime()?.block_on(try_dispatch(&handler)));
+    let deadline = Instant::now() + limit;
+    let (refusal_sender, refusal_receiver) = mpsc::channel();
+
+    let watchdog = Watchdog::spawn(move || {
+        new_runtime()?.block_on(async move {
+            let reply = try_dispatch(&handler).await?;
+
+            // A refusal is handed over before it's recorded, so that it stands even if recording hangs.
+            if matches!(reply, Reply::BlockTool(_)) && refusal_sender.send(reply.clone()).is_ok() {
+                handler.record_refusal().await;
+            }
+            Ok(reply)
+        })
+    });
+
+    // Without a refusal, this returns as soon as the work ends and drops the sender.
+    let refusal = refusal_receiver.recv_timeout(limit);
+    let time_left = deadline.saturating_duration_since(Instant::now());
+
+    if let Ok(refusal) = refusal {
+        drop(watchdog.wait(RECORDING_TIMEOUT.min(time_left)));
+        return Ok(refusal);
+    }
     watchdog
-        .wait(limit)
+        .wait(time_left)
         .unwrap_or_else(|| Err(HookError::TimedOut(limit).into()))
 }
 

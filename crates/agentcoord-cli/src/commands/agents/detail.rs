@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::view::{AgentView, fields};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::blocked::find_block;
 use crate::output::{Page, Render};
 
 #[derive(Debug, Serialize)]
@@ -27,10 +28,13 @@ impl Render for AgentDetail {
 impl AgentDetail {
     /// Looks up an agent by name, ID or unique ID prefix.
     pub(super) async fn find(context: &Context, name_or_id: &str) -> Result<Self, CliError> {
-        let agent = context.store().await?.agents().find(name_or_id).await?;
+        let store = context.store().await?;
+        let agent = store.agents().find(name_or_id).await?;
+        let block = find_block(&store, &agent.name).await?;
+
         let stuck_after = context.settings().duration(STUCK_AFTER);
         Ok(Self {
-            agent: AgentView::new(agent, stuck_after),
+            agent: AgentView::new(agent, stuck_after).with_block(block),
         })
     }
 }

@@ -7,6 +7,7 @@ use super::view::{AgentView, grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::agents::{AgentScope, list_agents};
+use crate::operations::blocked::find_blocks;
 use crate::output::{Page, Render, items};
 
 /// Which agents to list.
@@ -41,9 +42,12 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let scope = if args.all { AgentScope::All } else { AgentScope::Live };
     let agents = list_agents(context, scope).await?;
-    let items = agents
-        .into_iter()
-        .map(|agent| AgentView::new(agent, context.settings().duration(STUCK_AFTER)));
+    let mut blocks = find_blocks(&context.store().await?, &agents).await?;
+
+    let items = agents.into_iter().map(|agent| {
+        let block = blocks.remove(&agent.name);
+        AgentView::new(agent, context.settings().duration(STUCK_AFTER)).with_block(block)
+    });
     Ok(View {
         items: items.collect(),
         cursor: None,

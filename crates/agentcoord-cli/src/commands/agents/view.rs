@@ -9,7 +9,8 @@ use agentcoord::duration;
 use agentcoord::location::AgentLocation;
 use serde::Serialize;
 
-use crate::output::text::brief;
+use crate::operations::blocked::Block;
+use crate::output::text::{brief, describe_activity};
 use crate::output::{Grid, Page, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -20,6 +21,9 @@ pub(crate) struct AgentView {
     pub(crate) role: String,
     /// The status that the agent reports.
     pub(crate) status: Option<String>,
+    /// The same status, worded for people.
+    #[serde(skip)]
+    shown_status: Option<String>,
     /// The state that AgentCoord derives.
     pub(crate) state: AgentState,
     pub(crate) working_on: Option<String>,
@@ -43,6 +47,9 @@ pub(crate) struct AgentView {
     pub(crate) locks: Vec<String>,
     pub(crate) tasks: usize,
     pub(crate) waiting_for: Option<String>,
+    /// The lock that it was refused, for as long as that's still in its way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) blocked: Option<Block>,
     pub(crate) capabilities: Vec<String>,
     /// The seconds left in a long-running job that the agent announced.
     pub(crate) busy_for_s: Option<u64>,
@@ -61,12 +68,16 @@ impl AgentView {
         });
         let waits_for = asks.or_else(|| describe_slot_wait(&agent));
         let place = AgentLocation::from_agent(&agent);
+        let shown_status = Activity::from_agent(&agent)
+            .map(describe_activity)
+            .or_else(|| agent.status.clone());
         let (ended_at, ended_because) = agent.ended.map(|(at, why)| (Stamp(at), why)).unzip();
         Self {
             id: agent.key,
             name: agent.name,
             role: agent.role,
             status: agent.status,
+            shown_status,
             state: if waits_for.is_some() {
                 AgentState::Waiting
             } else {
@@ -87,6 +98,7 @@ impl AgentView {
             locks: agent.locks.iter().map(ToString::to_string).collect(),
             tasks: agent.tasks,
             waiting_for: agent.waiting_for.or(waits_for),
+            blocked: None,
             capabilities: agent.capabilities,
             busy_for_s: agent.busy_for.map(|ms| ms / 1_000),
             ended_at,
@@ -94,19 +106,55 @@ impl AgentView {
         }
     }
 
+    pub(crate) fn with_block(self, block: Option<Block>) -> Self {
+        let blocked = block.filter(|_| self.state != AgentState::Gone);
+        Self { blocked, ..self }
+    }
+
+    fn activity(&self) -> Option<Activity<'_>> {
+        Activity::from_status(self.status.as_deref()?)
+    }
+
+    /// Returns the block, unless the agent has a more pressing problem: it's silent, or it's asking a person something.
+    fn shown_block(&self) -> Option<&Block> {
+        let is_asking = matches!(self.activity(), Some(Activity::Asking(_)));
+        self.blocked
+            .as_ref()
+            .filter(|_| self.state != AgentState::Silent && !is_asking)
+    }
+
+    /// Returns the rank, label and tone that people see. In JSON, being blocked is a field rather than a state.
+    fn look(&self) -> (u8, &'static str, Tone) {
+        match self.shown_block() {
+            Some(_) => (look(AgentState::Waiting).0, "blocked", Tone::Warn),
+            None => look(self.state),
+        }
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        match self.shown_block() {
+            Some(block) => Some(format!("{}: {}", block.by, brief(&block.paths))),
+            None => self.waiting_for.clone(),
+        }
+    }
+
     /// Describes what the agent is doing: the command it's running and for how long, and what it's working on.
     fn does(&self) -> String {
-        let command = self.status.as_ref().filter(|status| {
-            self.state == AgentState::Busy && matches!(Activity::from_status(status), Some(Activity::Running(_)))
-        });
+        let is_running = self.state == AgentState::Busy && matches!(self.activity(), Some(Activity::Running(_)));
+        let command = self.shown_status.as_ref().filter(|_| is_running);
         let runs = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
             ms if ms < 60_000 => command.clone(),
-            ms => format!("{command}, for {}", duration::format_short(ms)),
+            ms => format!("{command} for {}", duration::format_short(ms)),
         });
+
         match (runs, &self.doing) {
             (Some(runs), Some(doing)) => format!("{runs}: {doing}"),
             (Some(runs), None) => runs,
-            (None, doing) => doing.as_ref().or(self.status.as_ref()).cloned().unwrap_or_default(),
+            (None, doing) => doing
+                .as_ref()
+                .or(self.shown_status.as_ref())
+                .cloned()
+                .unwrap_or_default(),
         }
     }
 }
@@ -137,7 +185,7 @@ fn look(state: AgentState) -> (u8, &'static str, Tone) {
 
 /// Sorts agents so that the ones that need attention come first: hung, then waiting, then working.
 pub(crate) fn by_urgency(mut agents: Vec<AgentView>) -> Vec<AgentView> {
-    agents.sort_by_key(|agent| look(agent.state).0);
+    agents.sort_by_key(|agent| agent.look().0);
     agents
 }
 
@@ -147,7 +195,7 @@ const DEFAULT_ROLE: &str = "agent";
 /// Returns the number of agents in each state, as in `3: 1 waiting, 2 active`.
 pub(crate) fn totals(agents: &[AgentView]) -> String {
     let mut numbers = BTreeMap::new();
-    for (place, word, _) in agents.iter().map(|agent| look(agent.state)) {
+    for (place, word, _) in agents.iter().map(AgentView::look) {
         *numbers.entry((place, word)).or_insert(0) += 1;
     }
     let states: Vec<String> = numbers.iter().map(|((_, word), n)| format!("{n} {word}")).collect();
@@ -168,7 +216,7 @@ pub(crate) fn grid(agents: &[AgentView]) -> Grid {
     let first = directories.next();
     let is_one_place = directories.all(|other| Some(other) == first);
     for agent in agents {
-        let (_, state, tone) = look(agent.state);
+        let (_, state, tone) = agent.look();
         let cells = [
             agent.name.clone(),
             if agent.role == DEFAULT_ROLE {
@@ -178,26 +226,28 @@ pub(crate) fn grid(agents: &[AgentView]) -> Grid {
             },
             state.to_owned(),
             agent.does(),
-            agent.waiting_for.clone().unwrap_or_default(),
+            agent.waits_for().unwrap_or_default(),
             brief(&agent.locks),
             agent.place.clone().filter(|_| !is_one_place).unwrap_or_default(),
             ago(agent.last_heartbeat),
         ];
-        grid.row(tone, cells).about("agents show", &agent.name, state);
+        // Being blocked doesn't change what a person can do with an agent.
+        grid.row(tone, cells)
+            .about("agents show", &agent.name, look(agent.state).1);
     }
     grid
 }
 
 pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
-    let (_, state, _) = look(agent.state);
-    page.set_state(state);
+    let (_, state, _) = agent.look();
+    page.set_state(look(agent.state).1);
     let capabilities = (!agent.capabilities.is_empty()).then(|| agent.capabilities.join(", "));
     page.fields([
         ("name", Some(agent.name.clone())),
         ("id", Some(agent.id.clone())),
         ("role", Some(agent.role.clone())),
         ("state", Some(state.to_owned())),
-        ("status", agent.status.clone()),
+        ("status", agent.shown_status.clone()),
         ("doing", agent.doing.clone()),
         // These two are often the same, because `doing` falls back to `working_on`.
         (
@@ -212,6 +262,13 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
                 .map(|seconds| duration::format_short(seconds.saturating_add(1) * 1_000)),
         ),
         ("waits for", agent.waiting_for.clone()),
+        (
+            "blocked by",
+            agent
+                .blocked
+                .as_ref()
+                .map(|block| format!("{}, on {}", block.by, block.paths.join(", "))),
+        ),
         ("can", capabilities),
         ("locks", (!agent.locks.is_empty()).then(|| agent.locks.join(", "))),
         ("tasks", Some(agent.tasks.to_string())),

@@ -134,9 +134,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     body.lane = owner.owner.lane.clone();
     let (began, paths) = (Instant::now(), body.paths.clone());
     let PartialAcquire { outcome, skipped } = send_request(context, &owner, body, &args).await?;
-    let granted = check_outcome(context, &owner.owner.session, outcome)
-        .await?
-        .map_err(|refusal| explain_refusal(&refusal, &args))?;
+    let granted = match check_outcome(context, &owner.owner.session, outcome).await? {
+        Ok(granted) => granted,
+        Err(refusal) => {
+            refusal.record(context, &paths).await;
+            return Err(explain_refusal(&refusal, &args));
+        }
+    };
     let grant = GrantView::new(context, granted);
     // If a locked file doesn't exist, its path may have a typo.
     if grant.locks.iter().any(|lock| lock.is_new || lock.path.starts_with('@')) {

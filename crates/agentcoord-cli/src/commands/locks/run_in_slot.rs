@@ -2,10 +2,12 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::redact;
+use agentcoord::duration;
+use agentcoord::outcome::Outcome;
 use agentcoord_build_queue::variables::{SLOT, SLOT_TOKENS, format_tokens};
 use agentcoord_build_queue::{
     BuildQueue, BuildQueueError, HeldSlot, KeeperReply, KeptSlot, SLOT_PREFIX, SlotRequest, WatchedCommand,
@@ -19,6 +21,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::locks::guard::OnLoss;
+use crate::operations::outcomes::{record_outcome, record_slot_wait};
 use crate::output;
 use crate::process::{self, Signals};
 
@@ -53,7 +56,12 @@ enum Admission {
 pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) -> Result<Exit, CliError> {
     let queue = BuildQueue::new(context.settings());
     let mut signals = Signals::catch_forwarded()?;
-    let admission = wait_for_admission(context, &queued, &mut signals).await?;
+    let summary = summarize_command(queued.words);
+
+    let wait_started = Instant::now();
+    let admission = wait_for_admission(context, &queued, &mut signals).await;
+    record_slot_wait(context, &summary, wait_started.elapsed()).await;
+    let admission = admission?;
 
     let mut command = process::build_command(queued.words);
     command.current_dir(&context.settings().cwd);
@@ -74,15 +82,27 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
     };
     let stop = monitor_slot(queue, token, &queued);
 
+    let has_own_slot = matches!(admission, Admission::Kept(_));
     let tell_keeper = |pid| {
         if let Admission::Kept(slot) = admission
             && let Some(process) = agentcoord::process::of(pid)
         {
             // If the keeper is gone, the command has lost its slot, but that's no reason to stop it.
-            drop(slot.hold_for(&WatchedCommand::Process(process)));
+            drop(slot.hold_for(&WatchedCommand::Process(process), None));
         }
     };
-    Ok(process::supervise_with_pid(command, &mut signals, stop, tell_keeper).await)
+    let started = Instant::now();
+    let exit = process::supervise_with_pid(command, &mut signals, stop, tell_keeper).await;
+
+    // The keeper doesn't get this command's options, so it might record the build in a different workspace.
+    if has_own_slot {
+        let built = Outcome::Built {
+            command: summary,
+            millis: duration::millis(started.elapsed()),
+        };
+        record_outcome(context, built).await;
+    }
+    Ok(exit)
 }
 
 /// Warns if the slot is lost. It only resolves if the command should be stopped.

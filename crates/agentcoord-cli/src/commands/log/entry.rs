@@ -16,9 +16,23 @@ pub(super) struct Entry {
     pub(super) paths: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) commit: Option<String>,
+    /// How many refusals the entry stands for, if it's about one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) times: Option<u32>,
 }
 
 impl Entry {
+    pub(super) fn new(at: Stamp, by: String, what: String) -> Self {
+        Self {
+            at,
+            by,
+            what,
+            paths: Vec::new(),
+            commit: None,
+            times: None,
+        }
+    }
+
     pub(super) fn who(&self) -> &str {
         self.by.strip_prefix("human:").unwrap_or(shorten_principal(&self.by))
     }

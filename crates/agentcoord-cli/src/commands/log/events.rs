@@ -3,32 +3,32 @@
 use agentcoord::core::ids::Csn;
 use agentcoord::core::lock::{LockPath, LockRecord};
 use agentcoord::core::record::Event;
+use agentcoord::outcome::{LandingResult, Outcome, Record};
 use agentcoord_history::records::written_records;
 
 use super::entry::Entry;
+use super::folding::FoldedEntries;
+use super::query::Query;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events::{Description, EventFormatter};
+use crate::events::{Description, EventFormatter, affects_agent};
 use crate::output::Stamp;
+use crate::output::text::shorten_principal;
 
 /// How many events to read at a time.
 const PAGE: u64 = 1_000;
 
-/// Returns the events after `since`, newest first. These are the locks taken on `paths` or, if that's empty, every
-/// event that has a description.
+/// Returns the entries for the events that match the query, newest first.
 ///
 /// # Errors
 /// If the backend is unavailable.
-pub(super) async fn read(
-    context: &Context,
-    paths: &[LockPath],
-    since: Stamp,
-    limit: usize,
-) -> Result<Vec<Entry>, CliError> {
+pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>, CliError> {
     let store = context.store().await?;
-    let mut formatter = EventFormatter::new(context);
-    let (mut found, mut end): (Vec<Entry>, _) = (Vec::new(), store.state().await?.csn.0);
-    while end > 0 && found.len() < limit {
+    let mut formatter = EventFormatter::new(context).with_detail(query.detail);
+    let mut found = FoldedEntries::default();
+    let mut end = store.state().await?.csn.0;
+
+    while end > 0 && found.len() < query.limit {
         let begin = end.saturating_sub(PAGE);
         let mut events = store
             .events(Csn(begin), usize::try_from(PAGE).unwrap_or(usize::MAX))
@@ -39,53 +39,84 @@ pub(super) async fn read(
         let Some(first) = events.first().map(|event| event.at) else {
             break;
         };
+
+        // Events are described oldest first, because later ones rely on the names in earlier ones.
         let mut page = Vec::new();
-        for event in events.into_iter().filter(|event| event.at >= since.0) {
-            if !paths.is_empty() {
-                page.extend(edits(&event, paths));
-            } else if let Description {
-                actor: by,
-                sentence: Some(what),
-            } = formatter.describe(&event).await?
-            {
-                // The name has its own column.
-                let name = by.split_once(':').map_or(by.as_str(), |(_, name)| name);
-                let rest = what.strip_prefix(&by).or_else(|| what.strip_prefix(name));
-                let what = rest.map_or(what.clone(), |rest| rest.trim_start_matches([':', ' ']).to_owned());
-                page.push(Entry {
-                    at: Stamp(event.at),
-                    by,
-                    what,
-                    paths: Vec::new(),
-                    commit: None,
-                });
-            }
+        for event in events.iter().filter(|event| event.at >= query.since.0) {
+            let entries = if query.paths.is_empty() {
+                Vec::from_iter(to_entry(event, formatter.describe(event).await?))
+            } else {
+                find_file_entries(&mut formatter, event, &query.paths).await?
+            };
+
+            let is_wanted = |entry: &Entry| {
+                query.includes_author(entry) || query.agent.as_ref().is_some_and(|name| affects_agent(event, name))
+            };
+            page.extend(entries.into_iter().filter(is_wanted).map(|entry| (event, entry)));
         }
-        found.extend(page.into_iter().rev());
-        if first < since.0 {
+        for (event, entry) in page.into_iter().rev() {
+            found.push_older(event, entry);
+        }
+
+        if first < query.since.0 {
             break;
         }
         end = begin;
     }
-    found.truncate(limit);
-    Ok(found)
+
+    let mut entries = found.into_entries();
+    entries.truncate(query.limit);
+    Ok(entries)
+}
+
+fn to_entry(event: &Event, Description { actor, sentence }: Description) -> Option<Entry> {
+    let sentence = sentence?;
+
+    // The name has its own column.
+    let without_name = sentence
+        .strip_prefix(shorten_principal(&actor))
+        .and_then(|rest| rest.strip_prefix(": ").or_else(|| rest.strip_prefix(' ')));
+    let what = without_name.unwrap_or(&sentence).to_owned();
+
+    Some(Entry::new(Stamp(event.at), actor, what))
+}
+
+/// Returns an entry for each lock, refusal and merge conflict on the `wanted` paths.
+async fn find_file_entries(
+    formatter: &mut EventFormatter<'_>,
+    event: &Event,
+    wanted: &[LockPath],
+) -> Result<Vec<Entry>, CliError> {
+    let contested = match Record::from_event(event).map(|record| record.outcome) {
+        Some(Outcome::Refused(refusal)) => refusal.paths,
+        Some(Outcome::LandingFinished {
+            result: LandingResult::Conflict { paths },
+            ..
+        }) => paths,
+        _ => return Ok(find_edits(event, wanted)),
+    };
+
+    // A name that isn't a valid path can't have been asked for.
+    let contested: Vec<LockPath> = contested.iter().filter_map(|path| LockPath::parse(path).ok()).collect();
+    let paths = select_paths(&contested, wanted);
+    if paths.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let entry = to_entry(event, formatter.describe(event).await?);
+    Ok(Vec::from_iter(entry.map(|entry| Entry { paths, ..entry })))
 }
 
 /// Returns an entry for each lock that an event granted on the `wanted` paths.
-fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
+fn find_edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
     if !matches!(event.verb.as_str(), "lock/acquire" | "lock/confirm") {
         return Vec::new();
     }
+
     let granted = written_records::<LockRecord>(event)
         .map(|lock| lock.record)
         .filter(|lock| lock.offer.is_none());
-    let entry = |lock: LockRecord| {
-        let paths: Vec<String> = lock
-            .paths
-            .iter()
-            .filter(|path| wanted.iter().any(|wanted| wanted.overlaps(path)))
-            .map(ToString::to_string)
-            .collect();
+    let to_entry = |lock: LockRecord| {
         // Locks that are tied to a checkout come from a coding agent's hooks, which take them on each edit.
         let verb = if lock.checkout.is_some() {
             "started editing"
@@ -93,14 +124,19 @@ fn edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
             "locked"
         };
         let why = lock.intent.map(|why| format!(": {why}")).unwrap_or_default();
-        let (at, by, what) = (Stamp(event.at), format!("agent:{}", lock.name), format!("{verb}{why}"));
-        (!paths.is_empty()).then_some(Entry {
-            at,
-            by,
-            what,
-            paths,
-            commit: None,
-        })
+
+        Entry {
+            paths: select_paths(&lock.paths, wanted),
+            ..Entry::new(Stamp(event.at), format!("agent:{}", lock.name), format!("{verb}{why}"))
+        }
     };
-    granted.filter_map(entry).collect()
+    granted.map(to_entry).filter(|entry| !entry.paths.is_empty()).collect()
+}
+
+fn select_paths(paths: &[LockPath], wanted: &[LockPath]) -> Vec<String> {
+    paths
+        .iter()
+        .filter(|path| wanted.iter().any(|wanted| wanted.overlaps(path)))
+        .map(ToString::to_string)
+        .collect()
 }

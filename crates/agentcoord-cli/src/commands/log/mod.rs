@@ -3,30 +3,41 @@
 mod commits;
 mod entry;
 mod events;
+mod folding;
+mod query;
 
 use serde::Serialize;
 
 use self::entry::Entry;
+use self::query::Query;
 use crate::clock::moment;
 use crate::context::Context;
+use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
+use crate::events::Detail;
 use crate::operations::locks::suggest::warn_about_typos;
 use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 
-/// Which files, and since when.
+/// Which files, which agent, and since when.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The log keeps the workspace's last 100,000 events. Commits come from the current branch, and those \
         made by an agent on this machine are credited to that agent. To credit agents in other clones too, set \
-        `commit.trailer`, which names the agent in the commit message."
+        `commit.trailer`, which names the agent in the commit message. With --agent, the log shows what that \
+        agent did and what happened to it."
 )]
 pub(crate) struct Args {
-    /// Show which agents and commits changed these files or directories [default: show all activity]
+    /// Show the edits, commits, refusals and conflicts on these files or directories [default: show all activity]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
     /// Only show activity since a time, such as yesterday, or within a duration, such as 2h
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::past, allow_hyphen_values = true)]
     since: Option<Stamp>,
+    #[command(flatten)]
+    agent: AgentFilter,
+    /// Also show internal locks, helper sessions and renewals
+    #[arg(long)]
+    all: bool,
     /// Maximum number of entries to show
     #[arg(short = 'n', long, value_name = "N", default_value = "50")]
     limit: usize,
@@ -73,14 +84,21 @@ impl Render for View {
 /// # Errors
 /// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let paths = context.lock_paths(&args.paths)?;
-    let since = args.since.unwrap_or(Stamp(0));
-    let mut items = events::read(context, &paths, since, args.limit).await?;
-    if !paths.is_empty() {
-        items.extend(commits::read(context, &paths, since, args.limit)?);
+    let query = Query {
+        paths: context.lock_paths(&args.paths)?,
+        agent: args.agent.agent(context).await?,
+        since: args.since.unwrap_or(Stamp(0)),
+        limit: args.limit,
+        detail: Detail::from_flag(args.all),
+    };
+
+    let mut items = events::read(context, &query).await?;
+    if !query.paths.is_empty() {
+        items.extend(commits::read(context, &query)?);
         items.sort_by_key(|entry| std::cmp::Reverse(entry.at));
-        items.truncate(args.limit);
+        items.truncate(query.limit);
     }
+
     if items.is_empty() {
         warn_about_typos(context, &args.paths).await?;
     }

@@ -18,6 +18,7 @@ use serde_json::json;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::outcomes::record_lock_refusal;
 use crate::output::{Stamp, ago};
 
 /// Agent roles, by agent ID.
@@ -177,6 +178,15 @@ pub(crate) async fn check_outcome(
 }
 
 impl Refusal {
+    /// Adds the refusal of a request for `wanted` to the event log.
+    pub(crate) async fn record(&self, context: &Context, wanted: &[LockPath]) {
+        let conflicts = match self {
+            Self::Contended { conflicts, .. } => conflicts.as_slice(),
+            Self::Deadlock(_) | Self::TimedOut => &[],
+        };
+        record_lock_refusal(context, wanted, conflicts).await;
+    }
+
     /// Builds the error. `arguments` are the paths as the user typed them, so that the suggested commands work in the
     /// same directory.
     pub(crate) fn to_error(&self, arguments: &[String]) -> CliError {

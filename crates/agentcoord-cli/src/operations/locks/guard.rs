@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use agentcoord::core::lock::{AcquireLock, Grant, LockMode, ReleaseLock};
+use agentcoord::core::lock::{AcquireLock, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing, duration};
 use agentcoord_build_queue::BuildQueue;
@@ -17,6 +17,7 @@ use super::conflicts::{Refusal, check_outcome, describe_blockers};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::outcomes::record_lock_refusal;
 use crate::operations::session::close_session;
 use crate::output;
 use crate::process::{self, Signals};
@@ -141,15 +142,19 @@ async fn acquire_lock(
     let wait = release_committed_during(context, &paths, connection.acquire(&actor, body));
     let outcome = context.interruptible(&blockers, request.max_wait, wait).await?;
 
-    check_outcome(context, session, outcome).await?.map_err(|refusal| {
-        let error = refusal.to_error(&request.paths);
-        match refusal {
-            Refusal::Deadlock(_) => error,
-            Refusal::Contended { .. } | Refusal::TimedOut => CliError {
-                exit: request.conflict_exit,
-                ..error
-            },
-        }
+    let refusal = match check_outcome(context, session, outcome).await? {
+        Ok(grant) => return Ok(grant),
+        Err(refusal) => refusal,
+    };
+    refusal.record(context, &paths).await;
+
+    let error = refusal.to_error(&request.paths);
+    Err(match refusal {
+        Refusal::Deadlock(_) => error,
+        Refusal::Contended { .. } | Refusal::TimedOut => CliError {
+            exit: request.conflict_exit,
+            ..error
+        },
     })
 }
 
@@ -178,13 +183,12 @@ async fn acquire_permit(
         return Ok(permit);
     }
 
-    let holders: Vec<String> = semaphore
-        .holders()
-        .await?
-        .into_iter()
-        .map(|(_, lock)| lock.name.clone())
-        .collect();
-    let message = format!("all {name} slots are in use by {}", holders.join(", "));
+    let holders = semaphore.holders().await?;
+    let slots: Vec<LockPath> = holders.iter().flat_map(|(_, lock)| lock.paths.clone()).collect();
+    record_lock_refusal(context, &slots, &[]).await;
+
+    let names: Vec<&str> = holders.iter().map(|(_, lock)| lock.name.as_str()).collect();
+    let message = format!("all {name} slots are in use by {}", names.join(", "));
     Err(CliError::new(request.conflict_exit, "LOCK_HELD", message).retryable())
 }
 

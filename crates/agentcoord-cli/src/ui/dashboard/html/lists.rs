@@ -30,7 +30,10 @@ const TASK_STATES: [&str; 9] = [
 pub(in crate::ui::dashboard) fn render_agents(grid: &Grid, mut rows: Vec<&Row>, max_rows: usize) -> Markup {
     let state_column = column_index(grid, "STATE");
 
-    rows.sort_by_key(|row| rank(&AGENT_STATES, &row.cells[state_column]));
+    rows.sort_by_key(|row| match row.cells[state_column].as_str() {
+        "blocked" => rank(&AGENT_STATES, "waiting"),
+        state => rank(&AGENT_STATES, state),
+    });
     rows.truncate(max_rows);
     render_table(grid, &rows)
 }

@@ -1,0 +1,26 @@
+//! Which part of the log to show.
+
+use agentcoord::core::lock::LockPath;
+
+use super::entry::Entry;
+use crate::events::Detail;
+use crate::output::Stamp;
+
+#[derive(Debug)]
+pub(super) struct Query {
+    /// If this is empty, all activity is shown.
+    pub(super) paths: Vec<LockPath>,
+    /// An agent's name, or a person as `human:NAME`.
+    pub(super) agent: Option<String>,
+    pub(super) since: Stamp,
+    pub(super) limit: usize,
+    pub(super) detail: Detail,
+}
+
+impl Query {
+    pub(super) fn includes_author(&self, entry: &Entry) -> bool {
+        self.agent
+            .as_deref()
+            .is_none_or(|name| entry.by == name || entry.by.strip_prefix("agent:") == Some(name))
+    }
+}

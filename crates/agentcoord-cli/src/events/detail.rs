@@ -1,0 +1,38 @@
+//! Tells AgentCoord's own bookkeeping apart from what agents and people did.
+
+use agentcoord::core::agent::SessionKind;
+use agentcoord::core::lock::LockPath;
+use agentcoord::core::record::SessionRecord;
+use agentcoord_history::is_internal_lock;
+
+/// The role of the session that a command opens for itself when no agent runs it.
+const COMMAND_ROLE: &str = "command";
+
+/// How much of the event log is described.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// What agents and people did.
+    #[default]
+    Normal,
+    /// Also internal locks, helper sessions, renewals and read receipts.
+    All,
+}
+
+impl Detail {
+    /// Interprets a command's `--all` flag.
+    pub(crate) fn from_flag(all: bool) -> Self {
+        if all { Self::All } else { Self::Normal }
+    }
+
+    pub(super) fn shows_lock(self, paths: &[LockPath]) -> bool {
+        self == Self::All || !paths.iter().all(|path| is_internal_lock(path.as_str()))
+    }
+
+    /// Commands such as `land` open a session of their own, whose end says nothing about the agent that ran them.
+    pub(super) fn shows_session(self, session: &SessionRecord) -> bool {
+        let is_helper = session.kind == SessionKind::Process
+            && (session.parent.is_some() || session.role.as_deref() == Some(COMMAND_ROLE));
+
+        self == Self::All || !is_helper
+    }
+}

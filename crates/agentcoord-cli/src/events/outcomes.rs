@@ -1,0 +1,166 @@
+//! Describes recorded outcomes: refusals, landings, checks, builds and waits.
+
+use std::fmt;
+
+use agentcoord::core::history::StoredOutcome;
+use agentcoord::core::limits::OUTCOME_REPEATS;
+use agentcoord::core::record::Event;
+use agentcoord::duration::format_short;
+use agentcoord::outcome::{Landing, LandingResult, Outcome, Refusal};
+
+/// How many characters of a commit ID are shown.
+const SHORT_COMMIT_CHARS: usize = 7;
+
+/// How many times a refusal has happened. It's displayed as a suffix for the sentence, which is empty for a single time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Repeats {
+    pub(crate) count: u32,
+    /// Whether there may have been more, because the event log stopped counting.
+    pub(crate) is_capped: bool,
+}
+
+impl Repeats {
+    /// Reads how many times in a row the event's outcome had happened by then.
+    pub(crate) fn from_event(event: &Event) -> Self {
+        let count = StoredOutcome::from_event(event).map_or(1, |stored| stored.count);
+        Self {
+            count,
+            is_capped: count >= OUTCOME_REPEATS,
+        }
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        self.count = self.count.saturating_add(other.count);
+        self.is_capped |= other.is_capped;
+    }
+}
+
+impl fmt::Display for Repeats {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.count, self.is_capped) {
+            (count, true) => write!(f, " ({count}+ times)"),
+            (0 | 1, false) => Ok(()),
+            (count, false) => write!(f, " ({count} times)"),
+        }
+    }
+}
+
+/// Describes what happened to `who`. The text may be untrusted, so callers must escape it.
+pub(super) fn describe_outcome(who: &str, outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::Refused(refusal) => format!("{who} {}", describe_refusal(refusal)),
+        Outcome::LandingStarted(Landing { branch, target, .. }) => format!("{who} queued {branch} to land on {target}"),
+        Outcome::LandingFinished { landing, result, .. } => format!("{who} {}", describe_landing(landing, result)),
+        Outcome::Checked { failure: None, millis } => format!("{who}: check passed in {}", format_duration(*millis)),
+        Outcome::Checked {
+            failure: Some(reason), ..
+        } => format!("{who}: check failed: {reason}"),
+        Outcome::Built { command, millis } => {
+            format!("{who} ran `{command}` in a build slot for {}", format_duration(*millis))
+        }
+        Outcome::WaitedForSlot { command, millis } => {
+            format!(
+                "{who} waited {} for a build slot to run `{command}`",
+                format_duration(*millis)
+            )
+        }
+        Outcome::WaitedForLanding { branch, millis } => {
+            format!(
+                "{who} waited {} for {branch} in the merge queue",
+                format_duration(*millis)
+            )
+        }
+    }
+}
+
+fn describe_refusal(refusal: &Refusal) -> String {
+    let command = refusal
+        .command
+        .as_ref()
+        .map(|command| format!(" from running `{command}`"));
+    let paths = (!refusal.paths.is_empty()).then(|| format!(" on {}", refusal.paths.join(", ")));
+
+    format!(
+        "was blocked{}{} by {}",
+        command.unwrap_or_default(),
+        paths.unwrap_or_default(),
+        refusal.holder
+    )
+}
+
+fn describe_landing(Landing { branch, target, .. }: &Landing, result: &LandingResult) -> String {
+    let problem = match result {
+        LandingResult::Landed { commit } => {
+            let short_id = commit.get(..SHORT_COMMIT_CHARS).unwrap_or(commit);
+            return format!("landed {branch} on {target} as {short_id}");
+        }
+        LandingResult::Withdrawn { reason } => return format!("withdrew {branch} from the merge queue: {reason}"),
+        LandingResult::Conflict { paths } if paths.is_empty() => "merge conflict".to_owned(),
+        LandingResult::Conflict { paths } => format!("conflict in {}", paths.join(", ")),
+        LandingResult::CheckFailed { reason } => format!("check failed: {reason}"),
+        LandingResult::Error { reason } => reason.clone(),
+    };
+    format!("couldn't land {branch} on {target}: {problem}")
+}
+
+fn format_duration(millis: u64) -> String {
+    if millis < 1_000 {
+        return format!("{millis}ms");
+    }
+    format_short(millis)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_step_of_a_landing_has_a_sentence() {
+        let landing = Landing {
+            branch: "search".to_owned(),
+            target: "main".to_owned(),
+            task: None,
+        };
+        let finished = |result| Outcome::LandingFinished {
+            landing: landing.clone(),
+            result,
+            millis: 0,
+        };
+        let reason = || "why".to_owned();
+        let commit = "de32e44f00d".to_owned();
+        let paths = vec!["a.py".to_owned(), "b.py".to_owned()];
+        let waited = Outcome::WaitedForLanding {
+            branch: "search".to_owned(),
+            millis: 12_500,
+        };
+
+        let outcomes = [
+            Outcome::LandingStarted(landing.clone()),
+            waited,
+            finished(LandingResult::Landed { commit }),
+            finished(LandingResult::Conflict { paths }),
+            finished(LandingResult::CheckFailed { reason: reason() }),
+            finished(LandingResult::Withdrawn { reason: reason() }),
+            finished(LandingResult::Error { reason: reason() }),
+        ];
+        assert_eq!(
+            outcomes.map(|outcome| describe_outcome("ann", &outcome)),
+            [
+                "ann queued search to land on main",
+                "ann waited 12s for search in the merge queue",
+                "ann landed search on main as de32e44",
+                "ann couldn't land search on main: conflict in a.py, b.py",
+                "ann couldn't land search on main: check failed: why",
+                "ann withdrew search from the merge queue: why",
+                "ann couldn't land search on main: why",
+            ]
+        );
+    }
+
+    #[test]
+    fn repeats_are_only_mentioned_from_the_second_time() {
+        let shown =
+            [(1, false), (4, false), (20, true)].map(|(count, is_capped)| Repeats { count, is_capped }.to_string());
+        assert_eq!(shown, ["", " (4 times)", " (20+ times)"]);
+    }
+}

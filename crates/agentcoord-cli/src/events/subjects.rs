@@ -1,0 +1,71 @@
+//! Works out which tasks and agents an event is about.
+//!
+//! An event also has every other record that its step touched, such as dependent tasks and sessions whose heartbeat was
+//! due for a check, in no useful order.
+
+use agentcoord::core::lock::RevokeLock;
+use agentcoord::core::op::Actor;
+use agentcoord::core::record::{ApprovalRecord, Event, LockRecord, MessageRecord, SessionRecord, TaskRecord};
+use agentcoord::core::table::Keyed;
+use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
+use agentcoord::outcome::{Outcome, Record};
+use agentcoord_history::records::{reply, written_records};
+
+/// Finds the tasks that a request was about. Only its reply tells them apart from the others.
+pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRecord>> {
+    let keys = match verb {
+        "create" => reply::<CreateTasks>(event).map(|created| {
+            let new_tasks = created.items.into_iter().filter(|task| !task.duplicate);
+            new_tasks.map(|task| task.key).collect()
+        }),
+        "claim" | "confirm" => match reply::<ClaimTask>(event) {
+            Some(Claim::Claimed(claim)) => Some(vec![claim.key]),
+            _ => None,
+        },
+        "withdraw" => reply::<WithdrawTask>(event).map(|withdrawn| Vec::from_iter(withdrawn.key)),
+        // The other verbs with a description all have the same reply.
+        _ => reply::<CancelTask>(event).map(|changed| vec![changed.key]),
+    };
+
+    let keys = keys.unwrap_or_default();
+    written_records(event).filter(|task| keys.contains(&task.key)).collect()
+}
+
+/// Finds the session that an `agent/…` request was about.
+pub(super) fn find_subject_session(event: &Event, verb: &str) -> Option<Keyed<SessionRecord>> {
+    let is_subject = |session: &Keyed<SessionRecord>| match (verb, &event.actor) {
+        ("register", _) => session.started_at == event.at,
+        ("evict", _) => session.ended_at.is_some(),
+        (_, Actor::Session(id)) => session.key == id.as_str(),
+        _ => false,
+    };
+
+    // If none stands out, this takes the first.
+    written_records(event).min_by_key(|session| !is_subject(session))
+}
+
+/// Whether an event happened to the agent called `name`, whoever caused it.
+pub(crate) fn affects_agent(event: &Event, name: &str) -> bool {
+    let (noun, verb) = event.verb.split_once('/').unwrap_or_default();
+    let is_agent = |principal: &str| principal.strip_prefix("agent:") == Some(name);
+    let is_own_task = |task: &Keyed<TaskRecord>| task.name.as_deref() == Some(name);
+
+    let is_target = match (noun, verb) {
+        ("agent", _) => find_subject_session(event, verb).is_some_and(|session| session.name == name),
+        ("lock", "revoke") => {
+            reply::<RevokeLock>(event).is_some_and(|revoked| revoked.grants.iter().any(|grant| grant.name == name))
+        }
+        ("task", _) => find_subject_tasks(event, verb).iter().any(is_own_task),
+        ("board", _) => {
+            written_records::<MessageRecord>(event).any(|message| message.to.iter().flatten().any(|to| is_agent(to)))
+        }
+        ("approval", _) => written_records::<ApprovalRecord>(event).any(|approval| is_agent(&approval.requested_by)),
+        _ => Record::from_event(event)
+            .is_some_and(|record| matches!(record.outcome, Outcome::Refused(refusal) if refusal.holder == name)),
+    };
+
+    is_target
+        || written_records::<SessionRecord>(event).any(|session| session.name == name && session.ended_at.is_some())
+        || written_records::<LockRecord>(event).any(|lock| lock.name == name && lock.offer.is_some())
+        || written_records::<TaskRecord>(event).any(|task| is_own_task(&task) && task.offer.is_some())
+}

@@ -1,0 +1,163 @@
+//! Finds the agents that are blocked: they were refused a file, the lock is still in the way, and they haven't moved on.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentcoord::Store;
+use agentcoord::attention::Need;
+use agentcoord::core::agent::{Agent, AgentState, SessionKind};
+use agentcoord::core::boxed;
+use agentcoord::core::ids::Csn;
+use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::core::record::{Event, LockRecord, SessionRecord, TaskRecord};
+use agentcoord::core::store::Backend;
+use agentcoord::outcome::{self, Outcome, Record, Refusal};
+use agentcoord_history::is_internal_lock;
+use agentcoord_history::records::written_records;
+use serde::Serialize;
+
+use crate::error::CliError;
+use crate::output::Stamp;
+use crate::output::needs::NeedView;
+use crate::output::text::brief;
+
+/// How many events are searched for work that an agent has both started and finished since it was refused. That leaves
+/// no trace in the current state. The limit keeps a live view cheap in a busy workspace.
+const RECENT_EVENTS: usize = 500;
+
+/// What an agent is blocked on.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Block {
+    /// The name of the agent that holds the lock.
+    pub(crate) by: String,
+    pub(crate) paths: Vec<String>,
+    /// When it was last refused.
+    refused_at: Stamp,
+    /// Whether it has joined the queue for a lock, and so already counts as waiting.
+    #[serde(skip)]
+    pub(crate) is_queued: bool,
+}
+
+impl Block {
+    /// Describes the block, as in `blocked on auth.py by raven`.
+    pub(crate) fn describe(&self) -> String {
+        format!("blocked on {} by {}", brief(&self.paths), self.by)
+    }
+}
+
+/// Blocks, by the name of the blocked agent.
+pub(crate) type Blocks = BTreeMap<String, Block>;
+
+/// Finds the blocked agents in a list of all live ones. This reads nothing unless one of them could be blocking another.
+pub(crate) async fn find_blocks(store: &Store, agents: &[Agent]) -> Result<Blocks, CliError> {
+    let holder_count = agents.iter().filter(|agent| !agent.locks.is_empty()).count();
+    let could_be_blocked = |agent: &&Agent| {
+        let other_holders = holder_count - usize::from(!agent.locks.is_empty());
+        agent.state != AgentState::Gone && other_holders > 0
+    };
+
+    let names: Vec<&str> = agents
+        .iter()
+        .filter(could_be_blocked)
+        .map(|agent| agent.name.as_str())
+        .collect();
+    read_blocks(store, &names).await
+}
+
+/// Finds out whether one agent is blocked.
+pub(crate) async fn find_block(store: &Store, name: &str) -> Result<Option<Block>, CliError> {
+    Ok(read_blocks(store, &[name]).await?.remove(name))
+}
+
+/// Describes what needs a person. An item about an agent also says who it's blocking, and what it's blocked on.
+pub(crate) fn view_needs(needs: &[Need], blocks: &Blocks) -> Vec<NeedView> {
+    let view = |need: &Need| {
+        let blocked = blocks.iter().filter(|(_, block)| block.by == need.id);
+        let blocked_agents = blocked.map(|(name, _)| name.clone()).collect();
+
+        NeedView::with_blocks(need, blocked_agents, blocks.get(&need.id).map(Block::describe))
+    };
+    needs.iter().map(view).collect()
+}
+
+#[boxed]
+async fn read_blocks(store: &Store, names: &[&str]) -> Result<Blocks, CliError> {
+    let mut blocks = Blocks::new();
+    if names.is_empty() {
+        return Ok(blocks);
+    }
+
+    let principals: Vec<String> = names.iter().map(|name| format!("agent:{name}")).collect();
+    let refusals = outcome::latest_refusals(store, &principals).await?;
+    if refusals.iter().flatten().all(|(refusal, _)| refusal.lock.is_none()) {
+        return Ok(blocks);
+    }
+
+    let (paths, state) = tokio::try_join!(biased; store.locks().list(), store.state())?;
+    let waiters = paths.iter().flat_map(|(_, state)| &state.waiters);
+    let queued: BTreeSet<String> = waiters.map(|waiter| waiter.name.clone()).collect();
+    let holders = paths.into_iter().flat_map(|(_, state)| state.holders);
+    let locks: BTreeMap<_, Lock> = holders.map(|lock| (lock.number, lock)).collect();
+
+    for (name, latest) in names.iter().zip(refusals) {
+        let Some((refusal, logged_at)) = latest else { continue };
+        let Some(lock) = refusal.lock.and_then(|number| locks.get(&number)) else {
+            continue;
+        };
+
+        let refused_at = state.clock.wall_at(logged_at);
+        let has_newer_lock = locks
+            .values()
+            .any(|lock| is_work_of(lock, name) && lock.since > refused_at);
+        let paths = paths_still_locked(&refusal, lock);
+
+        if !has_newer_lock && !paths.is_empty() {
+            let block = Block {
+                by: refusal.holder,
+                paths,
+                refused_at: Stamp(refused_at),
+                is_queued: queued.contains(*name),
+            };
+            blocks.insert((*name).to_owned(), block);
+        }
+    }
+
+    if !blocks.is_empty() {
+        let start = Csn(state.csn.0.saturating_sub(RECENT_EVENTS as u64));
+        let events = store.events(start, RECENT_EVENTS).await?;
+        blocks.retain(|name, _| !has_moved_on(name, &events));
+    }
+    Ok(blocks)
+}
+
+fn paths_still_locked(refusal: &Refusal, lock: &Lock) -> Vec<String> {
+    let is_locked =
+        |path: &&String| LockPath::parse(path).is_ok_and(|path| lock.paths.iter().any(|held| held.overlaps(&path)));
+    refusal.paths.iter().filter(is_locked).cloned().collect()
+}
+
+/// Whether a lock is one that the agent called `name` took for its work.
+fn is_work_of(lock: &LockRecord, name: &str) -> bool {
+    lock.name == name && !lock.paths.iter().all(|path| is_internal_lock(path.as_str()))
+}
+
+/// Whether, since its last refusal, the agent has taken a lock, claimed or finished a task, or left.
+fn has_moved_on(name: &str, events: &[Event]) -> bool {
+    let is_own_refusal = |event: &Event| {
+        Record::from_event(event).is_some_and(|record| {
+            matches!(record.outcome, Outcome::Refused(_)) && record.who.strip_prefix("agent:") == Some(name)
+        })
+    };
+    let mut since_refusal = events.iter().rev().take_while(|event| !is_own_refusal(event));
+
+    since_refusal.any(|event| {
+        let now = Some(event.at);
+        let took_lock =
+            written_records::<LockRecord>(event).any(|lock| is_work_of(&lock, name) && lock.since == event.at);
+        let changed_task = written_records::<TaskRecord>(event)
+            .any(|task| task.name.as_deref() == Some(name) && (task.claimed_at == now || task.completed_at == now));
+        let left = written_records::<SessionRecord>(event)
+            .any(|session| session.name == name && session.kind == SessionKind::Shell && session.ended_at.is_some());
+
+        took_lock || changed_task || left
+    })
+}
