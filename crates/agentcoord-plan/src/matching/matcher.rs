@@ -32,6 +32,7 @@ pub(super) fn match_by_text(
         candidates: candidates.into_iter().map(Some).collect(),
     };
 
+    matcher.match_open_twins();
     matcher.match_unchanged_items();
     matcher.match_edited_descriptions();
     let unmatched = matcher.unmatched_indices();
@@ -72,6 +73,23 @@ struct TaskMatcher<'a> {
 }
 
 impl TaskMatcher<'_> {
+    /// If identical items outnumber their tasks, the open ones get the unfinished tasks. A ticked one may never have had
+    /// a task, or its task may have been pruned, and giving it another's would complete that.
+    fn match_open_twins(&mut self) {
+        let mut surplus: BTreeMap<String, isize> = BTreeMap::new();
+        for index in self.unmatched_indices() {
+            *surplus.entry(hash_text(&self.items[index])).or_default() += 1;
+        }
+        for task in self.candidates.iter().flatten() {
+            *surplus.entry(task.fingerprint.text_hash.clone()).or_default() -= 1;
+        }
+
+        self.match_by_key(
+            |item| Some(hash_text(item)).filter(|hash| item.is_open() && surplus[hash] > 0),
+            |task| (!task.record.status.is_final()).then(|| task.fingerprint.text_hash.clone()),
+        );
+    }
+
     fn match_unchanged_items(&mut self) {
         self.match_by_key(
             |item| Some(hash_text(item)),
@@ -226,6 +244,8 @@ mod tests {
         let cases = [
             ("[ ] Read\n[ ] Write", "[ ] Write\n[ ] Deploy it\n[ ] Read", "1-0"),
             ("[ ] Test\n[ ] Test", "[ ] Test\n[ ] Test\n[ ] Test", "01-"),
+            ("[ ] Test\n[ ] Test", "[x] Test\n[ ] Test", "01"),
+            ("[ ] Test", "[x] Test\n[ ] Test", "-0"),
             ("[ ] Read", "[ ] Read\n  Use serde.", "0"),
             ("# A\n[ ] Read", "# B\n[ ] Read\n  Use serde.", "0"),
             ("[ ] Add a reader\n[ ] Add a writer", "[ ] Add the writer", "1"),
