@@ -24,6 +24,7 @@ use crate::commands::{
 };
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::tasks::titles::add_titles;
 #[cfg(feature = "serve")]
 use crate::ui::dashboard;
 #[cfg(feature = "notify")]
@@ -129,6 +130,16 @@ impl Command {
         !self.standalone() && !matches!(self, Self::LandWorker(_) | Self::TurnKeeper(_))
     }
 
+    /// Runs the command. If it fails because of a task, the error gets that task's title.
+    pub(crate) fn execute(self, context: &Context) -> Running<'_> {
+        Box::pin(async move {
+            match self.run(context).await {
+                Ok(answer) => Ok(answer),
+                Err(error) => Err(add_titles(context, error).await),
+            }
+        })
+    }
+
     /// Returns true for commands that work without a workspace.
     pub(crate) fn standalone(&self) -> bool {
         matches!(
@@ -148,5 +159,5 @@ fn dispatch<'a>(context: &'a Context, words: &[String]) -> Result<Running<'a>, C
         .and_then(|matches| Command::from_arg_matches(&matches))
         .map_err(|error| CliError::usage(&error))?;
 
-    Ok(command.run(context))
+    Ok(command.execute(context))
 }

@@ -99,7 +99,7 @@ fn answer(cli: Cli) -> Exit {
 #[boxed(?Send)]
 async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let has_reader = cli.command.has_reader();
-    let answer = cli.command.run(context).await?;
+    let answer = cli.command.execute(context).await?;
     let meta = context.meta().await;
     let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.form());
     // Messages are only marked as read once they've been printed.

@@ -62,8 +62,9 @@ impl From<CallerError> for CliError {
             } => Self::new(Exit::Refused, "NAME_TAKEN", message)
                 .details(json!({"agent": agent_id}))
                 .next("use a free name", run_as(&free_name, "...")),
-            CallerError::OwnerSessionEnded(_) | CallerError::OwnerClaimEnded(_) => {
-                Self::new(Exit::Stale, "STALE", message).next("to act as the agent itself", format!("unset {OWNER}"))
+            CallerError::OwnerSessionEnded(_) => stale_owner_error(message),
+            CallerError::OwnerClaimEnded(task) => {
+                stale_owner_error(message).details(json!({"noun": Noun::Task, "id": task}))
             }
             CallerError::WouldDeadlock { .. } => {
                 Self::new(Exit::Held, "DEADLOCK", message).next("to use that command's lock", "leave out --as")
@@ -77,4 +78,8 @@ impl From<CallerError> for CliError {
             CallerError::Backend(error) => error.into(),
         }
     }
+}
+
+fn stale_owner_error(message: String) -> CliError {
+    CliError::new(Exit::Stale, "STALE", message).next("to act as the agent itself", format!("unset {OWNER}"))
 }

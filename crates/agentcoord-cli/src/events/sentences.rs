@@ -79,8 +79,9 @@ fn describe_side_effects(event: &Event, detail: Detail) -> Vec<String> {
     }
     for task in written_records::<TaskRecord>(event).filter(|task| task.offer.is_some()) {
         effects.push(format!(
-            "{} was offered to {}",
+            "{} {} was offered to {}",
             task.key,
+            task.title,
             task.name.as_deref().unwrap_or_default()
         ));
     }

@@ -1,7 +1,7 @@
 //! Formats counts, short lists and errors for people.
 
 use agentcoord::activity::Activity;
-use agentcoord::escape::escape_line;
+use agentcoord::escape::{escape_line, quote_excerpt};
 
 use crate::error::CliError;
 
@@ -20,6 +20,11 @@ pub(crate) fn count(number: impl Into<i128>, noun: &str) -> String {
         (_, None) if noun.ends_with('s') => format!("{number} {noun}es"),
         (_, None) => format!("{number} {noun}s"),
     }
+}
+
+/// Names a task within a sentence, as in `3fa85f64 "Fix the login"`. An ID alone means nothing to the reader.
+pub(crate) fn task_label(id: &str, title: &str) -> String {
+    format!("{id} {}", quote_excerpt(title))
 }
 
 /// Shortens `agent:NAME` to the name, unless the agent has chosen one that would then pass for a person's.

@@ -151,7 +151,7 @@ fn answer_that_cannot_be_written_names_what_is_held_and_how_to_give_it_back() {
     let locked = "however, a.rs, b c.rs are locked".to_owned();
     let cases = [
         (&["locks", "acquire", "a.rs", "b c.rs"][..], locked),
-        (&["tasks", "claim"], format!("however, {id} (build it) is claimed")),
+        (&["tasks", "claim"], format!("however, {id} \"build it\" is claimed")),
     ];
     for (words, fact) in cases {
         let full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());

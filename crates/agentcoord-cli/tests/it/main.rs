@@ -60,6 +60,7 @@ mod setup;
 mod signatures;
 mod store;
 mod task_results;
+mod task_titles;
 mod tasks;
 mod terminal;
 mod top;

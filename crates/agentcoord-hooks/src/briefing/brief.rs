@@ -22,6 +22,8 @@ const RESERVED_BYTES: usize = 400;
 
 const MAX_LINE_CHARS: usize = 120;
 
+const MAX_NAMED_TASKS: usize = 2;
+
 const MAX_COUNTED_MESSAGES: usize = 20;
 
 impl EventHandler {
@@ -53,7 +55,7 @@ impl EventHandler {
         let locks = agent.held_locks(&store).await?;
         let paths = locks.iter().flat_map(|lock| &lock.paths);
         brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
-        brief.push_list("Your tasks", &agent.claimed_task_ids(&store).await?);
+        brief.push_tasks(&agent.describe_claimed_tasks(&store).await?);
 
         let address = agent.board_address();
         let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
@@ -137,6 +139,16 @@ impl Brief {
         }
     }
 
+    /// Gives each task a line of its own, so that a long title can't push the next one out.
+    fn push_tasks(&mut self, tasks: &[String]) {
+        for task in tasks.iter().take(MAX_NAMED_TASKS) {
+            self.push(&format!("Your task: {task}"));
+        }
+        if tasks.len() > MAX_NAMED_TASKS {
+            self.push(&format!("You have {} tasks in all. See `agentcoord me`.", tasks.len()));
+        }
+    }
+
     /// Adds as many agents as fit, and counts the rest.
     fn push_other_agents(&mut self, lines: &[String]) {
         if lines.is_empty() {
@@ -181,11 +193,12 @@ mod tests {
         let mut brief = Brief::default();
 
         brief.push_other_agents(&vec!["x".repeat(500); 50]);
-        brief.push_list("Your tasks", &["t1".to_owned(), "t2".to_owned()]);
+        brief.push_tasks(&["t1", "t2", "t3"].map(str::to_owned));
 
         let text = brief.finish().join("\n");
         assert!(text.len() <= MAX_BRIEF_BYTES);
         assert!(text.lines().all(|line| line.chars().count() <= MAX_LINE_CHARS));
-        assert!(text.ends_with("x…\n- and 41 more\nYour tasks: t1, t2"), "{text}");
+        let end = "x…\n- and 41 more\nYour task: t1\nYour task: t2\nYou have 3 tasks in all. See `agentcoord me`.";
+        assert!(text.ends_with(end), "{text}");
     }
 }

@@ -55,11 +55,11 @@ impl EventHandler {
 
     /// Reminds the agent of its explicit locks and its tasks, once per conversation.
     async fn remind_of_unfinished_work(&self, agent: &Agent, locks: &[Lock]) -> Result<Option<String>> {
-        let task_ids = agent.claimed_task_ids(&self.store().await?).await?;
+        let tasks = agent.describe_claimed_tasks(&self.store().await?).await?;
 
         let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
         let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);
-        let tasks = task_ids.iter().map(|id| format!("task {id}"));
+        let tasks = tasks.iter().map(|task| format!("task {task}"));
         let held: Vec<String> = paths.chain(tasks).collect();
 
         if held.is_empty() || !self.state.mark_told(Topic::UnfinishedWork) {

@@ -8,6 +8,7 @@ use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::escape::quote_excerpt;
 use agentcoord::{Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION};
 use agentcoord_caller::{CallerError, IfUnknown, Principal};
@@ -69,29 +70,33 @@ impl Agent {
         Ok(locks)
     }
 
-    /// Lists the tasks that it has claimed and not yet finished.
+    /// Lists the tasks that it has claimed and not yet finished, each as its ID and its quoted title.
     #[boxed]
-    pub(crate) async fn claimed_task_ids(&self, store: &Store) -> Result<Vec<String>> {
+    pub(crate) async fn describe_claimed_tasks(&self, store: &Store) -> Result<Vec<String>> {
         let mut filter = TaskFilter {
             statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
             claimed_by: Some(self.name.clone()),
             limit: MAX_LISTED_TASKS,
             ..TaskFilter::default()
         };
-        let mut ids = Vec::new();
+        let mut tasks = Vec::new();
 
         // The backend returns short pages when few tasks match.
         for _ in 0..MAX_TASK_PAGES {
             let page = store.tasks().list(&filter).await?;
             filter.limit -= page.items.len();
             filter.cursor = page.cursor;
-            ids.extend(page.items.into_iter().map(|task| task.key));
+            tasks.extend(
+                page.items
+                    .iter()
+                    .map(|task| format!("{} {}", task.key, quote_excerpt(&task.title))),
+            );
 
             if filter.limit == 0 || filter.cursor.is_none() {
                 break;
             }
         }
-        Ok(ids)
+        Ok(tasks)
     }
 }
 

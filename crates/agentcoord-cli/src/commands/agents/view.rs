@@ -274,7 +274,7 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
         ("tasks", Some(agent.tasks.to_string())),
         ("heartbeat", Some(ago(agent.last_heartbeat))),
         ("progress", Some(ago(agent.last_progress))),
-        ("since", Some(ago(agent.started_at))),
+        ("started", Some(ago(agent.started_at))),
         ("host", Some(agent.host.clone())),
         ("directory", agent.directory.clone()),
         ("branch", agent.branch.clone()),

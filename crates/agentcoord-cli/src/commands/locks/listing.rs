@@ -3,7 +3,7 @@
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::LockView;
+use super::view::{LockTask, LockView, add_task_titles};
 use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::error::CliError;
@@ -34,9 +34,11 @@ impl Render for LockList {
 }
 
 fn grid(items: &[LockView]) -> Grid {
-    let mut grid = Grid::new(["PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "INTENT"])
-        .prose(["INTENT"])
-        .path("PATH");
+    let mut grid = Grid::new([
+        "PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "TASK", "INTENT",
+    ])
+    .prose(["TASK", "INTENT"])
+    .path("PATH");
     for lock in items {
         let names: Vec<&str> = lock.waiters.iter().map(|w| w.agent.name.as_str()).collect();
         let cells = [
@@ -46,6 +48,7 @@ fn grid(items: &[LockView]) -> Grid {
             lock.since.map(ago).unwrap_or_default(),
             lock.deadline.map(|at| at.ahead()).unwrap_or_default(),
             brief(&names),
+            lock.task.as_ref().map(LockTask::label).unwrap_or_default(),
             lock.intent.clone().unwrap_or_default(),
         ];
         let tone = if names.is_empty() { Tone::Plain } else { Tone::Warn };
@@ -80,6 +83,7 @@ impl LockList {
         items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
         let total = Total::exactly(items.len());
         items.truncate(limit);
+        add_task_titles(&store, &mut items).await?;
         Ok(Self { items, total })
     }
 }

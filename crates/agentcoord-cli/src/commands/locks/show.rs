@@ -6,7 +6,7 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::LockView;
+use super::view::{LockTask, LockView, add_task_titles};
 use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::error::CliError;
@@ -50,15 +50,16 @@ impl Render for View {
                 ),
                 ("role", lock.holder.as_ref().and_then(|who| who.role.clone())),
                 ("worktree", lock.worktree.clone()),
+                ("task", lock.task.as_ref().map(LockTask::label)),
                 ("intent", lock.intent.clone()),
                 ("token", lock.token.map(|token| token.to_string())),
-                ("since", lock.since.map(ago)),
+                ("taken", lock.since.map(ago)),
                 ("ends", lock.deadline.map(|at| at.ahead())),
             ]);
             for waiter in &lock.waiters {
                 let why = waiter.intent.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
                 let LockAgent { name, id, .. } = &waiter.agent;
-                page.line(format!("waits   {name} ({id}), since {}{why}", ago(waiter.since)));
+                page.line(format!("waits   {name} ({id}), queued {}{why}", ago(waiter.since)));
             }
         }
     }
@@ -93,9 +94,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let locks = around.values().flat_map(|state| &state.holders);
     let worktrees = Worktrees::find(context.settings(), &agents, locks);
     let roles = collect_roles(agents);
-    let items = around
+    let mut items: Vec<_> = around
         .into_iter()
         .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
         .collect();
+    add_task_titles(&store, &mut items).await?;
     Ok(View { paths, items })
 }

@@ -1,5 +1,6 @@
 //! How locks and grants appear in command output.
 
+use agentcoord::Store;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Grant, Lock, LockMode, LockPath, PathState, Waiter};
 use indexmap::IndexMap;
@@ -8,6 +9,8 @@ use serde::Serialize;
 use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::operations::locks::conflicts::{LockAgent, Roles};
+use crate::operations::tasks::titles::read_titles;
+use crate::output::text::task_label;
 use crate::output::{Page, Stamp};
 
 /// One holder of a path, and the waiters for the path.
@@ -21,10 +24,49 @@ pub(super) struct LockView {
     /// The root of the one worktree that a hook's lock applies to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worktree: Option<String>,
+    /// The task whose claim the lock is held under, and will be released with.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) task: Option<LockTask>,
     pub(super) intent: Option<String>,
     pub(super) since: Option<Stamp>,
     pub(super) deadline: Option<Stamp>,
     pub(super) waiters: Vec<WaiterView>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct LockTask {
+    id: String,
+    title: String,
+}
+
+impl LockTask {
+    /// Finds the innermost claim in a lock's owner path, where it's written as `TASK:TOKEN`. The title is added later.
+    fn from_owner(owner: &str) -> Option<Self> {
+        let claims = owner.rsplit('/').filter_map(|part| part.split_once(':'));
+        let id = claims
+            .map(|(id, _)| id)
+            .find(|id| id.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+
+        Some(Self {
+            id: id.to_owned(),
+            title: String::new(),
+        })
+    }
+
+    pub(super) fn label(&self) -> String {
+        task_label(&self.id, &self.title)
+    }
+}
+
+/// Fills in the titles of the tasks that these locks are held for.
+pub(super) async fn add_task_titles(store: &Store, locks: &mut [LockView]) -> agentcoord::Result<()> {
+    let keys = locks.iter().filter_map(|lock| Some(lock.task.as_ref()?.id.clone()));
+    let titles = read_titles(store, keys.collect()).await?;
+
+    for task in locks.iter_mut().filter_map(|lock| lock.task.as_mut()) {
+        task.title = titles.get(&task.id).cloned().unwrap_or_default();
+    }
+    Ok(())
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -99,6 +141,7 @@ impl LockView {
             token: Some(lock.token.0),
             holder: Some(LockAgent::new(lock.agent, lock.name, roles)),
             worktree,
+            task: LockTask::from_owner(&lock.owner),
             intent: lock.intent,
             since: Some(Stamp(lock.since)),
             deadline: deadline_at.map(Stamp),

@@ -30,7 +30,7 @@ pub(crate) struct Args {
     /// Add a tag that `tasks claim --tag` can filter on (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// Only let agents with this capability claim the task
+    /// Only let agents with this capability claim the task; repeat to require several
     #[arg(long, value_name = "WORD")]
     requires: Vec<String>,
     /// Block the task until this other task is completed (repeatable)
@@ -48,7 +48,8 @@ pub(crate) struct Args {
     /// Delay before the first retry, doubling after each failure up to 10m; 0 retries immediately [default: 1s]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     backoff: Option<Duration>,
-    /// Let a claim on the task expire after this long unless it's extended
+    /// Let a claim on the task expire after this long unless it's extended [default: 1h for `tasks claim`, never for
+    /// `tasks work`]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,

@@ -14,6 +14,7 @@ use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::{Wait, claim_task};
 use crate::output::Render;
+use crate::output::text::task_label;
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]
@@ -90,7 +91,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     let others = held?
         .into_iter()
         .filter(|task| !ids.is_empty() && !ids.contains(&task.key));
-    let others: Vec<String> = others.map(|task| format!("{} ({})", task.key, task.title)).collect();
+    let others: Vec<String> = others.map(|task| task_label(&task.key, &task.title)).collect();
     if !others.is_empty() {
         context.note(&format!(
             "{} has other claimed tasks: {}",

@@ -6,7 +6,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::context::input;
+use crate::operations::tasks::titles::Titles;
 use crate::output::Page;
+use crate::output::text::task_label;
 
 /// How much of other tasks' results a command prints as text, in total. Each can be a megabyte, and the reader is often
 /// a model.
@@ -22,9 +24,19 @@ pub(crate) struct OutcomeView {
     /// Why the task has no result. `None` if it completed.
     reason: Option<String>,
     /// The dependency that makes the task unreachable.
-    dependency: Option<String>,
+    pub(super) dependency: Option<String>,
     #[serde(skip)]
     pub(super) is_finished: bool,
+}
+
+impl OutcomeView {
+    /// Names the dependency that makes the task unreachable by its title as well as its ID.
+    pub(super) fn name_dependency(&mut self, titles: &Titles) {
+        if let Some((id, title)) = self.dependency.as_ref().and_then(|id| titles.get_key_value(id)) {
+            let dependency = task_label(id, title);
+            self.reason = Some(OutcomeKind::Unreachable { dependency }.to_string());
+        }
+    }
 }
 
 impl From<TaskOutcome> for OutcomeView {

@@ -11,6 +11,7 @@ use crate::context::input;
 use crate::exit::Exit;
 use crate::operations::tasks::next::ClaimOutcome;
 use crate::operations::tasks::remaining::RemainingTasks;
+use crate::output::text::task_label;
 use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
 
 /// The maximum number of dependencies or failed attempts to print.
@@ -58,6 +59,11 @@ pub(crate) struct TaskView {
 
 impl TaskView {
     pub(crate) fn with_dependency_results(mut self, outcomes: Vec<TaskOutcome>) -> Self {
+        for dependency in self.long.iter_mut().flat_map(|long| &mut long.dependencies) {
+            let outcome = outcomes.iter().find(|outcome| outcome.id == dependency.id);
+            dependency.title = outcome.and_then(|outcome| outcome.title.clone());
+        }
+
         self.dependency_results = Some(outcomes.into_iter().map(OutcomeView::from).collect());
         self
     }
@@ -78,6 +84,9 @@ struct Long {
 #[derive(Clone, Debug, Serialize)]
 struct DependencyView {
     id: String,
+    /// Only for commands that show a task or hand it to an agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<String>,
     status: Option<TaskStatus>,
 }
 
@@ -148,6 +157,7 @@ impl From<TaskDetail> for TaskView {
     fn from(detail: TaskDetail) -> Self {
         let dependency = |d: Dependency| DependencyView {
             id: d.key,
+            title: None,
             status: d.status,
         };
         let long = Long {
@@ -204,6 +214,8 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
     ]);
     for task in items {
         let percent = task.percent.filter(|_| !task.status.is_final());
+        // While an agent has the task, what matters is how long it's been working on it.
+        let since = task.claimed_at.unwrap_or(task.created_at);
         let cells = [
             task.id.clone(),
             standing(task),
@@ -212,7 +224,7 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
                 .map_or_else(|| task.title.clone(), |number| format!("#{number} {}", task.title)),
             task.tags.join(", "),
             task.claimed_by.clone().unwrap_or_default(),
-            ago(task.created_at),
+            ago(since),
             percent.map(|percent| format!("{percent}%")).unwrap_or_default(),
             task.completed_at.map(ago).unwrap_or_default(),
         ];
@@ -335,7 +347,8 @@ fn dependencies(all: &[DependencyView], page: &mut Page) {
     // The list may be truncated, and the open dependencies are the ones that hold up the task.
     for dependency in open.into_iter().chain(done).take(LISTED) {
         let status = dependency.status.map_or_else(|| "missing".to_owned(), words);
-        page.block(format!("{}  {status}", dependency.id), 2);
+        let title = dependency.title.as_deref().unwrap_or_default();
+        page.line(format!("  {}  {status}  {title}", dependency.id).trim_end());
     }
     if all.len() > LISTED {
         page.block(format!("and {} more", all.len() - LISTED), 2);
@@ -461,7 +474,7 @@ impl Render for MaybeTask {
     fn taken(&self) -> Option<Taken> {
         let TaskView { id, title, .. } = self.task.as_ref()?;
         Some(Taken {
-            fact: format!("{id} ({title}) is claimed"),
+            fact: format!("{} is claimed", task_label(id, title)),
             undo: format!("tasks release {id}"),
         })
     }
@@ -470,10 +483,41 @@ impl Render for MaybeTask {
 /// Prints the task that was completed, followed by the one that was claimed next.
 pub(crate) fn went_on(done: Option<&OneTask>, next: Option<&MaybeTask>, page: &mut Page) {
     if let Some(done) = done {
-        page.line(format!("completed {}", done.task.id));
+        page.line(format!("completed {}", task_label(&done.task.id, &done.task.title)));
     }
     if let Some(next) = next {
         page.gap();
         next.table(page);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use agentcoord::core::record::TaskRecord;
+
+    use super::*;
+
+    #[test]
+    fn age_of_a_claimed_task_is_that_of_its_claim() {
+        let hours_ago = |hours: u64| Stamp::now().0 - hours * 3_600_000;
+        let cells = |status, claimed_at| {
+            let record = TaskRecord {
+                status,
+                claimed_at,
+                created_at: hours_ago(5),
+                ..TaskRecord::default()
+            };
+            let task = Task {
+                key: String::new(),
+                record,
+                deadline_at: None,
+                next_attempt_at: None,
+                stranded: false,
+            };
+            grid(&[task.into()]).rows()[0].cells.concat()
+        };
+
+        assert!(cells(TaskStatus::Claimed, Some(hours_ago(2))).ends_with("2h ago"));
+        assert!(cells(TaskStatus::Pending, None).ends_with("5h ago"));
     }
 }

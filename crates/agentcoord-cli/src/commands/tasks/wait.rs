@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::lookup::resolve_task_ids;
+use crate::operations::tasks::titles::read_titles;
 use crate::output::text::count;
 use crate::output::{Page, Render, json};
 
@@ -81,10 +82,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let outcomes = context.interruptible(&subject, args.timeout, wait.into_future()).await;
     let outcomes = outcomes.map_err(explain_interruption)?;
 
-    Ok(View {
-        exit: exit_for(&outcomes, args.any),
-        items: outcomes.into_iter().map(OutcomeView::from).collect(),
-    })
+    let exit = exit_for(&outcomes, args.any);
+    let mut items: Vec<OutcomeView> = outcomes.into_iter().map(OutcomeView::from).collect();
+
+    let dependencies = items.iter().filter_map(|item| item.dependency.clone()).collect();
+    let titles = read_titles(&context.store().await?, dependencies).await?;
+    for item in &mut items {
+        item.name_dependency(&titles);
+    }
+    Ok(View { items, exit })
 }
 
 fn explain_interruption(mut error: CliError) -> CliError {

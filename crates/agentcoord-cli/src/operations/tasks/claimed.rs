@@ -12,6 +12,7 @@ use super::lookup::find_task;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::text::task_label;
 
 /// Identifies a claim on a task.
 #[derive(Debug, clap::Args)]
@@ -125,8 +126,8 @@ impl ClaimedTask {
         let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
 
         if tasks.len() > 1 {
-            let ids: Vec<&str> = tasks.iter().map(|task| task.key.as_str()).collect();
-            let message = format!("you have claimed several tasks: {}", ids.join(", "));
+            let labels: Vec<String> = tasks.iter().map(|task| task_label(&task.key, &task.title)).collect();
+            let message = format!("you have claimed several tasks: {}", labels.join(", "));
             let error = CliError::new(Exit::Invalid, "AMBIGUOUS", message);
             return Err(error.next("complete one by ID", "agentcoord tasks done ID"));
         }
@@ -160,17 +161,19 @@ impl ClaimedTask {
 /// Builds the error for a task that the caller hasn't claimed. It names the task's owner, or else its status.
 fn not_claimed_error(task: &Task) -> CliError {
     let key = &task.key;
+    let label = task_label(key, &task.title);
     let message = match &task.name {
-        Some(owner) if task.session.is_some() => format!("stale: task `{key}` is claimed by {owner}, not by you"),
+        Some(owner) if task.session.is_some() => format!("stale: task {label} is claimed by {owner}, not by you"),
         _ => {
             let status = task.status.word().replace('_', " ");
-            format!("stale: task `{key}` is not claimed by you; it is {status}")
+            format!("stale: task {label} is not claimed by you; it is {status}")
         }
     };
 
     let details = json!({
         "noun": "task",
         "id": key,
+        "title": task.title,
         "status": task.status,
         "owner": task.name,
         "current_token": task.token,

@@ -5,3 +5,4 @@ pub(crate) mod id;
 pub(crate) mod lookup;
 pub(crate) mod next;
 pub(crate) mod remaining;
+pub(crate) mod titles;

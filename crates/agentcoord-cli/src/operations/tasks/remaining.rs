@@ -8,7 +8,7 @@ use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord_caller::Caller;
 use serde::Serialize;
 
-use crate::output::text::count;
+use crate::output::text::{count, task_label};
 
 const MAX_CLAIMS_NAMED: usize = 5;
 const MAX_CLAIMS_READ: usize = 100;
@@ -91,7 +91,7 @@ impl fmt::Display for RemainingTasks {
         let mut parts = Vec::new();
         for task in self.claimed.iter().take(MAX_CLAIMS_NAMED) {
             let owner = task.claimed_by.as_deref().unwrap_or("another agent");
-            parts.push(format!("{owner} has {}", task.id));
+            parts.push(format!("{owner} has {}", task_label(&task.id, &task.title)));
         }
         if self.claimed.len() > MAX_CLAIMS_NAMED {
             parts.push(format!("{} more are claimed", self.claimed.len() - MAX_CLAIMS_NAMED));

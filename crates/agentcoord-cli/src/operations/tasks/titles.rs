@@ -1,0 +1,58 @@
+//! Looks up the titles of tasks that a result or an error only has the IDs of.
+
+use std::collections::BTreeMap;
+
+use agentcoord::{Noun, Store};
+use serde_json::{Value, json};
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output::text::task_label;
+
+/// Task titles, by short ID.
+pub(crate) type Titles = BTreeMap<String, String>;
+
+/// Reads the titles of the tasks that still exist. Without any keys, this doesn't cost a round trip.
+pub(crate) async fn read_titles(store: &Store, keys: Vec<String>) -> agentcoord::Result<Titles> {
+    let records = store.task_records(&keys).await?;
+    let tasks = keys.into_iter().zip(records);
+    Ok(tasks.filter_map(|(key, record)| Some((key, record?.title))).collect())
+}
+
+/// Adds titles to an error about a task. The backend's refusals only have IDs, and every command's errors pass through
+/// here.
+pub(crate) async fn add_titles(context: &Context, mut error: CliError) -> CliError {
+    let details = &error.details;
+    if details["noun"] != json!(Noun::Task) || details["title"].is_string() || error.exit == Exit::NotFound {
+        return error;
+    }
+
+    let candidates = details["candidates"].as_array().into_iter().flatten();
+    let keys = candidates.chain([&details["id"]]).filter_map(Value::as_str);
+    let keys: Vec<String> = keys.map(str::to_owned).collect();
+
+    // If the titles can't be read, the original error still matters more than why.
+    let Ok(store) = context.store().await else {
+        return error;
+    };
+    let titles = read_titles(&store, keys).await.unwrap_or_default();
+
+    // Work from the end, so that an ID inside a title that we've just inserted is never taken for one of ours.
+    let mut mentions = Vec::from_iter(titles.iter().filter_map(|(key, title)| {
+        let forms = [format!("`{key}`"), key.clone()];
+        let found = forms
+            .iter()
+            .find_map(|form| error.message.find(form).map(|at| at..at + form.len()));
+        Some((found?, task_label(key, title)))
+    }));
+    mentions.sort_by_key(|(range, _)| range.start);
+    for (range, label) in mentions.into_iter().rev() {
+        error.message.replace_range(range, &label);
+    }
+
+    if let Some(title) = error.details["id"].as_str().and_then(|key| titles.get(key)) {
+        error.details["title"] = json!(title);
+    }
+    error
+}

@@ -1,0 +1,124 @@
+//! Wherever a person or a model is shown a task's ID, its title comes with it.
+
+use std::collections::HashSet;
+
+use serde_json::json;
+
+use crate::terminal::{Repository, Said, Terminal, hook};
+
+/// Runs commands, and collects the lines that have a task's ID without its title.
+#[derive(Default)]
+struct Scanner {
+    /// Each task's ID and title.
+    tasks: Vec<(String, &'static str)>,
+    bare_ids: Vec<String>,
+}
+
+impl Scanner {
+    fn add(&mut self, terminal: &Terminal, title: &'static str, flags: &[&str]) -> String {
+        let added = terminal.data(&[&["tasks", "add", title], flags].concat());
+        let id = added["task"]["id"].as_str().unwrap().to_owned();
+        self.tasks.push((id.clone(), title));
+        id
+    }
+
+    /// Runs a command that's expected to mention a task.
+    fn run(&mut self, terminal: &Terminal, words: &[&str]) {
+        self.scan(&words.join(" "), &terminal.run(words));
+    }
+
+    fn scan(&mut self, command: &str, said: &Said) {
+        let output = format!("{}{}", said.stdout, said.stderr);
+        let mentions_a_task = self.tasks.iter().any(|(_, title)| output.contains(title));
+        assert!(mentions_a_task, "`{command}` names no task:\n{output}");
+
+        for line in output.lines() {
+            for (id, title) in self.tasks.iter().filter(|(id, _)| line.contains(id)) {
+                // An `id` field and a suggested command only need the title to be nearby.
+                let stands_alone = line.starts_with("id ") || line.ends_with(&format!("tasks show {id}"));
+                let surroundings = if stands_alone { &output } else { line };
+
+                if !surroundings.contains(title) {
+                    self.bare_ids.push(format!("{command}: {line}"));
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn task_id_is_never_shown_without_its_title() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let (ann, ben) = (person.agent("ann"), person.agent("ben"));
+    let mut scanner = Scanner::default();
+
+    let parse = scanner.add(&ann, "Parse dates", &[]);
+    let ship = scanner.add(&ann, "Ship it", &["--depends-on", &parse]);
+    let style = scanner.add(&ann, "Style the page", &[]);
+
+    scanner.run(&ann, &["tasks", "claim"]);
+    scanner.run(&ann, &["tasks", "claim"]);
+    scanner.run(&ann, &["tasks", "start", &parse]);
+    scanner.run(&ann, &["tasks", "progress", &parse, "--percent", "5"]);
+    scanner.run(&ann, &["tasks", "extend", &parse, "2h"]);
+    scanner.run(&ann, &["tasks", "done", &parse, "--token", "1"]);
+    scanner.run(&ann, &["me"]);
+    scanner.run(&ben, &["tasks", "claim"]);
+    scanner.run(&ben, &["tasks", "claim", &parse]);
+    scanner.run(&ben, &["tasks", "claim", &ship]);
+    scanner.run(&ben, &["tasks", "done", &parse]);
+    scanner.run(&ben, &["tasks", "retry", &parse]);
+    for command in ["tasks", "tasks graph", "agents", "agents show ann", "status"] {
+        scanner.run(&person, &Vec::from_iter(command.split(' ')));
+    }
+    scanner.run(&person, &["tasks", "show", &ship]);
+
+    for name in ["SessionStart", "Stop"] {
+        let event = json!({"hook_event_name": name, "session_id": "s1", "cwd": repository.root()});
+        let said = hook(&ann, &["hook", "claude-code"], event.to_string().as_bytes());
+        scanner.scan(name, &said);
+    }
+
+    scanner.run(&ann, &["tasks", "release", &style]);
+    scanner.run(&person, &["tasks", "assign", &style, "ben"]);
+    scanner.run(&ben, &["board", "read"]);
+    scanner.run(&ben, &["tasks", "done", &style]);
+    scanner.run(&ben, &["tasks", "cancel", &style]);
+    scanner.run(&ann, &["tasks", "fail", &parse, "-m", "no", "--no-retry"]);
+    scanner.run(&person, &["tasks", "wait", &ship]);
+    for command in ["inbox", "status", "log", "audit"] {
+        scanner.run(&person, &[command]);
+    }
+
+    scanner.run(&ann, &["tasks", "retry", &parse]);
+    let program = env!("CARGO_BIN_EXE_agentcoord");
+    for listing in ["locks", "locks show a.rs"] {
+        let script = format!("'{program}' locks acquire a.rs && '{program}' {listing} >&2");
+        scanner.run(&ann, &["tasks", "work", "--until-empty", "--", "sh", "-c", &script]);
+        scanner.add(&ann, "Lock a file", &[]);
+    }
+
+    assert_eq!(scanner.bare_ids, [""; 0]);
+}
+
+#[test]
+fn ambiguous_id_lists_its_candidates_by_title() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+
+    // A plan's task IDs are derived from its path, so the same two always share a prefix.
+    let plan = String::from_iter((0..400).map(|n| format!("- [ ] Part {n}\n")));
+    std::fs::write(repository.root().join("PLAN.md"), plan).unwrap();
+    let imported = terminal.run(&["-o", "id", "tasks", "import", "PLAN.md"]).stdout;
+
+    let mut prefixes = HashSet::new();
+    let (number, id) = imported
+        .lines()
+        .enumerate()
+        .find(|(_, id)| !prefixes.insert(&id[..4]))
+        .unwrap();
+
+    let error = terminal.run(&["tasks", "show", &id[..4]]).stderr;
+    assert!(error.contains(&format!("{id} \"Part {number}\"")), "{error}");
+}
