@@ -8,6 +8,8 @@ pub(crate) struct Item {
     /// Its id in the tool that it comes from. Markdown items have none.
     pub(crate) id: Option<String>,
     pub(crate) state: ItemState,
+    /// Only Markdown items can have one.
+    pub(crate) checkbox: Option<Checkbox>,
     /// Where its state comes from, if that was guessed from prose.
     pub(crate) guessed_from: Option<Wording>,
     pub(crate) title: String,
@@ -22,6 +24,14 @@ pub(crate) struct Item {
     pub(crate) parts: Vec<usize>,
     /// The phases or steps before it. It waits for these as it does for its parts, unless a dependency says otherwise.
     pub(crate) predecessors: Vec<usize>,
+}
+
+/// The checkbox in front of an item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Checkbox {
+    /// The number of its line, starting at 1.
+    pub(crate) line: usize,
+    pub(crate) is_ticked: bool,
 }
 
 /// Prose that may or may not be meant as a state. Each variant has the index of an item, which may be a section.

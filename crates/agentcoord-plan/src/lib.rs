@@ -11,7 +11,8 @@
 //!
 //! Either way the result is a [`Preview`] or a [`Report`]. Warnings and progress go to a [`Reporter`].
 //!
-//! Once the tasks exist, a [`TaskGraph`] shows what blocks what.
+//! Once the tasks exist, a [`TaskGraph`] shows what blocks what, and [`Ticks`] checks off the completed ones in
+//! their plan.
 
 mod diff;
 mod error;
@@ -29,12 +30,13 @@ mod source;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tick;
 mod validation;
 mod warning;
 
 pub use self::diff::{Diff, Issues, Plan};
 pub use self::error::PlanError;
-pub use self::graph::{GraphProgress, Node, NodeState, Omitted, TaskGraph};
+pub use self::graph::{Flowchart, GraphProgress, Node, NodeState, Omitted, TaskGraph};
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
 pub use self::order::Phases;
@@ -42,4 +44,5 @@ pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
 pub use self::stream::{JsonLines, TaskIds, ValidLines};
+pub use self::tick::{CompletedTask, Obstacle, PlanOrigin, TickError, Ticks, find_plan_origins};
 pub use self::warning::{Guess, Mismatch, SkipReason, Warning};

@@ -11,6 +11,15 @@ pub trait Reporter: Sync {
     fn start_stage(&self, stage: Stage, total: u64) -> Box<dyn ProgressBar>;
 }
 
+/// A reporter that ignores everything.
+impl Reporter for () {
+    fn warn(&self, _warning: &Warning) {}
+
+    fn start_stage(&self, _stage: Stage, _total: u64) -> Box<dyn ProgressBar> {
+        Box::new(())
+    }
+}
+
 /// A pass over JSON lines, which can take a while.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {

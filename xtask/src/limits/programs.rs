@@ -100,6 +100,8 @@ const LIMITS: &str = "
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
 /// Maximum nesting depth of a plan's items.
 -plan/src/order/nesting.rs MAX_DEPTH;
+/// Default number of tasks that `tasks graph` shows.
+-cli/src/commands/tasks/graph.rs DEFAULT_LIMIT;
 /// Maximum items in a plan range such as `T001-T020`.
 -plan/src/formats/prose/reference.rs MAX_RANGE_LABELS;
 /// Pages read per `tasks` command.

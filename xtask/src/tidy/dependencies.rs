@@ -39,7 +39,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-system",
         ],
     ),
-    ("agentcoord-plan", &["agentcoord"]),
+    ("agentcoord-plan", &["agentcoord", "agentcoord-system"]),
     ("agentcoord-history", &["agentcoord"]),
     (
         "agentcoord-hooks",

@@ -29,6 +29,13 @@ impl Context {
         agentcoord::lock_path(&settings.root, &settings.cwd, argument).map_err(|error| quote_argument(error, argument))
     }
 
+    /// Returns the path that identifies a plan. It's relative to the root, so that it's the same in every worktree. A
+    /// file outside the root keeps the name it was given.
+    pub(crate) fn plan_path(&self, argument: &str) -> String {
+        self.lock_path(argument)
+            .map_or_else(|_| argument.to_owned(), |path| path.to_string())
+    }
+
     /// Slots live in the machine's workspace, so locking that name in a repository would protect nothing.
     fn reject_machine_slot(&self, argument: &str) -> Result<(), CliError> {
         let Some(slot) = argument.strip_prefix(SLOT_PREFIX) else {

@@ -1,6 +1,6 @@
-//! The exit codes, details and next steps for errors from importing tasks.
+//! The exit codes, details and next steps for errors from importing and ticking plans.
 
-use agentcoord_plan::{InvalidEntries, Issues, PlanError};
+use agentcoord_plan::{InvalidEntries, Issues, PlanError, TickError};
 use agentcoord_system::quote::shell_quote;
 use serde_json::{Value, json};
 
@@ -69,6 +69,32 @@ impl From<PlanError> for CliError {
             }
             PlanError::BatchAborted(_) => Self::new(Exit::Failed, "FAILED", message),
             PlanError::Backend(error) => error.into(),
+        }
+    }
+}
+
+impl From<TickError> for CliError {
+    fn from(error: TickError) -> Self {
+        let message = error.to_string();
+        let list_completed = "agentcoord tasks --status completed";
+
+        match error {
+            TickError::UnsupportedFormat { .. } | TickError::SideEffects { .. } => {
+                Self::invalid(message).next("to see what to mark as done", list_completed)
+            }
+            TickError::NotImported { .. } => Self::new(Exit::NotFound, "NOT_FOUND", message)
+                .notes(vec![
+                    "a plan is recognized by the path that it was imported from".to_owned(),
+                ])
+                .next(
+                    "to see which plans have completed tasks",
+                    "agentcoord tasks tick --dry-run",
+                ),
+            TickError::Changed { .. } => Self::new(Exit::Failed, "FAILED", message)
+                .retryable()
+                .notes(vec!["run the same command again".to_owned()]),
+            TickError::Unwritable { .. } => Self::new(Exit::Failed, "FAILED", message),
+            TickError::Plan(error) => error.into(),
         }
     }
 }

@@ -41,6 +41,7 @@ mod notify;
 mod outages;
 mod outcomes;
 mod owners;
+mod plan_progress;
 mod plans;
 mod prompts;
 mod protection;

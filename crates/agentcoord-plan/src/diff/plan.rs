@@ -18,6 +18,9 @@ use crate::progress::Progress;
 use crate::reporter::Reporter;
 use crate::warning::{Mismatch, SkipReason, Warning};
 
+/// Starts the last line of a task's description, which says where its item is.
+pub(crate) const ORIGIN_PREFIX: &str = "From ";
+
 /// Tasks that a person or another tool maintains in a file.
 #[derive(Debug)]
 pub struct Plan {
@@ -34,6 +37,14 @@ impl Plan {
     pub(crate) fn new(key: String, file: String, path: Option<&str>, mut items: Vec<Item>) -> Self {
         append_origins(&mut items, path);
         Self { key, file, items }
+    }
+
+    pub(crate) fn key(&self) -> &str {
+        &self.key
+    }
+
+    pub(crate) fn items(&self) -> &[Item] {
+        &self.items
     }
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
@@ -180,10 +191,10 @@ fn describe_origin(item: &Item, path: Option<&str>) -> Option<String> {
     };
 
     match (path, location.as_str()) {
-        (Some(path), "") => Some(format!("From {path}")),
-        (Some(path), location) => Some(format!("From {path}: {location}")),
+        (Some(path), "") => Some(format!("{ORIGIN_PREFIX}{path}")),
+        (Some(path), location) => Some(format!("{ORIGIN_PREFIX}{path}: {location}")),
         (None, "") => None,
-        (None, location) => Some(format!("From {location}")),
+        (None, location) => Some(format!("{ORIGIN_PREFIX}{location}")),
     }
 }
 

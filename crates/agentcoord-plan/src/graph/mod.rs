@@ -2,7 +2,9 @@
 
 mod build;
 mod load;
+mod mermaid;
 mod model;
 mod select;
 
+pub use self::mermaid::Flowchart;
 pub use self::model::{GraphProgress, Node, NodeState, Omitted, TaskGraph};

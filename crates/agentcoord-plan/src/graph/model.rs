@@ -2,6 +2,7 @@
 
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::escape::mention;
 use serde::Serialize;
 
 /// Tasks and the dependencies between them.
@@ -65,6 +66,24 @@ impl Node {
     pub fn agent(&self) -> Option<&str> {
         let task = self.task.as_ref().filter(|_| self.state == NodeState::Active)?;
         task.name.as_deref()
+    }
+
+    /// Returns the progress that the agent has reported, while it's working on the task.
+    #[must_use]
+    pub fn percent(&self) -> Option<u8> {
+        self.task.as_ref()?.percent.filter(|_| self.state == NodeState::Active)
+    }
+
+    /// Describes where the task stands, as in `blocked` or `active (ann, 60%)`.
+    #[must_use]
+    pub fn describe_state(&self) -> String {
+        let state = self.state.word();
+
+        match (self.agent().map(mention), self.percent()) {
+            (Some(agent), Some(percent)) => format!("{state} ({agent}, {percent}%)"),
+            (Some(agent), None) => format!("{state} ({agent})"),
+            (None, _) => state.to_owned(),
+        }
     }
 }
 

@@ -5,11 +5,13 @@
 //!
 //! Markdown items have no ids, so the [`matcher`] pairs them with tasks by their text.
 
+mod certainty;
 mod identity;
 mod imported_task;
 mod lookup;
 mod matcher;
 
+pub(crate) use self::certainty::{Certainty, MatchRater};
 pub(crate) use self::identity::derive_checkpoint_id;
 pub(crate) use self::imported_task::ImportedTask;
 pub(crate) use self::lookup::find_imported_tasks;

@@ -1,5 +1,8 @@
 //! Undoes what editors and word processors do to text: other encodings, line endings and kinds of spaces.
 
+use std::ops::Range;
+
+const LINE_BREAKS: [char; 4] = ['\n', '\r', '\u{2028}', '\u{2029}'];
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const UTF16_LE_MARK: &[u8] = &[0xff, 0xfe];
 const UTF16_BE_MARK: &[u8] = &[0xfe, 0xff];
@@ -26,6 +29,33 @@ pub(crate) fn decode_utf16(bytes: &[u8]) -> String {
         .collect()
 }
 
+/// Encodes text as UTF-16, in the order that a byte order mark stands for. The mark itself isn't included.
+pub(crate) fn encode_utf16(text: &str, byte_order_mark: &[u8]) -> Vec<u8> {
+    let encode_unit = if byte_order_mark == UTF16_LE_MARK {
+        u16::to_le_bytes
+    } else {
+        u16::to_be_bytes
+    };
+    text.encode_utf16().flat_map(encode_unit).collect()
+}
+
+/// Finds the lines of a text that hasn't been normalized. They're the same lines that [`normalize_text`] ends up with.
+pub(crate) fn line_ranges(text: &str) -> Vec<Range<usize>> {
+    let mut lines = Vec::new();
+    let mut start = 0;
+
+    for (offset, line_break) in text.match_indices(LINE_BREAKS) {
+        let completes_crlf = line_break == "\n" && text[..offset].ends_with('\r');
+        if !completes_crlf {
+            lines.push(start..offset);
+        }
+        start = offset + line_break.len();
+    }
+
+    lines.push(start..text.len());
+    lines
+}
+
 /// Whether a character is whitespace or a byte order mark.
 pub(crate) fn is_blank(c: char) -> bool {
     c.is_whitespace() || c == BYTE_ORDER_MARK
@@ -38,7 +68,7 @@ pub(crate) fn normalize_text(text: &str) -> String {
         .replace("\r\n", "\n")
         .chars()
         .filter_map(|c| match c {
-            '\r' | '\u{2028}' | '\u{2029}' => Some('\n'),
+            c if LINE_BREAKS.contains(&c) => Some('\n'),
             '\u{a0}' | '\u{2007}' | '\u{202f}' => Some(' '),
             BYTE_ORDER_MARK | '\u{200b}' | '\u{2060}' | '\u{ad}' => None,
             c => Some(c),

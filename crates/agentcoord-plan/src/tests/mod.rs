@@ -1,9 +1,11 @@
 //! Tests whole imports, from the text of a plan to the tasks in a queue.
 
 mod fuzz;
+mod graph;
 mod queue;
 mod reading;
 mod spellings;
+mod ticking;
 mod workspace;
 
 use std::sync::Mutex;

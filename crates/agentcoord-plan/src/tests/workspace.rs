@@ -1,6 +1,7 @@
 //! A scratch workspace on SQLite to import into.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::ids::{Csn, IdPrefix};
@@ -41,7 +42,11 @@ impl Workspace {
         }
     }
 
-    async fn store(&self) -> Store {
+    pub(super) fn root(&self) -> &Path {
+        self.root.path()
+    }
+
+    pub(super) async fn store(&self) -> Store {
         self.connection.store().await.expect("a store")
     }
 

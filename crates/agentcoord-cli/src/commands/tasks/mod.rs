@@ -8,6 +8,7 @@ mod done;
 mod edit;
 mod extend;
 mod fail;
+mod graph;
 mod import;
 mod list;
 pub(crate) mod listing;
@@ -17,6 +18,7 @@ mod release;
 mod retry;
 mod show;
 mod start;
+mod tick;
 pub(crate) mod view;
 mod wait;
 mod work;
@@ -30,6 +32,10 @@ super::noun! {
         Add(add),
         /// Import tasks from a Markdown plan, GitHub issues or JSON
         Import(import),
+        /// Tick the items of completed tasks in the plan they were imported from
+        Tick(tick),
+        /// Show what blocks what, and how far the work has come
+        Graph(graph),
         /// Claim the next task, or a specific one
         Claim(claim),
         /// Mark a claimed task as started

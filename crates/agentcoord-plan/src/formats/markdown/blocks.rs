@@ -35,6 +35,8 @@ pub(crate) struct TooDeep;
 pub(super) struct Block {
     pub(super) kind: BlockKind,
     pub(super) mark: Option<Mark>,
+    /// The byte offset of its mark, if it has one.
+    pub(super) mark_offset: usize,
     /// The index of the item or heading that encloses it.
     pub(super) parent: Option<usize>,
     pub(super) title: String,
@@ -159,6 +161,7 @@ impl BlockParser<'_> {
         let block = Block {
             kind,
             mark: None,
+            mark_offset: range.start,
             parent: self.open_items.last().or(self.open_headings.last()).copied(),
             title: String::new(),
             is_struck_out: false,
@@ -223,5 +226,6 @@ fn consume_mark(text: &str, block: &mut Block, offset: usize) -> usize {
         return offset;
     };
     block.mark = Some(marked.mark);
+    block.mark_offset = offset;
     block.range.end - marked.rest.len()
 }

@@ -1,5 +1,7 @@
 //! Recognises checkboxes and list items in all the ways that people and their editors write them.
 
+use std::ops::Range;
+
 const OPEN_SYMBOLS: &[char] = &['☐', '⬜', '◻', '□', '▢', '🔲', '🔳'];
 const DONE_SYMBOLS: &[char] = &['☑', '☒', '✅', '✔', '✓', '🗹'];
 /// Follows a symbol to select its emoji form.
@@ -85,6 +87,24 @@ fn parse_brackets(text: &str) -> Option<Marked<'_>> {
         _ => return None,
     };
     Some(Marked { mark, rest })
+}
+
+/// Finds the mark on an item's line, as it is in the file. Returns the part to replace, and what ticks it in the same
+/// style.
+pub(crate) fn tick_checkbox(line: &str) -> Option<(Range<usize>, &'static str)> {
+    // Only indentation, list markers and terminal colors can come before the mark.
+    let (start, first) = line.char_indices().find(|&(offset, c)| match c {
+        '[' => !line[..offset].ends_with('\u{1b}'),
+        c => OPEN_SYMBOLS.contains(&c) || line[offset..].starts_with(OPEN_KEYWORD),
+    })?;
+    let after_first = start + first.len_utf8();
+
+    Some(match first {
+        '[' => (after_first..start + line[start..].find(']')?, "x"),
+        '⬜' | '🔲' | '🔳' => (start..after_first, "✅"),
+        c if OPEN_SYMBOLS.contains(&c) => (start..after_first, "☑"),
+        _ => (start..start + OPEN_KEYWORD.len(), DONE_KEYWORD),
+    })
 }
 
 /// Rewrites lines that a person would read as list items but Markdown doesn't, such as `[ ] title`, `-[ ] title` and

@@ -26,9 +26,10 @@ mod waves;
 pub(crate) use self::blocks::TooDeep;
 use self::blocks::{Block, BlockKind};
 use self::checkbox::Mark;
+pub(crate) use self::checkbox::tick_checkbox;
 use self::outline::Outline;
 use self::selection::Selection;
-use crate::item::{Item, ItemState};
+use crate::item::{Checkbox, Item, ItemState};
 use crate::order::Phases;
 use crate::warning::{Guess, SkipReason, Warning};
 
@@ -79,6 +80,7 @@ pub(crate) fn parse_document(text: &str, phases: Phases) -> Result<Document, Too
 fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item> {
     let tasks = &selection.tasks;
     let is_kiro = text.contains("_Requirements:") || text.contains("\"waves\"");
+    let line_breaks: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
     let mut items: Vec<Item> = Vec::with_capacity(tasks.len());
 
     for (index, &block_index) in tasks.iter().enumerate() {
@@ -91,6 +93,10 @@ fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item>
 
         items.push(Item {
             state: item_state(block, is_kiro),
+            checkbox: block.mark.map(|mark| Checkbox {
+                line: line_breaks.partition_point(|&offset| offset < block.mark_offset) + 1,
+                is_ticked: mark == Mark::Done,
+            }),
             context: item_context(block, blocks),
             description: description::extract_description(text, block, nested_tasks),
             ..Item::titled(item_title(block))

@@ -24,12 +24,12 @@ deferred or blocked. If there are no checkboxes, numbered headings such as `### 
 failing that, list items.
 
 A task waits for the items nested in it, for any it names, as in `(depends on T2)`, and for earlier phases, waves and \
-steps. Dependencies are fixed when a task is created, so check them with --dry-run first.
+steps. A later import can't change the dependencies of an existing task, so check them with --dry-run first.
 
 After changing a plan, import it again: new items become tasks, changed items update their tasks, and tasks whose \
 items are no longer open are closed. Tasks that an agent has started are left alone. A plan is recognized by its path, \
 so text from stdin counts as a new plan unless it's unchanged or its items have IDs. Finished tasks are deleted after \
-7 days, so check off their items.
+7 days, so check off their items with `agentcoord tasks tick` before then.
 
 Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`), Backlog.md and similar \
 tools work the same way, including their priorities and dependencies.
@@ -102,11 +102,7 @@ fn read_import(context: &Context, args: &Args) -> Result<Import, PlanError> {
     }
 
     let source = Source::open(&context.settings().cwd, file)?;
-    // A path relative to the root is the same in every worktree. A file outside the root keeps the name it was given.
-    let path = context
-        .lock_path(file)
-        .map_or_else(|_| file.to_owned(), |path| path.to_string());
-    Import::read(source, Some(&path), phases, &reporter)
+    Import::read(source, Some(&context.plan_path(file)), phases, &reporter)
 }
 
 #[boxed(?Send)]

@@ -1,0 +1,204 @@
+//! Decides which items of a plan to tick.
+
+use std::collections::HashSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use agentcoord::Store;
+use serde::Serialize;
+
+use super::edit::tick_lines;
+use super::error::TickError;
+use super::file::replace_content;
+use crate::diff::Plan;
+use crate::error::PlanError;
+use crate::import::Import;
+use crate::item::{Item, ItemState};
+use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, find_imported_tasks};
+use crate::order::Phases;
+use crate::progress::Progress;
+use crate::source::Source;
+
+/// What ticking a plan would change. Nothing is written until [`Ticks::write`] is called.
+#[derive(Debug)]
+pub struct Ticks {
+    /// The tasks whose items get ticked, in the plan's order.
+    pub ticked: Vec<CompletedTask>,
+    /// The tasks whose items can't be ticked.
+    pub skipped: Vec<(CompletedTask, Obstacle)>,
+    /// How many completed tasks have items that are already ticked.
+    pub already_ticked: usize,
+    file: String,
+    location: PathBuf,
+    old: Vec<u8>,
+    new: Vec<u8>,
+}
+
+/// A completed task that was imported from a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CompletedTask {
+    /// Its short ID.
+    pub id: String,
+    /// Its title.
+    pub title: String,
+    /// The line of its item, or of the likeliest candidate, starting at 1.
+    pub line: Option<usize>,
+}
+
+/// Why a completed task's item can't be ticked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Obstacle {
+    /// The item was removed, reworded or moved to another section.
+    NotFound,
+    /// Several items could be the one.
+    Ambiguous,
+    /// The plan marks the item as cancelled, deferred or blocked.
+    NotOpen,
+}
+
+impl Ticks {
+    /// Compares the plan in `file` with its tasks. `file` may be relative to `cwd`, and `path` is what
+    /// [`Import::read`] was given for it.
+    pub async fn find(store: &Store, cwd: &Path, file: &str, path: &str) -> Result<Self, TickError> {
+        let location = cwd.join(file);
+        let old = read_file(&location, cwd, file)?;
+        let plan = parse_plan(&old, file, path)?;
+        let items = plan.items();
+
+        let (matches, _) = find_imported_tasks(store, plan.key(), items).await?;
+        let has_tasks = !matches.orphans.is_empty() || matches.by_item.iter().any(Option::is_some);
+        if !has_tasks && items.iter().any(Item::is_open) {
+            return Err(TickError::NotImported { file: file.to_owned() });
+        }
+
+        let mut ticks = Self {
+            ticked: Vec::new(),
+            skipped: Vec::new(),
+            already_ticked: 0,
+            file: file.to_owned(),
+            location,
+            new: Vec::new(),
+            old,
+        };
+        ticks.sort_out(items, &matches);
+
+        let lines: Vec<usize> = ticks.ticked.iter().filter_map(|task| task.line).collect();
+        ticks.new = tick_lines(&ticks.old, &lines)
+            .filter(|new| parse_plan(new, file, path).is_ok_and(|new| differs_only_in(&lines, items, new.items())))
+            .ok_or_else(|| TickError::SideEffects { file: file.to_owned() })?;
+        Ok(ticks)
+    }
+
+    /// Replaces the file atomically, unless there's nothing to tick. The caller should hold the file's lock.
+    pub fn write(&self) -> Result<(), TickError> {
+        if self.ticked.is_empty() {
+            return Ok(());
+        }
+
+        let file = self.file.clone();
+        match replace_content(&self.location, &self.old, &self.new) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(TickError::Changed { file }),
+            Err(cause) => Err(TickError::Unwritable { file, cause }),
+        }
+    }
+
+    /// Works out what to do for each completed task.
+    fn sort_out(&mut self, items: &[Item], matches: &Matches) {
+        let rater = MatchRater::new(items, matches);
+        let is_completed = |task: &&ImportedTask| task.progress() == Progress::Completed;
+
+        let titles = |is_ticked: bool| -> HashSet<&str> {
+            let items = items
+                .iter()
+                .filter(|item| item.checkbox.is_some_and(|b| b.is_ticked == is_ticked));
+            items.map(|item| item.title.as_str()).collect()
+        };
+        let (ticked_titles, unticked_titles) = (titles(true), titles(false));
+
+        for (item, task) in items.iter().zip(&matches.by_item) {
+            let (Some(checkbox), Some(task)) = (item.checkbox, task.as_ref().filter(is_completed)) else {
+                continue;
+            };
+            let completed = CompletedTask::new(task, Some(checkbox.line));
+            let is_set_aside = matches!(
+                item.state,
+                ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked
+            );
+
+            match rater.rate(item, task) {
+                // The task may really be for an unticked twin, even if this one is ticked.
+                Certainty::Ambiguous if unticked_titles.contains(item.title.as_str()) => {
+                    self.skipped.push((completed, Obstacle::Ambiguous));
+                }
+                _ if checkbox.is_ticked => self.already_ticked += 1,
+                Certainty::Certain if is_set_aside => self.skipped.push((completed, Obstacle::NotOpen)),
+                Certainty::Certain => self.ticked.push(completed),
+                Certainty::Ambiguous | Certainty::Guessed => self.skipped.push((completed, Obstacle::NotFound)),
+            }
+        }
+
+        for task in matches.orphans.iter().filter(is_completed) {
+            // People move the items that they tick to a section such as "Done".
+            let title = task.record.title.as_str();
+            if ticked_titles.contains(title) && !unticked_titles.contains(title) {
+                self.already_ticked += 1;
+            } else {
+                self.skipped.push((CompletedTask::new(task, None), Obstacle::NotFound));
+            }
+        }
+    }
+}
+
+impl CompletedTask {
+    fn new(task: &ImportedTask, line: Option<usize>) -> Self {
+        Self {
+            id: task.record.key.clone(),
+            title: task.record.title.clone(),
+            line,
+        }
+    }
+}
+
+fn read_file(location: &Path, cwd: &Path, file: &str) -> Result<Vec<u8>, PlanError> {
+    // Opening a pipe would block, and there would be nothing to write back to.
+    if location.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(PlanError::Unreadable {
+            file: file.to_owned(),
+            cause: io::Error::other("not a regular file"),
+        });
+    }
+    Source::open(cwd, file)?.read_all()
+}
+
+fn parse_plan(bytes: &[u8], file: &str, path: &str) -> Result<Plan, TickError> {
+    // The warnings are about what an import would do, so they don't belong here.
+    let import = Import::read(Source::from_reader(file, bytes)?, Some(path), Phases::InOrder, &())?;
+    let has_checkbox = |item: &Item| item.is_group() || item.checkbox.is_some();
+
+    let format = match import {
+        Import::Plan(plan) if plan.items().iter().all(has_checkbox) => return Ok(plan),
+        Import::Plan(plan) if plan.items().iter().any(|item| item.id.is_some()) => "another tool's task list",
+        Import::Plan(_) => "a plan without checkboxes",
+        Import::Issues(_) => "a list of GitHub issues",
+        Import::JsonLines(_) => "a list of tasks in JSON",
+    };
+    Err(TickError::UnsupportedFormat {
+        file: file.to_owned(),
+        format,
+    })
+}
+
+/// Whether a later import would read the same items, except that those on `lines` are ticked.
+fn differs_only_in(lines: &[usize], old: &[Item], new: &[Item]) -> bool {
+    let old = old.iter().filter_map(|item| {
+        let mut checkbox = item.checkbox?;
+        checkbox.is_ticked |= lines.binary_search(&checkbox.line).is_ok();
+        Some((checkbox, &item.title, &item.context, &item.description))
+    });
+    let new = new
+        .iter()
+        .filter_map(|item| Some((item.checkbox?, &item.title, &item.context, &item.description)));
+    old.eq(new)
+}
