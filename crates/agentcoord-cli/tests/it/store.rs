@@ -144,6 +144,10 @@ fn commands_alone_lose_nothing_with_redis_and_take_it_up_again() {
     ] {
         assert!(text.lines().all(|line| line.matches("redis://").count() <= 1), "{text}");
     }
+    assert_eq!(
+        terminal.run(&["store"]).stdout.matches("nothing is listening").count(),
+        1
+    );
     terminal.data(&["tasks", "add", "Second"]);
     let store = terminal.data(&["store"]);
     assert_eq!((&store["engine"], &store["degraded"]), (&json!("files"), &json!(true)));

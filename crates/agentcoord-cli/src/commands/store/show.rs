@@ -74,8 +74,9 @@ impl Render for View {
             phase => format!("{} ({phase}: a switch is in progress)", display_name(self.engine)),
         };
         let degraded = self.degraded.then(|| match &self.reason {
-            Some(reason) => format!("yes: {reason}"),
-            None => "yes: Redis is configured, but SQLite is in use".to_owned(),
+            // The line about Redis already says it if it's still the case.
+            Some(reason) if *reason != self.redis.now => format!("yes: {reason}"),
+            _ => "yes: Redis is configured, but SQLite is in use".to_owned(),
         });
         let protected = (self.engine == "redis").then(|| {
             let words = match (self.protected, self.shared) {
