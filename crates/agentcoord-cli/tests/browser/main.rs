@@ -121,6 +121,7 @@ fn cancelling_a_task_takes_a_deliberate_step_that_says_so() {
     browser.visit(&format!("http://{}/tasks/{}", server.address, id.trim()));
     browser.find("//h1[.='Rotate the keys']");
     assert_eq!(browser.script(visible_controls), serde_json::json!(["cancel task…"]));
+    assert_eq!(browser.script("return document.activeElement.tagName"), "BODY");
 
     browser.click("//summary[.='cancel task…']");
     browser.write("//textarea", "not needed");
@@ -132,6 +133,52 @@ fn cancelling_a_task_takes_a_deliberate_step_that_says_so() {
     browser.write("//textarea", "not needed");
     press(&browser, "//button[.='cancel task']");
     assert_eq!(status(), "cancelled");
+}
+
+#[test]
+fn task_can_be_added_from_the_list() {
+    for (width, height) in SCREENS {
+        let repository = Repository::new();
+        let terminal = repository.terminal();
+        let mut server = Server::start(&terminal, &[]);
+        let browser = Chromium::open(&mut server, width, height);
+
+        browser.click("//nav/a[.='Tasks']");
+        browser.click("//summary[.='add task…']");
+        browser.wait_until("document.activeElement.name === 'text'");
+        browser.write("//input[@name='text']", "Speed up `make test`");
+        browser.write("//textarea", "It takes an hour.");
+        assert_nothing_is_wider_than_the_screen(&browser);
+        press(&browser, "//button[.='add task']");
+
+        browser.click("//td/a[code='make test']");
+        browser.find("//article[contains(., 'It takes an hour.')]");
+    }
+}
+
+#[test]
+fn chevrons_show_which_rows_open() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.agent("ann").run(&["approvals", "request", "deploy", "v2"]);
+    let mut server = Server::start(&terminal, &[]);
+    let browser = Chromium::open(&mut server, 1280, 800);
+    let chevron = |selector: &str| {
+        browser.script(&format!(
+            "return getComputedStyle(document.querySelector('{selector}'), '::after').transform"
+        ))
+    };
+
+    let collapsed = chevron(".needs .line");
+    browser.click("//li/a[contains(., 'v2')]");
+    browser.find("//a[@aria-expanded='true']");
+
+    let directions =
+        BTreeSet::from([collapsed, chevron(".needs .line"), chevron("td a")].map(|value| value.to_string()));
+    assert!(
+        directions.len() == 3 && !directions.contains("\"none\""),
+        "{directions:?}"
+    );
 }
 
 #[test]

@@ -444,3 +444,68 @@ fn blocked_agent_and_its_repeated_refusals_are_shown_once() {
         "{log}"
     );
 }
+
+#[test]
+fn task_can_be_added_unless_the_dashboard_is_read_only() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let server = Server::start(&terminal, &[]);
+    let add = |title: &str, description: &str| {
+        let form = json!({"action": "add", "text": title, "description": description});
+        server.post("/tasks", &form).status
+    };
+
+    for (title, description) in [("--help", "--json"), ("-", "-")] {
+        assert_eq!(add(title, description), 200, "{title}");
+        let claimed = terminal.agent("ann").data(&["tasks", "claim"]);
+        let task = terminal.data(&["tasks", "show", claimed["task"]["id"].as_str().unwrap()])["task"].take();
+        assert_eq!(task["title"], title);
+        assert_eq!(task["description"].as_str().unwrap().trim(), description);
+    }
+    assert_eq!(add(" ", ""), 409);
+
+    let read_only = Behind::proxy(&terminal, &[]);
+    assert!(server.get("/tasks").body.contains("add task"));
+    assert!(!read_only.get("/tasks").body.contains("add task"));
+    assert_eq!(
+        read_only
+            .post("/tasks", &json!({"action": "add", "text": "More"}))
+            .status,
+        409
+    );
+    assert_eq!(terminal.data(&["tasks"])["items"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn backticks_are_shown_as_code_except_in_what_a_person_approves() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let text = "Run `<b>` now";
+    let create = |words: &[&str]| terminal.agent("ann").run(&[&["-o", "id"], words].concat()).stdout;
+    let task = create(&["tasks", "add", text]);
+    let thread = create(&["board", "post", "Question", text]);
+    create(&["locks", "acquire", "a.rs", "-m", text]);
+    let (approval, _) = request(&terminal, "rm `ls`");
+    let server = Server::start(&terminal, &[]);
+
+    for path in [
+        "/",
+        "/tasks",
+        "/locks",
+        &format!("/tasks/{}", task.trim()),
+        &format!("/board/{}", thread.trim()),
+    ] {
+        let body = server.get(path).body;
+        assert!(
+            body.contains(r#"Run <code class="inline">&lt;b&gt;</code> now"#),
+            "{path}: {body}"
+        );
+    }
+    for path in ["/", &format!("/approvals/{approval}")] {
+        let body = server.get(path).body;
+        assert!(
+            body.contains("rm `ls`") && !body.contains(">ls</code>"),
+            "{path}: {body}"
+        );
+    }
+}

@@ -3,12 +3,13 @@
 use maud::Markup;
 use serde::Deserialize;
 
-use super::html::forms::{render_failure, render_success};
+use super::html::forms::{ADD_TASK, render_failure, render_success, success_label};
 use super::view::View;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::ui::panes::actions::{Access, ActionKind, available_actions};
-use crate::ui::runner::CommandRunner;
+use crate::ui::panes::Pane;
+use crate::ui::panes::actions::{Access, available_actions};
+use crate::ui::runner::{CommandLine, CommandRunner};
 
 /// `--digest` accepts a prefix of any length, and a short one would match many actions.
 const MIN_DIGEST_DIGITS: usize = 16;
@@ -26,6 +27,9 @@ pub(super) struct ActionForm {
     /// What the user entered.
     #[serde(default)]
     text: String,
+    /// The description of a new task, whose title is `text`.
+    #[serde(default)]
+    description: String,
 }
 
 /// How an action went, as HTML to show on the page.
@@ -34,7 +38,7 @@ pub(super) enum ActionOutcome {
     Failed(Markup),
 }
 
-/// Runs an action on the row that `view` shows.
+/// Runs an action on the row or the list that `view` shows.
 pub(super) async fn run_action(
     runner: CommandRunner<'_>,
     access: Access,
@@ -42,7 +46,7 @@ pub(super) async fn run_action(
     form: &ActionForm,
 ) -> ActionOutcome {
     match try_run_action(runner, access, view, form).await {
-        Ok(kind) => ActionOutcome::Done(render_success(kind, &form.title)),
+        Ok(confirmation) => ActionOutcome::Done(confirmation),
         Err(error) => ActionOutcome::Failed(render_failure(&error.message)),
     }
 }
@@ -52,19 +56,44 @@ async fn try_run_action(
     access: Access,
     view: &View,
     form: &ActionForm,
-) -> Result<ActionKind, CliError> {
+) -> Result<Markup, CliError> {
     if access == Access::ReadOnly {
         let message = "this dashboard is read-only; restart the server with --allow-changes";
         return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
     }
-    let View::Details { show_command, id } = view else {
-        return Err(CliError::invalid("this page has no actions"));
+
+    match view {
+        View::Details { show_command, id } => act_on_row(runner, show_command, id, form).await,
+        View::Pane(Pane::Tasks) if form.action == ADD_TASK => add_task(runner, form).await,
+        _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),
+    }
+}
+
+async fn add_task(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {
+    let title = form.text.trim();
+    let flags = match form.description.trim() {
+        "" => Vec::new(),
+        // A lone dash would make the command read stdin.
+        "-" => vec!["--description=- ".to_owned()],
+        description => vec![format!("--description={description}")],
     };
 
+    runner
+        .run(&CommandLine::with_values("tasks add", &[title], flags))
+        .await?;
+    Ok(render_success("Added", title))
+}
+
+async fn act_on_row(
+    runner: CommandRunner<'_>,
+    show_command: &str,
+    id: &str,
+    form: &ActionForm,
+) -> Result<Markup, CliError> {
     // Ignore the row's state. It may have changed since the page was shown, and the command explains that best.
     let action = available_actions(show_command, None)
         .into_iter()
-        .find(|action| action.kind.name() == form.action)
+        .find(|action| action.kind.form_value() == form.action)
         .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
 
     let digest = form.digest.as_deref();
@@ -75,5 +104,5 @@ async fn try_run_action(
     }
 
     runner.run(&action.command(id, digest, form.text.trim())).await?;
-    Ok(action.kind)
+    Ok(render_success(success_label(action.kind), &form.title))
 }

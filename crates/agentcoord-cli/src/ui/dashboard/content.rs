@@ -6,7 +6,7 @@ use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
 use super::histories::Histories;
-use super::html::forms::ActionForms;
+use super::html::forms::{ActionForms, render_add_task_form};
 use super::html::graph::render_graph;
 use super::html::layout::Content;
 use super::html::merge_queue::render_merge_queue;
@@ -115,12 +115,15 @@ impl ContentLoader<'_> {
     async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
         let list = self.list_rows(pane, params).await?;
 
-        Ok(render_with_search(list.as_ref(), params, |grid, rows| match pane {
+        let body = render_with_search(list.as_ref(), params, |grid, rows| match pane {
             Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
             Pane::Locks => locks::render_locks(&rows),
             Pane::Tasks => lists::render_tasks(list.as_ref(), grid, rows),
             Pane::Inbox | Pane::Board => table::render_table(grid, &rows),
-        }))
+        });
+
+        let can_add_task = pane == Pane::Tasks && self.access == Access::ReadWrite;
+        Ok(html! { @if can_add_task { (render_add_task_form()) } (body) })
     }
 
     async fn load_timeline(&self, params: &ViewParams) -> Result<Markup, CliError> {
@@ -151,7 +154,7 @@ impl ContentLoader<'_> {
     async fn load_details(&self, show_command: &str, id: &str) -> Result<Content, CliError> {
         let details = self.runner.run(&details_command(show_command, id)).await?;
         let page = output::to_full_page(details.as_ref());
-        let DetailsPage { title, body } = output::render_details(&page, id);
+        let DetailsPage { title, body } = output::render_details(&page, show_command, id);
 
         let actions = match self.access {
             Access::ReadWrite => available_actions(show_command, page.state()),

@@ -21,8 +21,9 @@ pub(in crate::ui) enum Access {
 pub(in crate::ui) enum ActionKind {
     Approve,
     Reject,
-    Write,
-    LeaveAlone,
+    Message,
+    Reply,
+    Snooze,
     Evict,
     Revoke,
     Retry,
@@ -32,13 +33,46 @@ pub(in crate::ui) enum ActionKind {
 }
 
 impl ActionKind {
-    /// The name that `top` shows, and that the dashboard's forms send back.
-    pub(in crate::ui) fn name(self) -> &'static str {
+    /// What people see the action called.
+    pub(in crate::ui) fn label(self) -> &'static str {
         match self {
             Self::Approve => "approve",
             Self::Reject => "reject",
-            Self::Write => "write",
-            Self::LeaveAlone => "leave alone",
+            Self::Message => "message",
+            Self::Reply => "reply",
+            Self::Snooze => "snooze",
+            Self::Evict => "evict",
+            Self::Revoke => "revoke",
+            Self::Retry => "retry",
+            Self::Requeue => "requeue",
+            Self::Assign => "reassign",
+            Self::Cancel => "cancel",
+        }
+    }
+
+    /// The key that starts the action in `top`.
+    pub(in crate::ui) fn key(self) -> &'static str {
+        match self {
+            Self::Approve => "a",
+            Self::Reject => "r",
+            Self::Message | Self::Reply => "w",
+            Self::Snooze => "l",
+            Self::Evict => "e",
+            Self::Revoke => "f",
+            Self::Retry => "t",
+            Self::Requeue => "b",
+            Self::Assign => "h",
+            Self::Cancel => "c",
+        }
+    }
+
+    /// What the dashboard's forms send back. Scripts can send these too, so they never change.
+    pub(in crate::ui) fn form_value(self) -> &'static str {
+        match self {
+            Self::Approve => "approve",
+            Self::Reject => "reject",
+            Self::Message | Self::Reply => "write",
+            Self::Snooze => "leave alone",
             Self::Evict => "end",
             Self::Revoke => "free",
             Self::Retry => "try again",
@@ -46,11 +80,6 @@ impl ActionKind {
             Self::Assign => "hand over",
             Self::Cancel => "cancel",
         }
-    }
-
-    /// The key that starts the action in `top`, which is the first letter of its name.
-    pub(in crate::ui) fn key(self) -> &'static str {
-        &self.name()[..1]
     }
 
     pub(in crate::ui) fn is_vote(self) -> bool {
@@ -141,13 +170,13 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
         show_command: "agents show",
         actions: &[
             Action {
-                kind: ActionKind::Write,
+                kind: ActionKind::Message,
                 subcommand: "agents tell",
                 input: Some(Input::Message),
                 states: LIVE_AGENT_STATES,
             },
             Action {
-                kind: ActionKind::LeaveAlone,
+                kind: ActionKind::Snooze,
                 subcommand: "agents leave",
                 input: None,
                 states: &["stuck"],
@@ -213,7 +242,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
         name: "thread",
         show_command: "board show",
         actions: &[Action {
-            kind: ActionKind::Write,
+            kind: ActionKind::Reply,
             subcommand: "board reply",
             input: Some(Input::Message),
             states: &["active", "waiting", "resolved"],
@@ -255,6 +284,32 @@ mod tests {
                 "{status:?}"
             );
         }
+    }
+
+    #[test]
+    fn labels_are_independent_of_the_released_keys_and_form_values() {
+        let actions: Vec<_> = ROW_TYPES
+            .iter()
+            .flat_map(|row_type| row_type.actions)
+            .map(|Action { kind, .. }| (kind.label(), kind.key(), kind.form_value()))
+            .collect();
+
+        assert_eq!(
+            actions,
+            [
+                ("approve", "a", "approve"),
+                ("reject", "r", "reject"),
+                ("message", "w", "write"),
+                ("snooze", "l", "leave alone"),
+                ("evict", "e", "end"),
+                ("revoke", "f", "free"),
+                ("retry", "t", "try again"),
+                ("requeue", "b", "back to the queue"),
+                ("reassign", "h", "hand over"),
+                ("cancel", "c", "cancel"),
+                ("reply", "w", "write"),
+            ]
+        );
     }
 
     #[test]

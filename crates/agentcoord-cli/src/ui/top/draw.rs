@@ -17,6 +17,8 @@ use crate::ui::panes::Pane;
 
 /// A screen this wide has room to preview the selected row beside the list.
 const MIN_PREVIEW_COLUMNS: u16 = 140;
+/// The preview takes a third of the screen, up to this width. The list needs the room more, since its cells are truncated.
+const MAX_PREVIEW_WIDTH: u16 = 80;
 /// The space to the left of any text. The list shows its marks there.
 const MARGIN_COLUMNS: u16 = 2;
 
@@ -96,8 +98,13 @@ fn draw_body(buffer: &mut Buffer, area: Rect, state: &mut State) {
     }
 
     let has_preview = area.width >= MIN_PREVIEW_COLUMNS;
+    let preview_width = if has_preview {
+        (area.width / 3).min(MAX_PREVIEW_WIDTH)
+    } else {
+        0
+    };
     let list_area = Rect {
-        width: if has_preview { area.width / 2 } else { area.width },
+        width: area.width - preview_width,
         ..area
     };
     let text_width = list_area.width.saturating_sub(MARGIN_COLUMNS + u16::from(has_preview));

@@ -34,7 +34,7 @@ pub(super) fn message_lines(state: &State, width: usize) -> Vec<Line> {
 }
 
 fn confirmation_lines(Confirmation { action, text }: &Confirmation, details: &Details) -> Vec<Line> {
-    let mut lines = vec![(Tone::Strong, format!("{}?", action.kind.name()))];
+    let mut lines = vec![(Tone::Strong, format!("{}?", action.kind.label()))];
     for command in details.action_commands() {
         lines.push((Tone::Warn, escape_line(&command.to_string())));
     }
@@ -113,7 +113,7 @@ fn key_hints(state: &State) -> Vec<KeyHint> {
 
     let actions = state.available_actions();
     for action in &actions {
-        add(action.kind.key(), action.kind.name());
+        add(action.kind.key(), action.kind.label());
     }
 
     if state.are_details_open {

@@ -51,7 +51,7 @@ fn list_action_keys(row_type: &RowType) -> String {
     let keys: Vec<String> = row_type
         .actions
         .iter()
-        .map(|action| format!("{} {}", action.kind.key(), action.kind.name()))
+        .map(|action| format!("{} {}", action.kind.key(), action.kind.label()))
         .collect();
     keys.join(", ")
 }
@@ -67,8 +67,8 @@ mod tests {
         let mut meanings: HashMap<&str, &str> = ["j", "k", "g", "q"].map(|key| (key, "navigation")).into();
 
         for action in ROW_TYPES.iter().flat_map(|row_type| row_type.actions) {
-            let name = action.kind.name();
-            assert_eq!(*meanings.entry(action.kind.key()).or_insert(name), name);
+            let meaning = action.kind.form_value();
+            assert_eq!(*meanings.entry(action.kind.key()).or_insert(meaning), meaning);
         }
     }
 }

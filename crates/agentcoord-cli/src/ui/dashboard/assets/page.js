@@ -179,9 +179,10 @@ async function submitAction(event) {
   const button = form.querySelector('button');
   const { action, digest, title } = form.dataset;
   const text = form.elements.text?.value;
+  const description = form.elements.description?.value;
 
   button.disabled = true;
-  if (await postJson(form.getAttribute('action'), { action, digest, title, text })) form.reset();
+  if (await postJson(form.getAttribute('action'), { action, digest, title, text, description })) form.reset();
   button.disabled = false;
 }
 
@@ -229,7 +230,7 @@ function addTooltipIfTruncated(event) {
 }
 
 function focusOpenedForm(event) {
-  if (event.target.open) event.target.querySelector('textarea, select')?.focus();
+  if (event.target.open) event.target.querySelector('input, textarea, select')?.focus();
 }
 
 function closeForm(event) {

@@ -3,8 +3,13 @@
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
-use crate::ui::dashboard::view::details_url;
+use super::prose::render_prose;
+use crate::ui::dashboard::view::{View, details_url};
+use crate::ui::panes::Pane;
 use crate::ui::panes::actions::{Action, ActionKind, Input};
+
+/// The action that the form for a new task submits.
+pub(in crate::ui::dashboard) const ADD_TASK: &str = "add";
 
 /// The row that the forms act on.
 pub(in crate::ui::dashboard) struct ActionForms<'a> {
@@ -48,7 +53,7 @@ impl ActionForms<'_> {
         html! {
             form
                 action=(details_url(self.show_command, self.id))
-                data-action=(action.kind.name())
+                data-action=(action.kind.form_value())
                 data-title=(escape_line(self.title))
                 data-digest=[self.digest]
             {
@@ -73,13 +78,30 @@ impl ActionForms<'_> {
     }
 }
 
-/// Confirms that an action was applied to the row with this title.
-pub(in crate::ui::dashboard) fn render_success(kind: ActionKind, title: &str) -> Markup {
-    html! { p { strong { (success_label(kind)) ":" } " " (escape_line(title)) } }
+/// Renders the form that adds a task, folded away behind its label.
+pub(in crate::ui::dashboard) fn render_add_task_form() -> Markup {
+    html! {
+        div.actions.add-task {
+            details {
+                summary { "add task…" }
+                form action=(View::Pane(Pane::Tasks).url()) data-action=(ADD_TASK) {
+                    input name="text" required placeholder="Title" aria-label="Title" autocomplete="off";
+                    textarea name="description" placeholder="Description (optional)" aria-label="Description" {}
+                    button { "add task" } " " button type="reset" { "go back" }
+                    code { "agentcoord tasks add …" }
+                }
+            }
+        }
+    }
+}
+
+/// Confirms what was done to the row with this title.
+pub(in crate::ui::dashboard) fn render_success(label: &str, title: &str) -> Markup {
+    html! { p { strong { (label) ":" } " " (escape_line(title)) } }
 }
 
 pub(in crate::ui::dashboard) fn render_failure(message: &str) -> Markup {
-    html! { p.bad { strong { "Failed:" } " " (escape_line(message)) } }
+    html! { p.bad { strong { "Failed:" } " " (render_prose(message)) } }
 }
 
 fn render_text_area(label: &str) -> Markup {
@@ -95,23 +117,23 @@ fn button_label(kind: ActionKind) -> &'static str {
     match kind {
         // On its own, "Cancel" would read as the way to close the form.
         ActionKind::Cancel => "cancel task",
-        ActionKind::Evict => "stop agent",
+        ActionKind::Evict => "evict agent",
         ActionKind::Revoke => "revoke lock",
-        _ => kind.name(),
+        _ => kind.label(),
     }
 }
 
-fn success_label(kind: ActionKind) -> &'static str {
+pub(in crate::ui::dashboard) fn success_label(kind: ActionKind) -> &'static str {
     match kind {
         ActionKind::Approve => "Approved",
         ActionKind::Reject => "Rejected",
-        ActionKind::Write => "Sent",
-        ActionKind::LeaveAlone => "Alerts snoozed",
-        ActionKind::Evict => "Stopped",
+        ActionKind::Message | ActionKind::Reply => "Sent",
+        ActionKind::Snooze => "Alerts snoozed",
+        ActionKind::Evict => "Evicted",
         ActionKind::Revoke => "Revoked",
         ActionKind::Retry => "Queued for retry",
-        ActionKind::Requeue => "Back in the queue",
-        ActionKind::Assign => "Assigned",
+        ActionKind::Requeue => "Requeued",
+        ActionKind::Assign => "Reassigned",
         ActionKind::Cancel => "Cancelled",
     }
 }

@@ -3,6 +3,7 @@
 use agentcoord::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
+use super::prose::render_row_text;
 use crate::ui::dashboard::view::{View, ViewParams};
 
 const DISCONNECTED_MESSAGE: &str =
@@ -35,19 +36,26 @@ pub(in crate::ui::dashboard) struct Frame<'a> {
 
 impl Frame<'_> {
     pub(in crate::ui::dashboard) fn render(&self, content: &Content) -> Markup {
-        let heading = escape_line(content.heading.as_deref().unwrap_or(self.view.title()));
+        let heading = content.heading.as_deref().unwrap_or(self.view.title());
         let menu_entry = self.view.menu_entry();
 
         html! {
-            div #page data-title=(self.window_title(&heading)) {
+            div #page data-title=(self.window_title(&escape_line(heading))) {
                 (self.render_header(&menu_entry))
                 @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } }
                 main {
                     @if *self.view != menu_entry { a.back href=(menu_entry.url()) { (menu_entry.title()) } }
-                    h1 { (heading) }
+                    h1 { (self.render_heading(heading)) }
                     (content.body)
                 }
             }
+        }
+    }
+
+    fn render_heading(&self, heading: &str) -> Markup {
+        match self.view {
+            View::Details { show_command, .. } => render_row_text(show_command, heading),
+            _ => html! { (escape_line(heading)) },
         }
     }
 

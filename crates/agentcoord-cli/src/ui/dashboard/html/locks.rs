@@ -3,6 +3,7 @@
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
+use super::prose::render_prose;
 use super::style::render_agent;
 use crate::output::grid::Row;
 use crate::output::text;
@@ -71,7 +72,7 @@ fn render_group(locks: &[LockRow<'_>]) -> Markup {
         div.line {
             @if first.holder == NO_HOLDER { span.faint { "requested" } } @else { (render_agent(first.holder)) }
             @if !first.worktree.is_empty() { span.faint { "in " (escape_line(first.worktree)) } }
-            span.what { (escape_line(first.intent)) }
+            span.what { (render_prose(first.intent)) }
             span.faint { (text::count(locks.len() as u64, "file")) }
             span.when { @if !first.expires.is_empty() { "expires " (first.expires) } }
         }

@@ -4,6 +4,7 @@ use std::slice;
 
 use maud::{Markup, html};
 
+use super::prose::render_code_spans;
 use crate::ui::dashboard::view::ViewParams;
 
 /// Renders the lines that match the search.
@@ -22,7 +23,7 @@ fn render_line(line: &str) -> Markup {
     let columns: Vec<&str> = line.splitn(3, "  ").collect();
 
     match columns[..] {
-        [_number, time, description] => html! { time { (time) } " " (description) },
+        [_number, time, description] => html! { time { (time) } " " span { (render_code_spans(description)) } },
         // A notice about missing events has no columns.
         _ => html! { (line) },
     }

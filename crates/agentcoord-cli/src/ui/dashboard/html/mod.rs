@@ -13,6 +13,7 @@ pub(super) mod log;
 pub(super) mod merge_queue;
 pub(super) mod needs;
 pub(super) mod output;
+mod prose;
 mod style;
 pub(super) mod table;
 pub(super) mod timeline;

@@ -3,6 +3,7 @@
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
+use super::prose::render_row_text;
 use super::style::{label_class, render_agent};
 use crate::output::grid::Row;
 use crate::ui::dashboard::view::{View, ViewParams};
@@ -10,6 +11,7 @@ use crate::ui::dashboard::view::{View, ViewParams};
 /// The cells of a row from `inbox`.
 struct NeedRow<'a> {
     id: &'a str,
+    show_command: &'a str,
     kind: &'a str,
     agent: &'a str,
     description: &'a str,
@@ -23,6 +25,7 @@ impl<'a> NeedRow<'a> {
         Self {
             // The ID column is blank for agents, but the subject always has an ID.
             id: row.subject.as_ref().map_or("", |subject| &subject.id),
+            show_command: row.subject.as_ref().map_or("", |subject| subject.opens),
             kind: &row.cells[1],
             agent: &row.cells[2],
             description: &row.cells[3],
@@ -60,7 +63,7 @@ fn render_summary(need: &NeedRow<'_>) -> Markup {
     html! {
         span.kind { (need.kind) }
         span.what {
-            (escape_line(strip_repeated_prefix(need.description)))
+            (render_row_text(need.show_command, strip_repeated_prefix(need.description)))
             @if !need.location.is_empty() { small { (escape_line(need.location)) } }
         }
         span { @if !need.agent.is_empty() { (render_agent(need.agent)) } }

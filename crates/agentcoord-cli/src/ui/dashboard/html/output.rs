@@ -1,8 +1,9 @@
 //! Renders the output of any command as HTML.
 
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord::escape::escape_block;
 use maud::{Markup, html};
 
+use super::prose::{render_prose, render_prose_block, render_row_text};
 use super::style::{label_class, tone_class};
 use super::table::render_table;
 use crate::output::grid::Row;
@@ -37,11 +38,11 @@ pub(in crate::ui::dashboard) fn table_rows(page: &Page) -> impl Iterator<Item = 
 }
 
 /// Renders the details of a row. Its ID is used as the title if there's no better one.
-pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, id: &'a str) -> DetailsPage<'a> {
+pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, show_command: &str, id: &'a str) -> DetailsPage<'a> {
     let [Part::Fields(fields), rest @ ..] = page.parts() else {
         return DetailsPage {
             title: id,
-            body: render_parts(page.parts()),
+            body: render_row_parts(show_command, page.parts()),
         };
     };
 
@@ -53,33 +54,48 @@ pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, id: &'a str) 
 
     DetailsPage {
         title: title_field.map_or(id, |(_, title)| title),
-        body: html! { (render_fields(other_fields)) (render_parts(rest)) },
+        body: html! { (render_fields(show_command, other_fields)) (render_row_parts(show_command, rest)) },
     }
 }
 
 pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
     match part {
-        Part::Line(tone, line) => html! { p class=(tone_class(*tone)) { (clean_text(line)) } },
+        Part::Line(tone, line) => html! { p class=(tone_class(*tone)) { (render_prose(&shorten_principals(line))) } },
         Part::Gap => Markup::default(),
-        Part::Fields(fields) => render_fields(fields.iter()),
+        Part::Fields(fields) => render_fields("", fields.iter()),
         Part::Block(_, text) => html! { pre tabindex="0" { (escape_block(text)) } },
         Part::Diff(_, diff) => html! { pre.diff tabindex="0" { (render_diff(diff)) } },
         Part::Table(grid, _) => render_table(grid, &grid.rows().iter().collect::<Vec<_>>()),
     }
 }
 
-fn render_parts(parts: &[Part]) -> Markup {
-    html! { @for part in parts { (render_part(part)) } }
+/// Renders the parts of a row's details.
+fn render_row_parts(show_command: &str, parts: &[Part]) -> Markup {
+    html! {
+        @for part in parts {
+            @match part {
+                Part::Line(tone, line) => p class=(tone_class(*tone)) { (render_value(show_command, line)) },
+                Part::Fields(fields) => (render_fields(show_command, fields.iter())),
+                // Other blocks may be data, such as a task's payload.
+                Part::Block(_, text) if show_command == "board show" => pre tabindex="0" { (render_prose_block(text)) },
+                _ => (render_part(part)),
+            }
+        }
+    }
 }
 
-fn render_fields<'a>(fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
+fn render_value(show_command: &str, text: &str) -> Markup {
+    render_row_text(show_command, &shorten_principals(text))
+}
+
+fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
     // The buttons already imply that a single vote decides.
     let fields = fields.filter(|(name, value)| !(name == "votes" && value == "0 of 1"));
 
     html! {
         dl {
             @for (name, value) in fields {
-                div class=(label_class(name)) { dt { (name) } dd { (clean_text(value)) } }
+                div class=(label_class(name)) { dt { (name) } dd { (render_value(show_command, value)) } }
             }
         }
     }
@@ -97,8 +113,8 @@ fn render_diff(diff: &str) -> Markup {
     }
 }
 
-/// Escapes text, and shortens each `agent:NAME` to the name that people know.
-fn clean_text(text: &str) -> String {
+/// Shortens each `agent:NAME` to the name that people know.
+fn shorten_principals(text: &str) -> String {
     let words: Vec<&str> = text.split(' ').map(shorten_principal).collect();
-    escape_line(&words.join(" "))
+    words.join(" ")
 }

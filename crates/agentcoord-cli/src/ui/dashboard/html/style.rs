@@ -2,22 +2,32 @@
 
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
+use sha2::{Digest, Sha256};
 
 use crate::output::Tone;
 use crate::output::text::shorten_principal;
 
 /// The number of agent colors in `page.css`.
-const AGENT_HUES: u32 = 12;
+const BADGE_COLORS: u8 = 8;
+/// The number of ways in which `page.css` divides a badge between its two colors.
+const BADGE_PATTERNS: u8 = 4;
 
-/// Renders an agent's name in its own color, which is the same on every page.
+/// Renders an agent's name with its own badge, which is the same on every page.
 pub(super) fn render_agent(name: &str) -> Markup {
     // Records say `agent:NAME`. People keep their `human:` prefix.
     let name = shorten_principal(name);
-    let hash = name
-        .bytes()
-        .fold(7_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
 
-    html! { span class={ "agent h" (hash % AGENT_HUES) } { (escape_line(name)) } }
+    html! { span class={ "agent " (badge_classes(name)) } { (escape_line(name)) } }
+}
+
+/// Chooses two different colors and a pattern. With a single color, two agents in a team of five would usually share one.
+fn badge_classes(name: &str) -> String {
+    let hash = Sha256::digest(name);
+    let first = hash[0] % BADGE_COLORS;
+    let second = (first + 1 + hash[1] % (BADGE_COLORS - 1)) % BADGE_COLORS;
+    let pattern = hash[2] % BADGE_PATTERNS;
+
+    format!("first-{first} second-{second} pattern-{pattern}")
 }
 
 pub(super) fn tone_class(tone: Tone) -> &'static str {
@@ -35,4 +45,32 @@ pub(super) fn tone_class(tone: Tone) -> &'static str {
 /// Turns a label such as `CLAIMED BY` into a class such as `claimed-by`.
 pub(super) fn label_class(label: &str) -> String {
     label.to_lowercase().replace(' ', "-")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn agents_in_a_team_rarely_share_a_badge() {
+        let has_collision = |team: &u32| {
+            let badges: HashSet<String> = (1..=5).map(|n| badge_classes(&format!("team{team}-{n}"))).collect();
+            badges.len() < 5
+        };
+
+        assert!((0..1000).filter(has_collision).count() < 70);
+    }
+
+    #[test]
+    fn stylesheet_has_every_class_of_a_badge() {
+        let stylesheet = include_str!("../assets/page.css");
+
+        for name in 0..200 {
+            for class in badge_classes(&name.to_string()).split(' ') {
+                assert!(stylesheet.contains(&format!(".{class} {{")), "{class}");
+            }
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
+use super::prose::render_prose;
 use super::style::{label_class, render_agent, tone_class};
 use crate::output::Grid;
 use crate::output::grid::Row;
@@ -12,6 +13,8 @@ use crate::ui::dashboard::view::details_url;
 const AGENT_COLUMNS: [&str; 5] = ["NAME", "HOLDER", "AGENT", "CLAIMED BY", "BY"];
 /// The columns that can serve as the title of a row.
 const TITLE_COLUMNS: [&str; 2] = ["TITLE", "WHAT"];
+/// The columns whose text is written for people, as opposed to names, paths and commands.
+const PROSE_COLUMNS: [&str; 2] = ["TITLE", "DOING"];
 
 /// Consecutive rows under an optional heading.
 pub(super) struct RowGroup<'a> {
@@ -125,6 +128,8 @@ fn render_cell(row: &Row, column: &Column) -> Markup {
 
     if AGENT_COLUMNS.contains(&column.name) && !text.is_empty() {
         render_agent(text)
+    } else if PROSE_COLUMNS.contains(&column.name) {
+        render_prose(text)
     } else {
         html! { (escape_line(text)) }
     }
