@@ -13,7 +13,7 @@ pub(crate) const TOKEN: &str = "a-token-for-scripts";
 
 /// A running server.
 pub(crate) struct Server {
-    _running: Running,
+    running: Running,
     stderr: BufReader<ChildStderr>,
     /// Its address and port.
     pub(crate) address: String,
@@ -40,7 +40,7 @@ impl Server {
         let mut running = terminal.clone().variable("AGENTCOORD_SERVE_TOKEN", TOKEN).start(words);
         let stderr = BufReader::new(running.child().stderr.take().unwrap());
         let mut server = Self {
-            _running: running,
+            running,
             stderr,
             address: String::new(),
             code: String::new(),
@@ -64,6 +64,21 @@ impl Server {
             (self.address, self.code) = (address.to_owned(), code.to_owned());
         }
         line
+    }
+
+    /// Reads what the server writes, up to and including the line with this text.
+    pub(crate) fn read_all_up_to(&mut self, text: &str) -> String {
+        let mut all = String::new();
+        while !all.contains(text) {
+            assert!(self.stderr.read_line(&mut all).unwrap() > 0, "no `{text}` in: {all}");
+        }
+        all
+    }
+
+    /// Sends a signal, and returns the exit code once the server has exited.
+    pub(crate) fn stop(self, signal: rustix::process::Signal) -> i32 {
+        self.running.signal(signal);
+        self.running.finish().exit
     }
 
     /// Sends a request with some headers, and nothing else.

@@ -17,6 +17,7 @@ mod copies;
 mod crowd;
 mod deciding;
 mod demo;
+mod demo_serve;
 mod doctor;
 mod escapes;
 mod flow;

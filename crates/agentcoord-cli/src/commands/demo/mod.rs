@@ -2,9 +2,12 @@
 //!
 //! Every line of the story reports something that the demo has just observed. At the end, it reads the files to check
 //! that no edit was lost.
+//!
+//! With `--serve`, it plays a different story, which is in [`live`].
 
 pub(crate) mod agent;
 mod edit;
+mod live;
 mod team;
 mod view;
 
@@ -20,15 +23,21 @@ use self::team::{Team, failed};
 use self::view::{Agent, Check, View};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::{Answer, IntoAnswer};
 use crate::process::search::is_installed;
 
-/// The size of the demo.
+/// Which demo to run, and its size.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The demo needs no server and no setup. It runs in a new temporary directory, which it keeps for you to \
-     explore."
+     explore. With --serve, it needs git, and deletes its directory when you press Ctrl-C."
 )]
 pub(crate) struct Args {
+    /// Watch a team ship a release in the dashboard, and approve its deployment yourself
+    #[arg(long, conflicts_with_all = ["agents", "tasks", "chaos", "kill_one", "repo"])]
+    serve: bool,
+    #[command(flatten)]
+    live: live::Options,
     /// Number of agents, each in its own process
     #[arg(long, value_name = "N", default_value = "8", value_parser = clap::value_parser!(u16).range(2..=64))]
     agents: u16,
@@ -50,7 +59,15 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// If the demo can't be set up, or a step doesn't happen. A failed check is part of the output, not an error.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
+    if args.serve {
+        Ok(live::run(context, args.live).await?.into_answer())
+    } else {
+        Ok(race_for_files(context, args).await?.into_answer())
+    }
+}
+
+async fn race_for_files(context: &Context, args: Args) -> Result<View, CliError> {
     if args.chaos || args.kill_one || args.repo.is_some() {
         context.note(
             "--chaos, --kill-one and --repo have no effect: the demo always kills one agent, and works on its own \

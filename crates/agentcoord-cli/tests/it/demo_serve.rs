@@ -1,0 +1,235 @@
+//! `demo --serve` plays its story with real operations, waits for a person, and leaves nothing behind.
+
+use std::fs::{File, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use agentcoord_testkit::redis_server::RedisServer;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use walkdir::WalkDir;
+
+use crate::http::Server;
+use crate::terminal::{Repository, Terminal, named_pipe};
+
+const WAITING: &str = "is waiting for you";
+const OVER: &str = "The demo is over";
+
+struct Demo {
+    server: Server,
+    /// The temporary directory that the demo was given.
+    temp: tempfile::TempDir,
+}
+
+impl Demo {
+    fn start(user: &Terminal) -> Self {
+        let temp = tempfile::tempdir().unwrap();
+        let user = user.clone().variable("TMPDIR", temp.path().to_str().unwrap());
+        let server = Server::run(&user, &["demo", "--serve", "--fast", "--address", "127.0.0.1:0"]);
+
+        Self { server, temp }
+    }
+
+    /// Starts the demo, and returns once it's checking code that contains `word`. That check continues when the file is
+    /// dropped.
+    fn start_until_check(repository: &Repository, word: &str) -> (Self, File) {
+        let bin = repository.root();
+        let gate = bin.join("gate");
+        named_pipe(&gate);
+
+        // The demo's check starts with `sleep`.
+        let sleep = format!(
+            "#!/bin/sh\nif grep -q {word} src/*.py; then cat '{}'; fi\n",
+            gate.display()
+        );
+        std::fs::write(bin.join("sleep"), sleep).unwrap();
+        std::fs::set_permissions(bin.join("sleep"), Permissions::from_mode(0o755)).unwrap();
+        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
+
+        let demo = Self::start(&repository.bare().variable("PATH", &path));
+        let writer = File::options().write(true).open(&gate).unwrap();
+        std::fs::remove_file(gate).unwrap();
+        (demo, writer)
+    }
+
+    /// Opens a terminal in the demo's repository.
+    fn terminal(&self, repository: &Repository) -> Terminal {
+        let sandbox = std::fs::read_dir(self.temp.path())
+            .unwrap()
+            .next()
+            .unwrap()
+            .unwrap()
+            .path();
+        let home = sandbox.join("home");
+        repository
+            .bare()
+            .directory(sandbox.join("shop"))
+            .variable("HOME", home.to_str().unwrap())
+    }
+
+    fn vote(&self, inside: &Terminal, action: &str, reason: &str) {
+        let approval = inside.data(&["approvals"])["items"][0].take();
+        let path = format!("/approvals/{}", approval["id"].as_str().unwrap());
+        assert!(self.server.get(&path).body.contains("+TIMEOUT = 30"));
+
+        let reply = self.server.post(
+            &path,
+            &json!({"action": action, "digest": approval["digest"], "text": reason}),
+        );
+        assert_eq!(reply.status, 200, "{}", reply.body);
+    }
+
+    /// Stops the demo, checks that nothing is left, and returns the exit code.
+    fn stop(self, signal: Signal) -> i32 {
+        let temp = self.temp.path().canonicalize().unwrap();
+        #[cfg(target_os = "linux")]
+        assert!(!processes_in(&temp).is_empty());
+
+        let exit = self.server.stop(signal);
+
+        assert_eq!(list_files(&temp), [temp.as_path()]);
+        #[cfg(target_os = "linux")]
+        assert_eq!(processes_in(&temp), Vec::<PathBuf>::new());
+        exit
+    }
+}
+
+/// Lists the processes whose working directory is, or was, inside `directory`.
+#[cfg(target_os = "linux")]
+fn processes_in(directory: &Path) -> Vec<PathBuf> {
+    let processes = std::fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
+    processes
+        .filter(|process| {
+            process
+                .join("cwd")
+                .read_link()
+                .is_ok_and(|cwd| cwd.starts_with(directory))
+        })
+        .collect()
+}
+
+fn list_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = WalkDir::new(directory).sort_by_file_name().into_iter();
+    entries.map(|entry| entry.unwrap().into_path()).collect()
+}
+
+fn git(terminal: &Terminal, args: &[&str]) -> String {
+    String::from_utf8(terminal.program("git").args(args).output().unwrap().stdout).unwrap()
+}
+
+fn count_tasks(terminal: &Terminal, status: &str) -> Value {
+    terminal.data(&["status"])["tasks"][status].take()
+}
+
+#[test]
+fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_users() {
+    let repository = Repository::new();
+    let redis = RedisServer::start();
+    let everything = repository.root().parent().unwrap().to_owned();
+    let path = |relative: &str| everything.join(relative).display().to_string();
+    // Every commit would fail with this config.
+    std::fs::write(
+        path("home/.gitconfig"),
+        "[commit]\ngpgsign = true\n[gpg]\nprogram = false\n",
+    )
+    .unwrap();
+    let user = repository
+        .on_redis(&redis.url())
+        .agent("mine")
+        .variable("REDIS_URL", &redis.url())
+        .variable("GIT_DIR", &path("repo/.git"))
+        .variable("XDG_STATE_HOME", &path("home/state"))
+        .variable("AGENTCOORD_CHECK", "false");
+    let files_before = list_files(&everything);
+
+    let mut demo = Demo::start(&user);
+    let story = demo.server.read_all_up_to(WAITING);
+
+    for step in [
+        "plan", "claim", "refuse", "release", "build", "land", "check", "conflict", "message", "fix", "resolve",
+    ] {
+        assert!(story.contains(&format!("\n{step} ")), "{step}: {story}");
+    }
+    let inside = demo.terminal(&repository);
+    assert_eq!(count_tasks(&inside, "completed"), 6);
+    assert_eq!(git(&inside, &["rev-list", "--count", "v1.3..main"]), "7\n");
+    assert_eq!(git(&inside, &["grep", "-c", "breakpoint", "main", "--", "src"]), "");
+    assert_eq!(git(&inside, &["tag"]), "v1.3\n");
+    assert!(
+        demo.server
+            .get("/board")
+            .body
+            .contains("Can the timeout be 30 seconds?")
+    );
+
+    demo.vote(&inside, "approve", "");
+
+    assert!(demo.server.read_all_up_to(OVER).contains("wren deploys 1.4"));
+    assert_eq!(count_tasks(&inside, "completed"), 7);
+    assert_eq!(git(&inside, &["tag"]), "v1.3\nv1.4\n");
+    assert!(inside.run(&["board"]).stdout.contains("1.4 is live"));
+
+    assert_eq!(demo.stop(Signal::INT), 0);
+    assert_eq!(list_files(&everything), files_before);
+    let mut connection = redis::Client::open(redis.url()).unwrap().get_connection().unwrap();
+    assert_eq!(redis::cmd("DBSIZE").query::<u64>(&mut connection).unwrap(), 0);
+}
+
+#[test]
+fn rejection_calls_off_the_deployment() {
+    let repository = Repository::new();
+    let mut demo = Demo::start(&repository.bare());
+    demo.server.read_all_up_to(WAITING);
+    let inside = demo.terminal(&repository);
+
+    demo.vote(&inside, "reject", "not on a Friday");
+
+    assert!(demo.server.read_all_up_to(OVER).contains("why: not on a Friday"));
+    assert_eq!(count_tasks(&inside, "cancelled"), 1);
+    assert_eq!(git(&inside, &["tag"]), "v1.3\n");
+    assert_eq!(demo.stop(Signal::TERM), 0);
+}
+
+#[test]
+fn stopping_in_the_middle_of_a_landing_leaves_nothing_behind() {
+    let repository = Repository::new();
+    let (demo, _check) = Demo::start_until_check(&repository, "breakpoint");
+
+    assert_eq!(demo.stop(Signal::INT), 0);
+}
+
+#[test]
+fn dashboard_stays_up_if_a_person_derails_the_story() {
+    let repository = Repository::new();
+    let (mut demo, check) = Demo::start_until_check(&repository, "has_expired");
+
+    let reply = demo
+        .server
+        .post("/agents/wren", &json!({"action": "end", "text": "curious"}));
+    drop(check);
+
+    assert_eq!(reply.status, 200, "{}", reply.body);
+    assert!(demo.server.read_all_up_to(OVER).contains("error: "));
+    assert_eq!(demo.server.get("/").status, 200);
+    assert_eq!(demo.stop(Signal::INT), 1);
+}
+
+#[test]
+fn missing_git_and_bad_options_are_explained() {
+    let repository = Repository::new();
+    let temp = tempfile::tempdir().unwrap();
+    let user = repository.bare().variable("TMPDIR", temp.path().to_str().unwrap());
+
+    let said = user.clone().variable("PATH", "/nowhere").run(&["demo", "--serve"]);
+    assert!(said.exit == 1 && said.stderr.contains("needs git"), "{}", said.stderr);
+
+    let said = user.run(&["demo", "--serve", "--address", "127.0.0.1:no-port"]);
+    assert!(
+        said.exit == 1 && said.stderr.contains("could not listen"),
+        "{}",
+        said.stderr
+    );
+
+    assert_eq!(user.run(&["demo", "--serve", "--agents", "3"]).exit, 2);
+    assert_eq!(list_files(temp.path()).len(), 1);
+}
