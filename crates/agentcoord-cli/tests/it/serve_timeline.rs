@@ -69,7 +69,7 @@ fn failover_is_marked_and_earlier_work_stays() {
     terminal.data(&["tasks", "add", "Rotate the keys"]);
     terminal.agent("ann").data(&["tasks", "claim"]);
     let server = Server::start(&terminal, &[]);
-    assert!(!server.get("/timeline").body.contains("Switched backends"));
+    assert!(!server.get("/timeline").body.contains("Switched to SQLite"));
 
     redis.kill9();
     terminal.agent("bob").data(&["locks", "acquire", "a.rs"]);
@@ -77,7 +77,7 @@ fn failover_is_marked_and_earlier_work_stays() {
     wait_for_timeline(&server, "Lock on a.rs");
     let page = server.get("/timeline").body;
     assert!(
-        page.contains("Switched backends") && page.contains("Rotate the keys"),
+        page.contains("Switched to SQLite") && page.contains("Rotate the keys"),
         "{page}"
     );
 }

@@ -7,7 +7,7 @@ mod follow;
 pub(crate) mod listing;
 mod older;
 mod project;
-mod recording;
+pub(crate) mod recording;
 mod submit;
 mod view;
 pub(crate) mod worker;

@@ -165,7 +165,7 @@ async fn describe_entry(context: &Context, entry: &Entry) -> Landing {
 }
 
 /// Replaces the task, which may be given in any form that `--task` accepts, with its short ID.
-async fn shorten_task_id(context: &Context, mut landing: Landing) -> Landing {
+pub(crate) async fn shorten_task_id(context: &Context, mut landing: Landing) -> Landing {
     if let Some(typed) = &landing.task {
         // The landing can't complete a task that doesn't exist, and reports that itself.
         let task = find_task(context, typed).await.ok();
@@ -174,7 +174,8 @@ async fn shorten_task_id(context: &Context, mut landing: Landing) -> Landing {
     landing
 }
 
-fn describe_outcome(outcome: &Outcome) -> LandingResult {
+/// Converts an entry's outcome to the form that the event log has, with secrets redacted.
+pub(crate) fn describe_outcome(outcome: &Outcome) -> LandingResult {
     let withdrawn = |reason: &str| LandingResult::Withdrawn {
         reason: reason.to_owned(),
     };

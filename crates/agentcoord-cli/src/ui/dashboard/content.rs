@@ -146,7 +146,7 @@ impl ContentLoader<'_> {
         let store = context.store().await?;
         let timeline = self.histories.timeline(&store, params.range).await?;
 
-        let queue = MergeQueue::read(context.settings(), &store, &timeline, params).await?;
+        let queue = MergeQueue::read(context, &timeline, params).await?;
         Ok(render_merge_queue(&queue, params))
     }
 

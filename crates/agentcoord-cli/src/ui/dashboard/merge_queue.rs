@@ -14,11 +14,14 @@ use agentcoord::settings::Settings;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::{Store, duration};
 use agentcoord_git::Checkout;
-use agentcoord_history::{SpanKind, Timeline};
-use agentcoord_land::{Entry, Outcome, Position, Queue};
+use agentcoord_history::{Span, SpanKind, Timeline};
+use agentcoord_land::{Entry, Position, Queue};
+use futures_util::future::join_all;
 
 use super::range::HOUR;
 use super::view::ViewParams;
+use crate::commands::land::recording::{describe_outcome, shorten_task_id};
+use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::shorten_principal;
 
@@ -93,16 +96,13 @@ impl Listing {
 
 impl MergeQueue {
     /// Reads the branches whose name, agent or task title matches the search.
-    pub(super) async fn read(
-        settings: &Settings,
-        store: &Store,
-        timeline: &Timeline,
-        params: &ViewParams,
-    ) -> Result<Self, CliError> {
+    pub(super) async fn read(context: &Context, timeline: &Timeline, params: &ViewParams) -> Result<Self, CliError> {
         let since = timeline.until.saturating_sub(params.range.millis());
         let mut recent = list_finished(timeline, since);
 
-        let (mut queued, stopped): (Vec<_>, Vec<_>) = read_entries(settings)?
+        let entries = read_entries(context.settings())?;
+        let entries = join_all(entries.into_iter().map(|attempt| resolve_task(context, attempt))).await;
+        let (mut queued, stopped): (Vec<_>, Vec<_>) = entries
             .into_iter()
             .partition(|attempt| !matches!(attempt.state, State::Interrupted | State::Finished(_)));
         queued.sort_by_key(|attempt| !matches!(attempt.state, State::Checking(_) | State::WaitingForSlot));
@@ -115,7 +115,8 @@ impl MergeQueue {
             attempt.needs_fix() && !is_queued_again
         });
 
-        let tasks = read_tasks(store, queued.iter().chain(&failed).chain(&recent)).await?;
+        let store = context.store().await?;
+        let tasks = read_tasks(&store, queued.iter().chain(&failed).chain(&recent)).await?;
         let find_task = |attempt: &Attempt| tasks.get(attempt.landing.task.as_ref()?);
         // Its task was cancelled, or has landed from another branch.
         failed.retain(|attempt| !find_task(attempt).is_some_and(|task| task.status.is_final()));
@@ -152,26 +153,17 @@ fn number_by_target(queued: Vec<Attempt>) -> Vec<(usize, Attempt)> {
 }
 
 fn list_finished(timeline: &Timeline, since: WallMs) -> Vec<Attempt> {
-    let mut attempts = Vec::new();
-
-    for lane in &timeline.lanes {
-        for span in lane.spans.iter().filter(|span| span.end >= since) {
-            if let SpanKind::Landing {
-                landing,
-                result: Some(result),
-            } = &span.kind
-            {
-                attempts.push(Attempt {
-                    landing: landing.clone(),
-                    who: Some(lane.who.clone()),
-                    task_title: None,
-                    state: State::Finished(result.clone()),
-                    at: span.end,
-                });
-            }
-        }
-    }
-    attempts
+    let to_attempt = |(who, span): (&str, &Span)| match &span.kind {
+        SpanKind::Landing { landing, result } if span.end >= since => Some(Attempt {
+            state: State::Finished(result.clone()?),
+            landing: landing.clone(),
+            who: Some(who.to_owned()),
+            task_title: None,
+            at: span.end,
+        }),
+        _ => None,
+    };
+    timeline.spans().filter_map(to_attempt).collect()
 }
 
 /// Keeps the latest attempt of each branch.
@@ -185,6 +177,15 @@ fn find_latest_attempts<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> Vec<
         }
     }
     latest.into_values().cloned().collect()
+}
+
+/// An entry has its task as the agent typed it, which may be a prefix or an issue number.
+async fn resolve_task(context: &Context, mut attempt: Attempt) -> Attempt {
+    let is_shown = attempt.needs_fix() || !matches!(attempt.state, State::Finished(_));
+    if is_shown {
+        attempt.landing = shorten_task_id(context, attempt.landing).await;
+    }
+    attempt
 }
 
 async fn read_tasks(
@@ -227,7 +228,7 @@ fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
             }
             _ if is_abandoned(&entry) => continue,
             None => State::Interrupted,
-            Some(outcome) => State::Finished(to_result(outcome)),
+            Some(outcome) => State::Finished(describe_outcome(outcome)),
         };
 
         attempts.push(Attempt {
@@ -248,25 +249,4 @@ fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
 fn is_abandoned(entry: &Entry) -> bool {
     let age = entry.queued_at.elapsed().unwrap_or_default();
     duration::millis(age) > MAX_FAILURE_AGE && (entry.is_reported || !entry.root.exists())
-}
-
-fn to_result(outcome: &Outcome) -> LandingResult {
-    match outcome {
-        Outcome::Landed { commit, .. } => LandingResult::Landed {
-            commit: commit.to_string(),
-        },
-        Outcome::Conflict(paths) => LandingResult::Conflict {
-            paths: paths.iter().map(ToString::to_string).collect(),
-        },
-        Outcome::CheckFailed(check) => LandingResult::CheckFailed {
-            reason: format!("{} ({})", check.command, check.why),
-        },
-        Outcome::NothingToLand | Outcome::Cancelled => LandingResult::Withdrawn { reason: String::new() },
-        Outcome::Rewritten => LandingResult::Error {
-            reason: "the branch was rewritten while it waited".to_owned(),
-        },
-        Outcome::Error(error) => LandingResult::Error {
-            reason: error.message.clone(),
-        },
-    }
 }

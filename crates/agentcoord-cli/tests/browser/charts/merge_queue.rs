@@ -16,6 +16,7 @@ fn branches_wait_get_checked_and_fail_until_they_are_fixed() {
     let project = Project::new("branch ann; branch bob").with_check(&format!("{}; test ! -e bug", Gate::WAIT));
     let gate = Gate::new(&project);
     add_task(&project.person("repo"), "Rotate the keys", &[]);
+    let login = add_task(&project.person("repo"), "Fix the login", &[]);
 
     let mut server = Server::start(&project.person("repo"), &[]);
     let browser = Chromium::open(&mut server, 390, 844);
@@ -23,10 +24,13 @@ fn branches_wait_get_checked_and_fail_until_they_are_fixed() {
 
     let ann = project.start("ann", "agentcoord tasks claim; change keys new; land");
     gate.wait_for_arrival();
-    let bob = project.start("bob", "change bug yes; land");
+    let bob = project.start(
+        "bob",
+        &format!("agentcoord tasks claim; change bug yes; land --task {}", &login[..6]),
+    );
 
     browser.find("//ol/li[1][contains(., 'Checking for')][contains(., 'Rotate the keys')][*[.='ann']]");
-    browser.find("//ol/li[2][*[.='Waiting']][*[.='bob']]");
+    browser.find("//ol/li[2][*[.='Waiting']][contains(., 'Fix the login')][*[.='bob']]");
     assert_eq!(texts(&browser, ".rank"), json!(["1", "2"]));
     assert_eq!(texts(&browser, "#queued code"), json!(["ann → main", "bob → main"]));
     assert_nothing_is_wider_than_the_screen(&browser);
@@ -38,7 +42,9 @@ fn branches_wait_get_checked_and_fail_until_they_are_fixed() {
     browser.find("//*[@id='queued']/*[@class='empty']");
 
     project.sh("bob", "git rm --quiet bug; change fix yes; land");
+    browser.find("//*[@id='recent']//li[1][contains(., 'Landed as')][*[.='bob']]");
     browser.find("//main[not(*[@id='failed'])]/*[@id='queued']/*[@class='empty']");
+    assert_eq!(texts(&browser, "#recent .who"), json!(["bob", "bob", "ann"]));
 }
 
 #[test]

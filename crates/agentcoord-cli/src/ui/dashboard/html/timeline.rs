@@ -5,6 +5,7 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+use agentcoord::EngineKind;
 use agentcoord::core::time::WallMs;
 use agentcoord_history::BackendSwitch;
 use maud::{Markup, html};
@@ -118,11 +119,19 @@ fn render_switches(switches: &[&BackendSwitch], window: &Window) -> Markup {
                     @for switch in switches.iter().rev() {
                         @let time = window.time_of_day(switch.at);
                         div.mark.is-switch role="img" tabindex="0" data-left=(left(window, switch.at))
-                            aria-label={ "Switched backends\n" (clip(&switch.reason)) "\n" (time) } {}
+                            aria-label={ (describe_switch(switch)) "\n" (clip(&switch.reason)) "\n" (time) } {}
                     }
                 }
             }
         }
+    }
+}
+
+fn describe_switch(switch: &BackendSwitch) -> &'static str {
+    match switch.to {
+        Some(EngineKind::Redis) => "Switched to Redis",
+        Some(_) => "Switched to SQLite",
+        None => "The backend changed",
     }
 }
 

@@ -89,7 +89,7 @@ impl<'a> Chart<'a> {
 }
 
 fn drawn_spans(timeline: &Timeline) -> impl Iterator<Item = &Span> {
-    let spans = timeline.lanes.iter().flat_map(|lane| &lane.spans);
+    let spans = timeline.spans().map(|(_, span)| span);
     spans.filter(|span| Track::from_span(&span.kind).is_some())
 }
 
