@@ -86,7 +86,7 @@ fn render_chart(chart: &Chart<'_>) -> Markup {
             div.axis {
                 @for tick in &ticks {
                     // A label at the very edge would be cut off.
-                    @if (3.0..97.0).contains(&window.percent(tick.at)) {
+                    @if (6.0..94.0).contains(&window.percent(tick.at)) {
                         time.minor[tick.is_minor] data-left=(left(window, tick.at)) { (tick.label) }
                     }
                 }
