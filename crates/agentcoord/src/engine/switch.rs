@@ -67,10 +67,11 @@ pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Re
     opened.run_once(Id::random(), RequestNo(1), Tick { most: 64 }).await?;
     let (counts, _) = opened.store.now().await?;
     if counts.sessions > 0 {
-        let reason = format!(
-            "this workspace has {} live sessions; stop them first (`agentcoord status` lists them)",
-            counts.sessions
-        );
+        let sessions = match counts.sessions {
+            1 => "1 live session".to_owned(),
+            count => format!("{count} live sessions"),
+        };
+        let reason = format!("this workspace has {sessions}; stop all agents first (`agentcoord status` lists them)");
         return Err(Error::Refused {
             policy: "sessions_live",
             reason,

@@ -12,7 +12,7 @@ Each setting comes from the first of these sources that sets it. `agentcoord con
 
 1. A [flag](cli.md#global-options), such as `--backend sqlite`.
 2. An environment variable: `AGENTCOORD_` followed by the name in uppercase, with dots replaced by underscores, such \
-as `AGENTCOORD_HOOKS_MODE`. `hooks.heavy` and `machine.NAME` have no variable. `REDIS_URL` and `NO_COLOR` also work.
+as `AGENTCOORD_HOOKS_MODE`. Lists, such as `hooks.heavy`, and `machine.NAME` have no variable. `REDIS_URL` and `NO_COLOR` also work.
 3. The repository's `.agentcoord/config.toml`. The nearest one between the working directory and the root is used.
 4. Your user config file: `~/.config/agentcoord/config.toml`, or `agentcoord/config.toml` in `XDG_CONFIG_HOME`.
 5. The default.

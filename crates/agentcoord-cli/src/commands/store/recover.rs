@@ -3,6 +3,7 @@
 use agentcoord::{Connection, Style};
 use agentcoord_caller::{require_person, shell_principal};
 
+use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -30,7 +31,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     connection.recover(&shell_principal(context.environment())).await?;
     let serving = &connection.opened().await?.serving;
     let (engine, epoch) = (serving.engine.word(), serving.epoch.0);
-    let line = format!("the workspace now uses {engine}, in epoch {epoch}");
+    let line = format!("the workspace now uses {}, in epoch {epoch}", display_name(engine));
     Ok(Fact::new(
         line,
         epoch.to_string(),

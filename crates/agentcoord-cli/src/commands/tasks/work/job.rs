@@ -180,7 +180,7 @@ impl Crew {
         }
         self.order(Order::Finish);
         // The task isn't at fault, so it keeps all its attempts.
-        Failure::put_back("the command cannot be started")
+        Failure::put_back("the command could not be started")
     }
 
     /// Writes the task to the command's stdin, and reads its output until it exits. Keeps the start of stdout and the
