@@ -300,7 +300,7 @@ impl Engine for JournaledEngine {
             return Ok(recent);
         }
 
-        // A failback copies the state to Redis but not the log, so the earlier events are only in the replica.
+        // A failback copies only the end of the log to Redis, so the earlier events are only in the replica.
         let mut events = self.host.namespace().events(after, limit)?;
         events.retain(|event| first_in_redis.is_none_or(|first| event.csn < first));
         events.extend(recent);
