@@ -131,6 +131,29 @@ claim_verb! {
     }
 }
 
+claim_verb! {
+    /// Moves a claim to another session, which holds it on the agent's behalf and can pass it back the same way.
+    ///
+    /// It's still the same claim, with the same token, attempt and agent name, and the task is never up for grabs in
+    /// between. The locks that were taken under the claim are released.
+    ///
+    /// # Behavior
+    /// - `delegated_claim_outlives_the_session_that_made_it`.
+    /// - `delegated_claim_can_be_passed_back`.
+    /// - `only_the_holder_delegates_and_only_to_a_live_session`.
+    DelegateTask, "task/delegate" {
+        /// The session that takes over the claim.
+        to: Id,
+        /// The new deadline, in milliseconds from now. If `None`, the claim lasts as long as that session.
+        lease: Option<u64>,
+        /// Replaces the task's note.
+        note: Option<String>,
+    } |this| {
+        check::note_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
+        check::duration("lease", this.lease)
+    }
+}
+
 /// Marks a claimed task as completed.
 ///
 /// # Behavior

@@ -38,6 +38,7 @@ macro_rules! with_all_verbs {
             task/release: ReleaseTask (allow_oom),
             task/snooze: SnoozeTask (allow_oom),
             task/assign: AssignTask,
+            task/delegate: DelegateTask (allow_oom),
             task/settle: SettleTask,
             task/cancel: CancelTask,
             task/redrive: RedriveTask,

@@ -21,6 +21,12 @@ pub fn git_dir_of(root: &Path) -> PathBuf {
     read_link_file(&dot_git, b"gitdir:").unwrap_or(dot_git)
 }
 
+/// Returns the git directory that the checkout at `root` shares with the repository's other worktrees.
+pub fn common_dir_of(root: &Path) -> PathBuf {
+    let git_dir = git_dir_of(root);
+    read_link_file(&git_dir.join("commondir"), b"").unwrap_or(git_dir)
+}
+
 /// Returns the commit that's checked out at `root`, or `None` if there isn't one yet or git can't tell.
 pub fn read_head(root: &Path) -> Option<CommitId> {
     let git_dir = git_dir_of(root);
@@ -35,7 +41,7 @@ pub fn read_head(root: &Path) -> Option<CommitId> {
         return CommitId::parse(head).ok();
     };
 
-    let common_dir = read_link_file(&git_dir.join("commondir"), b"").unwrap_or(git_dir);
+    let common_dir = common_dir_of(root);
     if let Ok(loose) = fs::read(common_dir.join(branch)) {
         return CommitId::parse(loose).ok();
     }

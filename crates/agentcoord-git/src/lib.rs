@@ -33,7 +33,7 @@ pub use command::{Git, GitCommand, Interrupt, split_nul};
 pub use commit::{Commit, Revision};
 pub use diff::Patch;
 pub use error::{GitError, Result};
-pub use head::{find_root, git_dir_of, read_head};
+pub use head::{common_dir_of, find_root, git_dir_of, read_head};
 pub use history::{ChangeCounts, DatedCommit};
 pub use id::{CommitId, ObjectId, TreeId};
 pub use index::{StatusEntry, UnmergedFile};

@@ -6,6 +6,7 @@ pub mod audit;
 pub mod board;
 pub mod claims;
 pub mod deadlocks;
+pub mod delegation;
 pub mod dependencies;
 pub mod dispatch;
 pub mod edits;

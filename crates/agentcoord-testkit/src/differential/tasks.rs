@@ -4,7 +4,7 @@ use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
-    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, EditTask, EndTask, ExtendTask,
+    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, DelegateTask, EditTask, EndTask, ExtendTask,
     FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask,
     TurnTasks, UpdateTask, WithdrawTask,
 };
@@ -351,6 +351,19 @@ impl Generator {
                     .pick(&mut self.random)
                     .filter(|_| !self.random.one_in(3));
                 self.ask(actor, AssignTask { key, to, fallback })
+            }
+            _ if self.random.one_in(3) => {
+                let (key, token, actor) = self.claim_of();
+                let to = self.known.sessions.pick(&mut self.random);
+                let lease = 1 + self.random.number() % 5_000;
+                let body = DelegateTask {
+                    key,
+                    token,
+                    to: to.unwrap_or_else(|| self.random.id()),
+                    lease: self.maybe(2, lease),
+                    note: self.maybe(2, "landing".to_owned()),
+                };
+                self.ask(actor, body)
             }
             _ if self.random.one_in(2) => {
                 let (key, token, actor) = self.claim_of();

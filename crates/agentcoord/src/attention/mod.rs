@@ -3,6 +3,7 @@
 //! The inbox, the status overview, the dashboard and notifications all show this one list.
 
 mod agents;
+mod landings;
 mod need;
 mod tasks;
 
@@ -15,6 +16,7 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::{Result, Store, limits};
 use serde::Serialize;
 
+pub use self::landings::report_failed_landing;
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 
 /// Lists everything that needs a person, in the order of [`NeedKind`].
@@ -44,6 +46,8 @@ pub struct Omitted {
 pub struct Backlog {
     /// Pending approvals and unanswered questions.
     requests: Vec<Need>,
+    /// Landings that failed in the background. They only need a person once their agent has stopped.
+    failed_landings: Vec<Need>,
     /// Tasks that failed recently, or that block other tasks.
     tasks: Vec<Need>,
     omitted: Omitted,
@@ -63,6 +67,7 @@ impl Backlog {
         )?;
         pending.sort_by_key(|approval| approval.requested_at);
 
+        let (failed_landings, questions) = landings::separate(questions);
         let omitted = Omitted {
             questions: questions.len().saturating_sub(limits::QUESTIONS),
             failures: omitted_failures,
@@ -72,6 +77,7 @@ impl Backlog {
 
         Ok(Self {
             requests,
+            failed_landings,
             tasks,
             omitted,
         })
@@ -91,6 +97,7 @@ impl Backlog {
         let agent_needs = agents::find_needs(store, agents, &requesters, stuck_after).await?;
 
         let mut needs = self.requests;
+        needs.extend(landings::find_abandoned(self.failed_landings, agents, stuck_after));
         needs.extend(self.tasks);
         needs.extend(agent_needs);
 

@@ -23,10 +23,11 @@ pub(super) use retry::{crash, redrive};
 
 use crate::error::Noun;
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::lock;
+use crate::machine::step::{Ruled, Step, stale_session};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
-    CancelTask, CreateTasks, Created, CreatedTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
+    CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
     SnoozeTask, StartTask, TaskChanged, TaskStatus,
 };
 
@@ -82,6 +83,20 @@ pub(super) fn progress(step: &mut Step<'_>, body: ProgressTask) -> Ruled<TaskCha
 pub(super) fn extend(step: &mut Step<'_>, body: ExtendTask) -> Ruled<TaskChanged> {
     let (key, mut task) = owned(step, &body.key, body.token)?;
     task.deadline = Some(step.now + body.lease);
+    step.put(&key, &task)?;
+    Ok(changed(key, task.status))
+}
+
+pub(super) fn delegate(step: &mut Step<'_>, body: DelegateTask) -> Ruled<TaskChanged> {
+    let (key, mut task) = owned(step, &body.key, body.token)?;
+    step.live_session(&body.to)?.ok_or_else(|| stale_session(&body.to))?;
+
+    if let Some(previous) = task.session.replace(body.to) {
+        lock::end_claim(step, &previous, &key, body.token)?;
+    }
+    task.deadline = body.lease.map(|lease| step.now + lease);
+    task.note = body.note;
+
     step.put(&key, &task)?;
     Ok(changed(key, task.status))
 }

@@ -1,0 +1,72 @@
+//! Finds the failed landings that no agent is going to fix.
+//!
+//! No process is around to notice when an agent is killed. So a landing that fails in the background always leaves a
+//! message for people, and the inbox hides that message for as long as the agent is at work.
+
+use std::time::Duration;
+
+use agentcoord_core::agent::{Agent, AgentState};
+use agentcoord_core::board::{Mail, OpenThread};
+use agentcoord_core::limits;
+
+use super::need::Need;
+use crate::activity::Activity;
+use crate::duration;
+
+const TAG: &str = "failed-landing";
+const PEOPLE: &str = "human:anyone";
+const AGENT_PREFIX: &str = "agent:";
+
+/// Builds the thread that tells people about a failed landing once `agent` has stopped.
+#[must_use]
+pub fn report_failed_landing(agent: &str, title: String, text: String) -> OpenThread {
+    let thread = OpenThread {
+        tags: vec![TAG.to_owned()],
+        link: Some(format!("{AGENT_PREFIX}{agent}")),
+        to: vec![PEOPLE.to_owned()],
+        // The text quotes branches and files, in which an `@` doesn't address anyone.
+        mentions: Vec::new(),
+        ..OpenThread::new(title, Some(text))
+    };
+    thread.seal()
+}
+
+/// Splits the messages to people into the newest failed landings, and real questions.
+pub(super) fn separate(mails: Vec<Mail>) -> (Vec<Need>, Vec<Mail>) {
+    let mut landings = Vec::new();
+    let mut questions = Vec::new();
+
+    for mail in mails {
+        match find_agent(&mail) {
+            Some(agent) => landings.push(Need {
+                agent: Some(agent),
+                ..Need::from(mail)
+            }),
+            None => questions.push(mail),
+        }
+    }
+
+    landings.drain(..landings.len().saturating_sub(limits::QUESTIONS));
+    (landings, questions)
+}
+
+/// Keeps the landings whose agent has left, finished its turn or stopped making progress.
+pub(super) fn find_abandoned(mut landings: Vec<Need>, agents: &[Agent], stuck_after: Duration) -> Vec<Need> {
+    let is_at_work = |agent: &&Agent| {
+        let has_stopped = agent.state == AgentState::Gone || Activity::from_agent(agent) == Some(Activity::Idle);
+        let is_progressing = agent.progress_age < duration::millis(stuck_after) || agent.busy_for.is_some();
+        !has_stopped && is_progressing
+    };
+
+    landings.retain(|landing| {
+        let mut working = agents.iter().filter(is_at_work);
+        !working.any(|agent| landing.agent.as_ref() == Some(&agent.name))
+    });
+    landings
+}
+
+fn find_agent(mail: &Mail) -> Option<String> {
+    let is_report = mail.thread.tags.iter().any(|tag| tag == TAG);
+    let link = mail.thread.link.as_deref().filter(|_| is_report)?;
+    link.strip_prefix(AGENT_PREFIX).map(str::to_owned)
+}
