@@ -92,8 +92,20 @@ fn answer(cli: Cli) -> Exit {
     for moment in clock::moment::taken() {
         context.note(&moment);
     }
-    let exit = process::build_runtime().and_then(|runtime| runtime.block_on(work(&context, cli)));
-    exit.unwrap_or_else(|error| output::fail(&error, format))
+
+    let runtime = match process::build_runtime() {
+        Ok(runtime) => runtime,
+        Err(error) => return output::fail(&error, format),
+    };
+    let hears_landings = cli.command.has_reader();
+    let exit = runtime.block_on(work(&context, cli));
+    let exit = exit.unwrap_or_else(|error| output::fail(&error, format));
+
+    // This comes last, so that it includes what happened while the command ran, even if the command failed.
+    if hears_landings {
+        runtime.block_on(operations::landings::announce_landings(&context));
+    }
+    exit
 }
 
 #[boxed(?Send)]

@@ -70,6 +70,14 @@ pub enum LandError {
     #[error("this branch undoes {0}, which is still in the merge queue")]
     UndoesQueuedBranch(String),
 
+    #[error("it's on top of commits from {branch}, which have to land first")]
+    StackedOnUnlanded {
+        branch: String,
+        tip: CommitId,
+        task: Option<String>,
+        onto: String,
+    },
+
     #[error("the branch has no history in common with its target")]
     UnrelatedHistory,
 

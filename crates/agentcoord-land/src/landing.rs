@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{Checkout, CommitId, Interrupt, Mode, RepoPath};
+use agentcoord_git::{Checkout, CommitId, Interrupt, Mode, RepoPath, branch_ref};
 
 use crate::auto_merge::warn_of_moved_entries;
+use crate::background::stacking::{ensure_own_commits, find_bases};
 use crate::batch::{Environment, Head};
 use crate::deliver::{INQUIRY_LIMIT, follow};
 use crate::error::{LandError, Result, list};
@@ -16,6 +17,13 @@ const MAX_QUEUE_WAIT: Duration = Duration::from_secs(24 * 3_600);
 const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a waiting branch asks git whether a person has moved the target. It hears of other landings sooner.
 const CONFLICT_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Moves a branch that has landed in the background to the commit that it landed as, unless that could lose something.
+/// Only call this while the agent is waiting, since it updates the worktree.
+pub fn catch_up_branch(checkout: &Checkout, entry: &Entry, landed: &CommitId) -> Result<()> {
+    // The agent is expected to have moved on, so a branch that stays needs no explanation.
+    follow(checkout, &entry.branch, [&entry.tip, landed]).map(drop)
+}
 
 /// Lands one entry. Its process must hold the entry's [`WorkerLock`](crate::WorkerLock).
 pub struct Landing<'a> {
@@ -105,6 +113,7 @@ impl<'a> Landing<'a> {
     /// Returns `None` if the branch has landed.
     async fn wait_and_land(&self) -> Result<Option<Outcome>> {
         let Entry { branch, target, .. } = self.entry;
+        self.wait_for_bases().await?;
         let request = self.environment.client.lock_file(target.lock_name());
 
         tracing::info!("waiting in the merge queue for {}", target.branch);
@@ -127,6 +136,26 @@ impl<'a> Landing<'a> {
             tracing::info!("the queue's lock was no longer held: {error}");
         }
         result
+    }
+
+    /// Waits for the handed-off branches that this one is on top of. Meanwhile, it can still join their batch.
+    async fn wait_for_bases(&self) -> Result<()> {
+        let Environment { checkout, queue, .. } = self.environment;
+        let bases = find_bases(&checkout.git, queue, self.entry)?;
+        let is_carrier = |entry: &Entry| bases.iter().any(|base| base.carrier == entry.id);
+
+        // Only waiting for those ahead rules out a deadlock.
+        loop {
+            let entries = queue.entries()?;
+            let mut ahead = entries.iter().take_while(|entry| entry.id != self.entry.id);
+            if !ahead.any(|entry| is_carrier(entry) && queue.is_active(entry)) {
+                return Ok(());
+            }
+            if self.interrupt.is_cancelled() {
+                return Err(LandError::Cancelled);
+            }
+            tokio::time::sleep(CANCEL_POLL_INTERVAL).await;
+        }
     }
 
     /// Resolves if there's no more point in waiting, so that the agent doesn't hear of it only at the head of the queue.
@@ -174,6 +203,7 @@ impl<'a> Landing<'a> {
                 &state.base,
                 target.upstream(git)?.as_ref(),
             )?;
+            ensure_own_commits(queue, self.entry, &series)?;
             if let Replay::Conflict(paths) = replay(checkout, &series, branch, options.is_squashed)? {
                 return Ok(Some(Outcome::Conflict(paths)));
             }
@@ -209,7 +239,7 @@ impl<'a> Landing<'a> {
         let Entry { branch, tip, .. } = self.entry;
 
         let mut notes = self.review(landed).unwrap_or_else(|error| vec![error.to_string()]);
-        if let Some(why) = follow(checkout, branch, [tip, landed]).unwrap_or_else(|error| Some(error.to_string())) {
+        if let Some(why) = self.move_branch(landed).unwrap_or_else(|error| Some(error.to_string())) {
             notes.push(format!(
                 "{branch} wasn't moved to the commit that landed, because {why}. You can keep working there; only what's \
                  new since {} will land next time",
@@ -221,6 +251,25 @@ impl<'a> Landing<'a> {
             tracing::info!("old records of landed commits weren't pruned: {error}");
         }
         notes
+    }
+
+    /// Returns why the branch had to stay where it is, if the agent would expect it to move.
+    fn move_branch(&self, landed: &CommitId) -> Result<Option<String>> {
+        let Environment { checkout, queue, .. } = self.environment;
+        let Entry { id, branch, tip, .. } = self.entry;
+        let Some(handoff) = queue.find_handoff(id)? else {
+            return follow(checkout, branch, [tip, landed]);
+        };
+
+        // The agent is at work, and could be switching to its branch or editing its files right now. So nothing of its
+        // own changes, and only a branch that we created goes away.
+        if handoff.is_snapshot
+            && checkout.git.find_commit(&branch_ref(branch))?.as_ref() == Some(tip)
+            && checkout.checkouts_of(branch)?.is_empty()
+        {
+            checkout.git.update_refs([(branch_ref(branch), None)])?;
+        }
+        Ok(None)
     }
 
     /// Points out how what landed differs from the branch in ways that no check would notice.

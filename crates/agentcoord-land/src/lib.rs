@@ -10,6 +10,8 @@
 //!    without touching any checkout, checks the result in a [`PreparedWorktree`], and moves the target.
 //! 4. The entry keeps the [`Outcome`] until the agent has seen it.
 //!
+//! A branch that the agent doesn't wait for also has a [`Handoff`].
+//!
 //! The lock only keeps landings from wasting each other's checks. Safety comes from git: the target moves by
 //! fast-forward or compare-and-swap from the commit that was checked, and what has landed is recorded in refs before it
 //! does. A landing can therefore be killed at any point.
@@ -17,6 +19,7 @@
 //! Calls to git block, even inside async functions, so give a landing a thread or a process of its own.
 
 mod auto_merge;
+mod background;
 mod batch;
 mod check;
 mod checkout_updates;
@@ -36,6 +39,7 @@ mod scratch;
 mod target;
 
 pub use auto_merge::AutoMerge;
+pub use background::{Custody, Foundation, Listener, Reports, find_free_branch, list_steps};
 pub use batch::{Environment, Project};
 pub use check::{CheckOutput, CheckRunner, Failure, Recipe, Step, Verdict};
 pub use checkout_updates::was_changed_by_landing;
@@ -43,9 +47,11 @@ pub use configured::{find_shell, read_settings_in_tree, read_settings_on_branch}
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use error::{LandError, Result};
 pub use forecast::{list_unlanded_files, would_auto_merge};
-pub use landing::Landing;
+pub use landing::{Landing, catch_up_branch};
 pub use prepare::{Prepared, Request, prepare};
-pub use queue::{CheckRun, Entry, FailedCheck, Options, Outcome, Position, Queue, WorkerError, WorkerLock};
+pub use queue::{
+    CheckRun, Entry, FailedCheck, Handoff, HeldTask, Options, Outcome, Position, Queue, WorkerError, WorkerLock,
+};
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
 pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_suggested_setup, suggest_setup};
 pub use target::{Delivery, Target};

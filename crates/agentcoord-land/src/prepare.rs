@@ -26,6 +26,10 @@ pub struct Request<'a> {
     pub remote: Option<&'a str>,
     /// How long to wait for the remote before continuing with what we last fetched.
     pub max_fetch_time: Duration,
+    /// The name to queue the commits under, if the branch's own is taken by an earlier landing.
+    pub snapshot: Option<String>,
+    /// Whether the branch is on top of commits that are still in the queue.
+    pub is_stacked: bool,
 }
 
 impl Request<'_> {
@@ -78,14 +82,22 @@ pub fn prepare(
     if let Some(operation) = checkout.operation_in_progress() {
         return Err(LandError::OperationInProgress(operation));
     }
-    let branch = git.current_branch()?.ok_or(LandError::DetachedHead)?;
+    let current = git.current_branch()?.ok_or(LandError::DetachedHead)?;
 
-    if let Some(earlier) = queue.find(&branch)?.filter(is_unfinished) {
+    // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
+    let defers_conflicts = request.is_stacked || request.snapshot.is_some();
+    let branch = request.snapshot.take().unwrap_or(current);
+
+    if let Some(mut earlier) = queue.find(&branch)?.filter(is_unfinished) {
         if earlier.is_in_doubt() {
             earlier.target.fetch(git, interrupt)?;
         }
         if earlier.outcome.is_none() && earlier.find_landed(git)?.is_some() {
             return Ok(Prepared::Interrupted(Box::new(earlier)));
+        }
+        // The agent has moved on since a handoff, so the branch may be for another task by now.
+        if queue.find_handoff(&earlier.id)?.is_some() {
+            earlier.options.task = None;
         }
         request.options.inherit(&earlier.options);
         earlier
@@ -114,26 +126,13 @@ pub fn prepare(
             target.upstream(git)?.as_ref(),
         )?;
 
-        match replay(checkout, &series, &branch, request.options.is_squashed)? {
+        let tree = match replay(checkout, &series, &branch, request.options.is_squashed)? {
             Replay::Done(replayed) if replayed.commit == base => {
                 Record::remove(checkout)?;
                 return conclude_empty(git, queue, branch, &series);
             }
-            Replay::Done(replayed) => {
-                ensure_not_busy(checkout, &target.branch)?;
-                Record::remove(checkout)?;
-
-                let mut entry = Entry::new(branch, tip, target, request.options, checkout.root.clone());
-                entry.commits = if entry.options.is_squashed {
-                    1
-                } else {
-                    series.commits.len()
-                };
-                entry.start = series.start(git)?;
-                entry.auto_merged = auto_merged;
-                entry.has_resolved_conflict = record.is_some();
-                return Ok(Prepared::Ready(Box::new(entry), replayed.tree));
-            }
+            Replay::Done(replayed) => replayed.tree,
+            Replay::Conflict(_) if defers_conflicts => git.tree_of(&tip)?,
             Replay::Conflict(_) => {
                 let (begun, conflicts) =
                     conflict::begin(checkout, &series, &branch, request.options.clone(), auto_merged)?;
@@ -145,8 +144,23 @@ pub fn prepare(
                 }
                 auto_merged = begun.auto_merged.clone();
                 record = Some(begun);
+                continue;
             }
-        }
+        };
+
+        ensure_not_busy(checkout, &target.branch)?;
+        Record::remove(checkout)?;
+
+        let mut entry = Entry::new(branch, tip, target, request.options, checkout.root.clone());
+        entry.commits = if entry.options.is_squashed {
+            1
+        } else {
+            series.commits.len()
+        };
+        entry.start = series.start(git)?;
+        entry.auto_merged = auto_merged;
+        entry.has_resolved_conflict = record.is_some();
+        return Ok(Prepared::Ready(Box::new(entry), tree));
     }
     Err(LandError::TargetKeepsMoving(target.branch))
 }

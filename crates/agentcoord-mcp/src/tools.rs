@@ -362,6 +362,9 @@ struct Land {
     /// Claim the next task afterward
     #[serde(default)]
     next: bool,
+    /// Just queue it
+    #[serde(default)]
+    no_wait: bool,
 }
 
 impl Arguments for Land {
@@ -371,7 +374,8 @@ impl Arguments for Land {
             Command::new("land")
                 .switch("squash", self.squash)
                 .switch("next", self.next)
-                .seconds("wait", Some(WAIT)),
+                .switch("no-wait", self.no_wait)
+                .seconds("wait", (!self.no_wait).then_some(WAIT)),
         ]
     }
 }

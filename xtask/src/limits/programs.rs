@@ -92,6 +92,10 @@ const LIMITS: &str = "
 -land/src/batch/head.rs MAX_ROUNDS;
 /// How long `land` waits in a coding agent's shell before continuing in the background.
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
+/// How long the merge queue keeps a task claimed after the worker of a `land --no-wait` was killed.
+-land/src/background/custody.rs HOLDER_TTL; // ms
+/// Maximum failed background landings that are remembered, to keep other branches from landing their commits.
+-land/src/background/stacking.rs MAX_ABANDONED;
 
 // Commands
 /// Grace period between signaling and killing a command started by `run` or `locks run`.

@@ -12,6 +12,7 @@ use super::tasks::listing::TaskList;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::blocked::{Block, find_block};
+use crate::operations::landings::list_queued_tasks;
 use crate::output::{Page, Render, Tone};
 
 /// The maximum number of locks, approvals and unread messages to report.
@@ -35,6 +36,9 @@ pub(crate) struct View {
     landing: Option<Landing>,
     #[serde(skip_serializing_if = "Option::is_none")]
     blocked: Option<Block>,
+    /// The IDs of the tasks in `tasks` that have been handed to the merge queue.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    queued_tasks: Vec<String>,
 }
 
 impl Render for View {
@@ -54,6 +58,12 @@ impl Render for View {
         if let Some(landing) = &self.landing {
             page.gap();
             page.line(format!("landing: {}   agentcoord land", landing.words()));
+        }
+        if !self.queued_tasks.is_empty() {
+            page.line(format!(
+                "waiting to land, with nothing left to do: {}",
+                self.queued_tasks.join(", ")
+            ));
         }
         if self.unread > 0 {
             page.gap();
@@ -96,6 +106,10 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         unread: unread?,
         blocked: blocked?,
         landing: find_agents_landing(context, &name),
+        queued_tasks: list_queued_tasks(context, &name)
+            .into_iter()
+            .map(|(task, _)| task.key)
+            .collect(),
         id,
         name,
     })

@@ -2,6 +2,7 @@
 
 use agentcoord_git::GitError;
 use agentcoord_land::LandError;
+use agentcoord_system::quote::shell_quote;
 use serde_json::json;
 
 use super::CliError;
@@ -93,6 +94,25 @@ impl From<LandError> for CliError {
                 format!("wait for {branch} to land, or cancel it in its worktree"),
                 "agentcoord land --cancel",
             ),
+            LandError::StackedOnUnlanded {
+                branch,
+                tip,
+                task,
+                onto,
+            } => {
+                let named = task.map(|task| format!(" --task {task}")).unwrap_or_default();
+                let land = format!("agentcoord land --no-wait{named}");
+                refused
+                    .next(
+                        "fix those and queue them first",
+                        format!("git switch {} && {land}", shell_quote(&branch)),
+                    )
+                    .next("or, if this branch is their fix", land)
+                    .next(
+                        "or drop them from this branch",
+                        format!("git rebase --onto {} {}", shell_quote(&onto), tip.short()),
+                    )
+            }
             LandError::PushUnconfirmed { .. } => Self::with_output(Exit::OutcomeUnknown, "OUTCOME_UNKNOWN", &message)
                 .retryable()
                 .next("to find out and finish the landing", "agentcoord land"),

@@ -30,8 +30,8 @@ impl Detail {
 
     /// Commands such as `land` open a session of their own, whose end says nothing about the agent that ran them.
     pub(super) fn shows_session(self, session: &SessionRecord) -> bool {
-        let is_helper = session.kind == SessionKind::Process
-            && (session.parent.is_some() || session.role.as_deref() == Some(COMMAND_ROLE));
+        let is_child_process = session.kind == SessionKind::Process && session.parent.is_some();
+        let is_helper = is_child_process || session.role.as_deref() == Some(COMMAND_ROLE);
 
         self == Self::All || !is_helper
     }

@@ -267,6 +267,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         "fail" => format!("{who} {}", describe_failure(task, task.status)),
         "release" | "withdraw" => format!("{who} released {label}"),
         "snooze" => with_reason(format!("{who} snoozed {label}"), task.note.as_deref()),
+        "delegate" => with_reason(format!("{who} handed over {label}"), task.note.as_deref()),
         "assign" if task.session.is_some() => {
             format!("{who} assigned {label} to {}", task.name.as_deref().unwrap_or_default())
         }

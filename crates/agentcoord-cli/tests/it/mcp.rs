@@ -139,6 +139,29 @@ fn argument_of_any_size_reaches_its_command() {
 }
 
 #[test]
+fn landing_that_is_not_waited_for_is_reported_by_a_later_call() {
+    let repository = Repository::new();
+    let terminal = repository.terminal().variable("AGENTCOORD_CHECK", "true");
+    let script = "git init -b main && git config user.name t && git config user.email t@example.invalid && \
+                  git add --all && git commit --allow-empty -m start && git switch -c work && touch new && \
+                  git add new && git commit -m new";
+    let setup = terminal.program("sh").args(["-c", script]).output().unwrap();
+    assert!(setup.status.success(), "{setup:?}");
+    let server = Server::start(&terminal, MCP, 256);
+
+    let queued = server.call("land", &json!({"no_wait": true})).unwrap();
+    assert!(queued.starts_with("queued work"), "{queued}");
+    for branch in std::fs::read_dir(repository.root().join(".git/agentcoord/land/branches")).unwrap() {
+        let worker_lock = std::fs::File::open(branch.unwrap().path().join("worker.lock")).unwrap();
+        worker_lock.lock_shared().unwrap();
+    }
+
+    let status = || server.call("status", &json!({})).unwrap();
+    let replies = [queued, status(), status()].concat();
+    assert_eq!(replies.matches("work has landed").count(), 1, "{replies}");
+}
+
+#[test]
 fn reference_lists_every_tool_and_parameter() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/mcp-tools.md");
     let page = std::fs::read_to_string(path).unwrap();

@@ -55,7 +55,8 @@ impl EventHandler {
         let locks = agent.held_locks(&store).await?;
         let paths = locks.iter().flat_map(|lock| &lock.paths);
         brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
-        brief.push_tasks(&agent.describe_claimed_tasks(&store).await?);
+        let queued = self.list_queued_tasks(agent);
+        brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?);
 
         let address = agent.board_address();
         let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;

@@ -3,5 +3,6 @@
 
 mod brief;
 mod hotspots;
+mod landings;
 mod messages;
 mod reinstall;

@@ -34,6 +34,7 @@ impl EventHandler {
             ));
         }
         lines.extend(self.write_brief(&agent).await?);
+        lines.extend(self.announce_landings(&agent));
         Ok(Reply::from_lines(&lines))
     }
 

@@ -127,6 +127,7 @@ impl EventHandler {
         }
         lines.extend(self.announce_freed_files(&agent).await?);
         lines.extend(self.peek_urgent_messages(&agent).await?);
+        lines.extend(self.announce_landings(&agent));
         lines.extend(self.announce_reinstalls(&agent));
         Ok(Reply::from_lines(&lines))
     }

@@ -24,6 +24,7 @@ impl EventHandler {
 
         self.committed_locks().await?.release_among(&locks).await?;
         lines.extend(self.announce_freed_files(&agent).await?);
+        lines.extend(self.announce_landings(&agent));
         lines.extend(self.announce_reinstalls(&agent));
         Ok(Reply::from_lines(&lines))
     }
@@ -36,6 +37,12 @@ impl EventHandler {
 
         let locks = agent.held_locks(&self.store().await?).await?;
         self.committed_locks().await?.release_among(&locks).await?;
+
+        // Each failure is announced only once, so this can't keep a turn going forever.
+        let failures = self.announce_failed_landings(&agent);
+        if !failures.is_empty() {
+            return Ok(Reply::ContinueTurn(failures));
+        }
 
         // A turn that we've already extended must be allowed to end.
         if !self.event.is_stop_hook_active {
@@ -55,7 +62,8 @@ impl EventHandler {
 
     /// Reminds the agent of its explicit locks and its tasks, once per conversation.
     async fn remind_of_unfinished_work(&self, agent: &Agent, locks: &[Lock]) -> Result<Option<String>> {
-        let tasks = agent.describe_claimed_tasks(&self.store().await?).await?;
+        let queued = self.list_queued_tasks(agent);
+        let tasks = agent.describe_claimed_tasks(&self.store().await?, &queued).await?;
 
         let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
         let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);

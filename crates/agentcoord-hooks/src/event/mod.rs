@@ -69,6 +69,11 @@ impl Event {
         self.integration.accepts_context(self.kind)
     }
 
+    /// Whether the coding agent lets a hook keep the model from ending its turn.
+    pub(crate) fn can_continue_turn(&self) -> bool {
+        self.integration.can_continue_turn()
+    }
+
     pub(crate) fn subagent_id(&self) -> Option<&str> {
         self.subagent.as_ref().map(|subagent| subagent.id.as_str())
     }

@@ -72,7 +72,7 @@ impl Agent {
 
     /// Lists the tasks that it has claimed and not yet finished, each as its ID and its quoted title.
     #[boxed]
-    pub(crate) async fn describe_claimed_tasks(&self, store: &Store) -> Result<Vec<String>> {
+    pub(crate) async fn describe_claimed_tasks(&self, store: &Store, except: &[String]) -> Result<Vec<String>> {
         let mut filter = TaskFilter {
             statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
             claimed_by: Some(self.name.clone()),
@@ -89,6 +89,7 @@ impl Agent {
             tasks.extend(
                 page.items
                     .iter()
+                    .filter(|task| !except.contains(&task.key))
                     .map(|task| format!("{} {}", task.key, quote_excerpt(&task.title))),
             );
 

@@ -103,6 +103,14 @@ impl Integration {
         self.context_events.contains(&kind)
     }
 
+    /// Whether a hook can keep the model from ending its turn.
+    pub(crate) fn can_continue_turn(&self) -> bool {
+        matches!(
+            self.response_format,
+            ResponseFormat::Claude | ResponseFormat::Gemini | ResponseFormat::Cursor
+        )
+    }
+
     /// Looks up a tool of this coding agent, or of the guest whose short name is `sender`.
     pub fn tool_kind(&self, sender: &str, tool_name: &str) -> Option<ToolKind> {
         let (_, kind) = self.tools.iter().find(|(name, _)| *name == tool_name)?;

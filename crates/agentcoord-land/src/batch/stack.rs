@@ -3,6 +3,7 @@
 use agentcoord_git::CommitId;
 
 use super::environment::Environment;
+use crate::background::stacking::ensure_own_commits;
 use crate::check::Recipe;
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Replay, Replayed, Series, replay, was_rewritten};
@@ -77,6 +78,8 @@ fn stack_one(
     }
 
     let series = Series::find(git, records, &entry.tip, onto, upstream)?;
+    ensure_own_commits(environment.queue, &entry, &series)?;
+
     let replayed = match replay(environment.checkout, &series, &entry.branch, entry.options.is_squashed)? {
         Replay::Conflict(paths) => return Ok(Err(Outcome::Conflict(paths))),
         Replay::Done(replayed) if replayed.commit == *onto => return Ok(Err(Outcome::NothingToLand)),

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
-use crate::history::LandedCommits;
+use crate::history::{LandedCommits, was_rewritten};
 use crate::target::{Delivery, Target};
 
 /// What the agent asked for. It's remembered across conflicts and kills.
@@ -157,6 +157,12 @@ impl Entry {
         // Pull requests are merged one at a time, so the target would pass through trees that were never checked.
         let is_pull_request = matches!(self.target.delivery, Delivery::PullRequest(_));
         !is_pull_request && self.target == other.target && self.batch_key == other.batch_key
+    }
+
+    /// Returns whether the agent has amended or rebased the queued commit, which then won't land.
+    pub fn is_rewritten(&self, checkout: &Checkout) -> Result<bool> {
+        let target = &self.target.tips(&checkout.git)?[0];
+        was_rewritten(checkout, &self.branch, &self.tip, target)
     }
 
     /// Returns the outcome if no command has shown it yet.

@@ -2,11 +2,13 @@
 
 mod entry;
 mod estimate;
+mod handoff;
 mod legacy;
 mod store;
 mod upgrade;
 
 pub use entry::{CheckRun, Entry, FailedCheck, Options, Outcome, WorkerError};
 pub(crate) use estimate::MAX_BATCH;
+pub use handoff::{Handoff, HeldTask};
 pub(crate) use store::{Notice, RunningCheck};
 pub use store::{Position, Queue, WorkerLock};

@@ -2,6 +2,7 @@
 //!
 //! - `queue.json` is the state. It's replaced atomically, under a lock on `queue.lock`.
 //! - `check-durations` caches how long recent checks took.
+//! - `handoffs.json` has the [landings that run in the background](super::handoff).
 //! - `branches/HASH/` has the files of one branch: the lock that shows its worker is alive, the worker's log, the marker
 //!   that cancels it, and the logs of its checks.
 
@@ -23,7 +24,7 @@ use crate::json_file;
 const MAX_PASSES: usize = 100;
 const MAX_FINISHED_ENTRIES: usize = 50;
 /// The state is only ever locked for a moment, so a longer wait means that its holder is stopped.
-const STATE_LOCK_WAIT: Duration = Duration::from_secs(60);
+pub(super) const STATE_LOCK_WAIT: Duration = Duration::from_secs(60);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,9 +4,9 @@ use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
-    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, DelegateTask, EditTask, EndTask, ExtendTask,
-    FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask,
-    TurnTasks, UpdateTask, WithdrawTask,
+    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, DelegateTask, EditTask,
+    EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask,
+    SnoozeTask, StartTask, TurnTasks, UpdateTask, WithdrawTask,
 };
 
 use super::known::Asking;

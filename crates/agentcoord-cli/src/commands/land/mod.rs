@@ -1,9 +1,12 @@
 //! `land`: the command-line interface to the merge queue in `agentcoord-land`.
 //!
 //! A separate process lands each branch ([`worker`]), because coding agents kill slow commands. This command queues the
-//! branch, starts that process, waits for it, and shows the outcome.
+//! branch, starts that process, waits for it, and shows the outcome. With `--no-wait` it returns once the process has
+//! started, and whatever the agent runs next shows the outcome.
 
+mod background;
 mod follow;
+mod handoff;
 pub(crate) mod listing;
 mod older;
 mod project;
@@ -21,16 +24,16 @@ use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
 
+use self::background::{catch_up, describe, resume_interrupted, should_queue_again, wait_for_rest};
 use self::follow::follow;
 use self::older::finish_older_landing;
-use self::submit::{DefaultTask, Submitted, submit};
+use self::submit::{DefaultTask, Mode, Submitted, submit};
 pub(crate) use self::view::View;
-use super::tasks::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::claim_next_task;
+use crate::output::Render;
 use crate::process::Signals;
 
 /// The default wait in a coding agent's shell.
@@ -44,8 +47,9 @@ const MAX_SUBMISSIONS: usize = 5;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Run this in the branch's worktree, and run it again after fixing a conflict or a failed check. The \
-        command in the `check` setting runs on exactly the tree that the main branch will get. Exit codes: 0 landed, 5 \
-        refused, 6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
+        command in the `check` setting runs on exactly the tree that the main branch will get. With nothing new to land, this waits \
+        for the branches that you queued with --no-wait. Exit codes: 0 landed (or queued, with --no-wait), 5 refused, \
+        6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
 )]
 pub(crate) struct Args {
     /// Squash the branch into a single commit
@@ -58,6 +62,9 @@ pub(crate) struct Args {
     /// otherwise no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
+    /// Queue the branch and return at once; you'll be told the outcome by your next command
+    #[arg(long, conflicts_with = "wait")]
+    no_wait: bool,
     /// Also complete this task [default: your claimed task, if you have exactly one]
     #[arg(long, value_name = "ID")]
     task: Option<String>,
@@ -65,7 +72,7 @@ pub(crate) struct Args {
     #[arg(long)]
     next: bool,
     /// Remove this worktree's branch from the merge queue
-    #[arg(long, conflicts_with_all = ["squash", "pr", "wait", "task", "next"])]
+    #[arg(long, conflicts_with_all = ["squash", "pr", "wait", "no_wait", "task", "next"])]
     cancel: bool,
 }
 
@@ -100,9 +107,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         task: args.task,
     };
 
-    let mut view = land(context, &checkout, &queue, options, deadline).await?;
+    let mode = if args.no_wait {
+        Mode::Background
+    } else {
+        Mode::Foreground
+    };
+
+    resume_interrupted(context, &checkout, &queue).await?;
+    let mut view = land(context, &checkout, &queue, options, mode, deadline).await?;
+    if mode == Mode::Foreground && view.exit() == Exit::Done {
+        view = wait_for_rest(context, &checkout, &queue, view, deadline).await?;
+    }
+
     report_other_branches(context, &checkout, &queue, view.branch())?;
-    if args.next && view.has_landed() {
+    if args.next && view.has_landed_or_is_queued() {
         let caller = context.invocation().caller(IfUnknown::Register).await?;
         view.set_next(claim_next_task(context, &caller).await?.into());
     }
@@ -114,17 +132,29 @@ async fn land(
     checkout: &Checkout,
     queue: &Queue,
     mut options: Options,
+    mode: Mode,
     deadline: Option<Instant>,
 ) -> Result<View, CliError> {
     let mut earlier_success = None;
     let mut default_task = DefaultTask::OnlyClaimed;
 
     for _ in 0..MAX_SUBMISSIONS {
-        let (entry, signals) = match submit(context, checkout, queue, options.clone(), default_task, deadline).await? {
-            Submitted::Queued(entry, signals) => (entry, signals),
-            Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
-            Submitted::Conflict(view) => return Ok(view),
-        };
+        let (entry, signals) =
+            match submit(context, checkout, queue, options.clone(), default_task, mode, deadline).await? {
+                Submitted::Queued(entry, signals) => (entry, signals),
+                Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
+                Submitted::Conflict(view) => return Ok(view),
+            };
+
+        let handoff = queue.find_handoff(&entry.id)?;
+        if mode == Mode::Background && entry.outcome.is_none() {
+            if !entry.is_rewritten(checkout)? {
+                let position = queue.position(&entry)?;
+                return Ok(View::queued(*entry, handoff.and_then(|handoff| handoff.task), position));
+            }
+            // The old version won't land, so don't wait for its check.
+            queue.request_cancel(&entry.branch)?;
+        }
 
         // Commits that are made while we wait weren't part of this request.
         let requested = checkout.git.find_head()?;
@@ -138,6 +168,19 @@ async fn land(
 
         let is_for_older_commit = was_here && requested.as_ref() != Some(&entry.tip);
         let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
+        if handoff.is_some() || outcome == Outcome::Cancelled && mode == Mode::Background {
+            if is_here && should_queue_again(context, checkout, &entry, &outcome, is_for_older_commit)? {
+                if matches!(outcome, Outcome::Landed { .. }) {
+                    earlier_success = Some(describe(context, checkout, queue, entry, outcome).await?);
+                }
+                continue;
+            }
+            if let Outcome::Landed { commit, .. } = &outcome {
+                catch_up(checkout, &entry, commit);
+            }
+            return describe(context, checkout, queue, entry, outcome).await;
+        }
+
         match &outcome {
             Outcome::Landed { commit, .. } if is_here && is_for_older_commit && requested.as_ref() != Some(commit) => {
                 context.note(&format!(
@@ -152,7 +195,7 @@ async fn land(
                     default_task = DefaultTask::None;
                     context.note("these commits don't complete another task unless you name it with --task");
                 }
-                earlier_success = Some(describe(context, checkout, entry, outcome).await?);
+                earlier_success = Some(describe(context, checkout, queue, entry, outcome).await?);
             }
             Outcome::CheckFailed(_) | Outcome::NothingToLand if is_here && is_for_older_commit => {
                 options.task = options.task.or(entry.options.task);
@@ -165,28 +208,10 @@ async fn land(
                 ));
             }
             Outcome::Conflict(_) if is_here => {}
-            _ => return describe(context, checkout, entry, outcome).await,
+            _ => return describe(context, checkout, queue, entry, outcome).await,
         }
     }
     Err(LandError::TargetKeepsMoving("the target".to_owned()).into())
-}
-
-async fn describe(context: &Context, checkout: &Checkout, entry: Entry, outcome: Outcome) -> Result<View, CliError> {
-    let failure_notes = if let Outcome::CheckFailed(failure) = &outcome {
-        failure.notes.as_slice()
-    } else {
-        &[]
-    };
-    for note in entry.notes.iter().chain(failure_notes) {
-        context.note(note);
-    }
-
-    let done = match &entry.completed_task {
-        // The task may have been pruned since, which mustn't hide that the branch has landed.
-        Some(task) => find_task(context, task).await.ok().map(OneTask::brief),
-        None => None,
-    };
-    View::finished(checkout, entry, outcome, done)
 }
 
 /// Mentions what has become of the other branches that were queued from this worktree.
@@ -199,6 +224,11 @@ fn report_other_branches(context: &Context, checkout: &Checkout, queue: &Queue, 
         let Some(outcome) = entry.unreported_outcome() else {
             continue;
         };
+        // Those are announced after every command.
+        if queue.find_handoff(&entry.id)?.is_some() {
+            continue;
+        }
+
         context.note(&view::summarize(entry, outcome));
         for note in &entry.notes {
             context.note(note);
@@ -250,7 +280,12 @@ async fn cancel(
     queue.mark_reported(&entry.id)?;
 
     match outcome {
-        Outcome::Landed { .. } => describe(context, checkout, entry, outcome).await,
-        _ => Ok(View::cancelled_on_request(entry.branch, entry.target.branch)),
+        Outcome::Landed { .. } => describe(context, checkout, queue, entry, outcome).await,
+        _ => {
+            for note in &entry.notes {
+                context.note(note);
+            }
+            Ok(View::cancelled_on_request(entry.branch, entry.target.branch))
+        }
     }
 }

@@ -4,19 +4,20 @@ use std::io::Read;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use agentcoord::core::store::Backend;
 use agentcoord::outcome::Landing;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_caller::{Caller, IfUnknown, workspace_variables};
-use agentcoord_git::{Checkout, Interrupt};
+use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
+use agentcoord_caller::{IfUnknown, workspace_variables};
+use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{
-    Entry, LandError, Options, Outcome, Prepared, Queue, Request, prepare, read_settings_in_tree,
-    read_settings_on_branch,
+    Entry, Foundation, LandError, Options, Outcome, Prepared, Queue, Request, find_free_branch, prepare,
+    read_settings_in_tree, read_settings_on_branch,
 };
 use agentcoord_system::signals::in_background;
 use tokio::time::Instant;
 
+use super::handoff::{hand_off, list_candidates};
 use super::project::batch_key;
 use super::recording::record_conflict;
 use super::view::View;
@@ -24,6 +25,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::require_recipe;
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 use crate::process::Signals;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
@@ -34,6 +36,13 @@ const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
 pub(super) enum DefaultTask {
     OnlyClaimed,
     None,
+}
+
+/// Whether the command waits for the landing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    Foreground,
+    Background,
 }
 
 pub(super) enum Submitted {
@@ -52,6 +61,7 @@ pub(super) async fn submit(
     queue: &Queue,
     options: Options,
     default_task: DefaultTask,
+    mode: Mode,
     deadline: Option<Instant>,
 ) -> Result<Submitted, CliError> {
     let _lock = Queue::lock_worktree(checkout)?;
@@ -60,32 +70,51 @@ pub(super) async fn submit(
     let branch = git.current_branch()?;
     let head = git.find_head()?;
 
-    let mut earlier = None;
+    let mut earlier: Option<Box<Entry>> = None;
+    let mut snapshot = None;
     for entry in queue.entries()? {
         let is_current = Some(&entry.branch) == branch.as_ref();
-        if (is_current || entry.root == checkout.root) && is_pending(checkout, queue, &entry)? {
-            if is_current {
-                if Some(&entry.tip) == head.as_ref() && queue.is_active(&entry) {
-                    apply_late_options(queue, &entry, options)?;
-                }
-                return Ok(Submitted::Queued(Box::new(entry), Signals::catch_termination()?));
-            }
-            earlier = Some(Box::new(entry));
+        if !(is_current || entry.root == checkout.root) || !is_pending(checkout, queue, &entry)? {
+            continue;
         }
+        if !is_current {
+            // Prefer the one that has the current commit, and otherwise the latest.
+            if earlier
+                .as_ref()
+                .is_none_or(|earlier| Some(&earlier.tip) != head.as_ref())
+            {
+                earlier = Some(Box::new(entry));
+            }
+            continue;
+        }
+
+        if queue.is_active(&entry) {
+            if Some(&entry.tip) == head.as_ref() {
+                apply_late_options(queue, &entry, options, mode)?;
+            } else if mode == Mode::Background && !entry.is_rewritten(checkout)? {
+                // The queue has one entry for each branch, so the newer commits need a name of their own.
+                snapshot = Some(find_free_branch(git, queue, &entry.branch)?);
+                continue;
+            }
+        }
+        return Ok(Submitted::Queued(Box::new(entry), Signals::catch_termination()?));
     }
     if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
         return Ok(Submitted::Queued(entry, Signals::catch_termination()?));
     }
+    // Only a command that waits can be about another branch.
+    let earlier = earlier.filter(|_| mode == Mode::Foreground);
 
     let time_left = deadline.map_or(Duration::MAX, |deadline| {
         deadline.saturating_duration_since(Instant::now())
     });
-    let named_task = options.task.clone();
-    let request = Request {
+    let mut request = Request {
         options,
         onto: settings.value(LAND_ONTO),
         remote: settings.value(LAND_REMOTE),
         max_fetch_time: time_left.max(MIN_FETCH_TIME),
+        snapshot: snapshot.clone(),
+        is_stacked: false,
     };
     let target = request.target(git)?;
     let onto = target.branch.clone();
@@ -97,6 +126,16 @@ pub(super) async fn submit(
         read_settings_on_branch(settings, checkout, &onto)?.as_ref(),
     )?;
 
+    if let Some((branch, head)) = branch
+        .as_ref()
+        .zip(head.as_ref())
+        .filter(|(branch, _)| **branch != onto)
+    {
+        let foundation = Foundation::find(checkout, queue, &target, branch, head)?;
+        build_on(context, queue, &foundation, branch, &mut request, mode).await?;
+    }
+
+    let named_task = request.options.task.clone();
     let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
         (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
@@ -112,7 +151,8 @@ pub(super) async fn submit(
             return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
         }
         (Err(error), _) => return Err(error.into()),
-        (Ok(Prepared::NothingToLand(branch)), None) => {
+        (Ok(Prepared::NothingToLand(name)), None) => {
+            let branch = snapshot.and(branch).unwrap_or(name);
             return Ok(Submitted::NothingToLand(View::nothing(branch, onto)));
         }
         (Ok(Prepared::Conflict(branch, conflicts)), _) => {
@@ -126,7 +166,12 @@ pub(super) async fn submit(
             }
             return Ok(Submitted::Conflict(View::conflict(branch, onto, conflicts)));
         }
-        (Ok(Prepared::Interrupted(entry)), _) => entry,
+        (Ok(Prepared::Interrupted(entry)), _) => {
+            let signals = Signals::catch_termination()?;
+            queue.submit(&entry)?;
+            start_worker(context, checkout, queue, &entry).await?;
+            return Ok(Submitted::Queued(entry, signals));
+        }
         (Ok(Prepared::Ready(entry, tree)), _) => {
             let committed = read_settings_in_tree(settings, checkout, &tree)?;
             require_recipe(settings, checkout, committed.as_ref())?;
@@ -140,22 +185,81 @@ pub(super) async fn submit(
                      apply; a person can approve it with `agentcoord trust`"
                 ));
             }
-            complete_entry(context, checkout, queue, entry, default_task).await?
+            entry
         }
     };
 
+    // A rebase may have changed the branch since it was first looked at.
+    let foundation = Foundation::find(checkout, queue, &target, &entry.branch, &entry.tip)?;
+    let mut entry = complete_entry(context, checkout, queue, entry, &foundation, default_task).await?;
+    if snapshot.is_some() {
+        git.update_refs([(branch_ref(&entry.branch), Some(&entry.tip))])?;
+    }
+
     // Catch signals first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
     let signals = Signals::catch_termination()?;
-    queue.submit(&entry)?;
+    match mode {
+        Mode::Foreground => {
+            foundation.take_over(queue, &entry)?;
+            queue.submit(&entry)?;
+        }
+        Mode::Background => hand_off(context, queue, &mut entry, &foundation, snapshot.is_some()).await?,
+    }
     start_worker(context, checkout, queue, &entry).await?;
     Ok(Submitted::Queued(entry, signals))
 }
 
+/// Adapts a request to the handed-off commits below the branch, or refuses it. This happens before any rebase, which
+/// would hide those commits.
+async fn build_on(
+    context: &Context,
+    queue: &Queue,
+    foundation: &Foundation,
+    branch: &str,
+    request: &mut Request<'_>,
+    mode: Mode,
+) -> Result<(), CliError> {
+    let task = &mut request.options.task;
+
+    // Nobody would be there to hear that the task couldn't be completed.
+    if let Some(typed) = task.as_mut().filter(|_| mode == Mode::Background) {
+        *typed = ClaimedTask::find(context, &ClaimSelector::current(typed.clone()))
+            .await?
+            .key;
+    }
+    if foundation.is_empty() {
+        return Ok(());
+    }
+
+    let claimed = list_candidates(context, queue, branch).await?;
+    *task = task.take().or_else(|| foundation.find_continued_task(&claimed));
+    let expected = task.clone().or_else(|| foundation.find_only_task(&claimed));
+
+    request.is_stacked = foundation.is_stacked();
+    Ok(foundation.ensure_sound(expected.as_deref())?)
+}
+
 /// Handles options that are given for a commit that's already in the queue. Its check may have started by now.
-fn apply_late_options(queue: &Queue, entry: &Entry, options: Options) -> Result<(), CliError> {
+fn apply_late_options(queue: &Queue, entry: &Entry, options: Options, mode: Mode) -> Result<(), CliError> {
+    let is_handed_off = queue.find_handoff(&entry.id)?.is_some();
+    let is_same_task = |named: &String| {
+        entry
+            .options
+            .task
+            .as_ref()
+            .is_some_and(|key| key.starts_with(named) || named.starts_with(key))
+    };
+    let other_task = options
+        .task
+        .as_ref()
+        .filter(|named| is_handed_off && !is_same_task(named));
+    let task_flag = format!("--task {}", other_task.map_or("", String::as_str));
+
     let flags = [
         ("--squash", options.is_squashed && !entry.options.is_squashed),
         ("--pr", options.uses_pull_request && !entry.options.uses_pull_request),
+        ("--no-wait", mode == Mode::Background && !is_handed_off),
+        (task_flag.as_str(), other_task.is_some()),
     ];
     if let Some((flag, _)) = flags.into_iter().find(|(_, is_new)| *is_new) {
         let message = format!(
@@ -166,7 +270,7 @@ fn apply_late_options(queue: &Queue, entry: &Entry, options: Options) -> Result<
         return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to change that", again));
     }
 
-    if let Some(task) = options.task {
+    if let Some(task) = options.task.filter(|_| !is_handed_off) {
         queue.set_task(&entry.id, task)?;
     }
     Ok(())
@@ -194,6 +298,7 @@ async fn complete_entry(
     checkout: &Checkout,
     queue: &Queue,
     mut entry: Box<Entry>,
+    foundation: &Foundation,
     default_task: DefaultTask,
 ) -> Result<Box<Entry>, CliError> {
     entry.batch_key = batch_key(context.settings(), checkout)?;
@@ -201,34 +306,13 @@ async fn complete_entry(
 
     if let Some(caller) = context.invocation().find_caller(IfUnknown::Register).await? {
         if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {
-            entry.options.task = find_only_task(context, queue, &caller, &entry.branch).await?;
+            // This is decided now, because the agent may claim another task while the branch waits.
+            let claimed = list_candidates(context, queue, &entry.branch).await?;
+            entry.options.task = foundation.find_only_task(&claimed);
         }
         entry.agent = Some(caller.name);
     }
     Ok(entry)
-}
-
-/// Finds the one task that the agent has claimed, not counting the tasks of its other queued branches. This is decided
-/// now, because the agent may claim another while it waits.
-async fn find_only_task(
-    context: &Context,
-    queue: &Queue,
-    caller: &Caller,
-    branch: &str,
-) -> Result<Option<String>, CliError> {
-    let queued = queue
-        .entries()?
-        .into_iter()
-        .filter(|entry| entry.branch != branch && !entry.is_reported);
-    let taken: Vec<String> = queued.filter_map(|entry| entry.options.task).collect();
-
-    let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
-    tasks.retain(|task| !taken.iter().any(|prefix| task.key.starts_with(prefix)));
-    Ok(if let [task] = tasks.as_slice() {
-        Some(task.key.clone())
-    } else {
-        None
-    })
 }
 
 /// Starts an entry's worker. When this returns, the worker either holds its lock or has exited.
@@ -242,6 +326,8 @@ pub(super) async fn start_worker(
     // Its log is always kept, so that a later `land -v` can show it.
     let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
 
+    let is_handed_off = queue.find_handoff(&entry.id)?.is_some();
+
     let start = || -> std::io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
         command
@@ -250,6 +336,13 @@ pub(super) async fn start_worker(
         command
             .envs(variables)
             .envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
+
+        // Any lock that this command runs under is released long before the landing ends.
+        if is_handed_off {
+            for name in [LOCK, FENCING_TOKEN, FENCE, FENCE_NAMESPACE] {
+                command.env_remove(name);
+            }
+        }
 
         // It must not lead a process group, or it couldn't leave the terminal's session.
         let log = std::fs::File::create(queue.worker_log(&entry.branch))?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use agentcoord::duration;
 use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_git::Checkout;
-use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, Options, Outcome, Position};
+use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, HeldTask, Options, Outcome, Position};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::last_lines;
-use crate::output::text::count;
+use crate::output::text::{count, task_label};
 use crate::output::{Page, Render, Taken};
 
 #[derive(Debug, Serialize)]
@@ -28,6 +28,9 @@ pub(crate) struct View {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     auto_merged: Vec<MergedFile>,
     notes: Vec<String>,
+    /// How to get from the agent's current work to a branch that failed in the background.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<String>,
 }
 
 #[expect(clippy::large_enum_variant, reason = "there's only one for each command")]
@@ -44,6 +47,15 @@ enum Status {
         done: Option<OneTask>,
         #[serde(skip_serializing_if = "Option::is_none")]
         next: Option<MaybeTask>,
+    },
+    Queued {
+        ahead: Vec<String>,
+        /// The task that the landing will complete.
+        task: Option<QueuedTask>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        next: Option<MaybeTask>,
+        #[serde(skip)]
+        position: Position,
     },
     Nothing,
     UnderWay {
@@ -75,6 +87,12 @@ enum Status {
         #[serde(skip)]
         was_requested_here: bool,
     },
+}
+
+#[derive(Debug, Serialize)]
+struct QueuedTask {
+    id: String,
+    title: String,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -138,6 +156,16 @@ impl View {
             position,
         };
         Self::new(branch, onto, status, Vec::new())
+    }
+
+    pub(super) fn queued(entry: Entry, task: Option<HeldTask>, position: Position) -> Self {
+        let status = Status::Queued {
+            ahead: position.ahead.clone(),
+            task: task.map(|HeldTask { key, title, .. }| QueuedTask { id: key, title }),
+            next: None,
+            position,
+        };
+        Self::new(entry.branch, entry.target.branch, status, entry.auto_merged)
     }
 
     pub(super) fn cancelled_on_request(branch: String, onto: String) -> Self {
@@ -227,12 +255,25 @@ impl View {
         &self.branch
     }
 
-    pub(super) fn has_landed(&self) -> bool {
-        matches!(self.status, Status::Landed { .. })
+    pub(super) fn with_steps(self, steps: Vec<String>) -> Self {
+        Self { steps, ..self }
+    }
+
+    /// Returns whether the agent is done with its task.
+    pub(super) fn has_landed_or_is_queued(&self) -> bool {
+        matches!(self.status, Status::Landed { .. } | Status::Queued { .. })
+    }
+
+    /// Says whether the branch has landed, for a command that has something else to show.
+    pub(super) fn summarize(&self) -> Option<String> {
+        let Status::Landed { commit, .. } = &self.status else {
+            return None;
+        };
+        Some(format!("{} has landed on {} as {commit}", self.branch, self.onto))
     }
 
     pub(super) fn set_next(&mut self, task: MaybeTask) {
-        if let Status::Landed { next, .. } = &mut self.status {
+        if let Status::Landed { next, .. } | Status::Queued { next, .. } = &mut self.status {
             *next = Some(task);
         }
     }
@@ -254,6 +295,7 @@ impl View {
             kept,
             auto_merged,
             notes: Vec::new(),
+            steps: Vec::new(),
         }
     }
 
@@ -300,6 +342,7 @@ impl View {
                 format!("HEAD is yours, and the other side is {onto}"),
                 "git merge --abort",
             ),
+            ConflictStage::NotStarted if !self.steps.is_empty() => return,
             ConflictStage::NotStarted => {
                 return page.line(format!(
                     "To resolve it: git switch {} && agentcoord land",
@@ -375,6 +418,24 @@ impl Render for View {
                 self.show_auto_merged(page);
                 went_on(done.as_ref(), next.as_ref(), page);
             }
+            Status::Queued {
+                task, next, position, ..
+            } => {
+                page.line(format!("queued {branch}: {}", describe_position(position, onto)));
+                match task {
+                    Some(QueuedTask { id, title }) => {
+                        page.line(format!("  It will complete {}.", task_label(id, title)));
+                    }
+                    None => page.line("  It won't complete a task."),
+                }
+                self.show_auto_merged(page);
+                page.line(format!(
+                    "You'll be told the outcome. Start any new work on a new branch: git switch --create NAME {}",
+                    shell_quote(onto)
+                ));
+                page.line("Before you finish, wait for your landings: agentcoord land");
+                went_on(None, next.as_ref(), page);
+            }
             Status::Nothing => {
                 page.line(format!(
                     "nothing to land: every change on {branch} has already reached {onto}"
@@ -408,9 +469,18 @@ impl Render for View {
                 }
                 self.show_auto_merged(page);
                 page.line(format!("Full output: {}", output.display()));
-                page.line(format!("Fix it, commit, and run `{retry}` again."));
+                if self.steps.is_empty() {
+                    page.line(format!("Fix it, commit, and run `{retry}` again."));
+                }
             }
             Status::Cancelled { .. } => page.line(format!("cancelled: {branch} didn't land, and is unchanged")),
+        }
+
+        if !self.steps.is_empty() {
+            page.line(format!("To land {branch}:"));
+        }
+        for step in &self.steps {
+            page.line(escape_line(step));
         }
     }
 
@@ -425,6 +495,7 @@ impl Render for View {
     fn exit(&self) -> Exit {
         match &self.status {
             Status::Landed { .. }
+            | Status::Queued { .. }
             | Status::Nothing
             | Status::Cancelled {
                 was_requested_here: true,
@@ -439,7 +510,7 @@ impl Render for View {
     }
 
     fn taken(&self) -> Option<Taken> {
-        if let Status::Landed { next: Some(next), .. } = &self.status {
+        if let Status::Landed { next: Some(next), .. } | Status::Queued { next: Some(next), .. } = &self.status {
             next.taken()
         } else {
             None

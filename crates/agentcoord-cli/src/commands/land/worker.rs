@@ -7,16 +7,17 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_caller::IfUnknown;
+use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::AgentLocks;
 use agentcoord_git::{Checkout, CommitId, GitError};
 use agentcoord_hooks::CommitCredits;
 use agentcoord_land::{
-    Entry, Environment, LandError, Landing, Outcome, Queue, ScratchSettings, WorkerError, find_shell,
+    Custody, Entry, Environment, Handoff, LandError, Landing, Outcome, Queue, ScratchSettings, WorkerError, find_shell,
 };
 use agentcoord_system::signals::leave_terminal;
 use serde_json::json;
 
+use super::handoff::conclude_handoff;
 use super::project::ConfiguredProject;
 use super::recording::{is_recorded_as_landed, record_finish, record_start};
 use crate::context::Context;
@@ -50,6 +51,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     leave_terminal();
     let mut signals = Signals::catch_termination()?;
 
+    // The agent doesn't read our log, so its news and messages have to stay unread.
+    let context = &Context::silent(context.settings().clone(), context.options().clone());
+
     let checkout = Checkout::discover(&context.settings().cwd)?;
     let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
     let _lock = queue.lock_worker(&args.branch)?;
@@ -65,12 +69,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         queue.request_cancel(&entry.branch)?;
         std::future::pending::<Result<Infallible, CliError>>().await
     };
+    let handoff = queue.find_handoff(&entry.id)?;
     let mut aftermath = Aftermath::default();
     let outcome = tokio::select! {
         outcome = land_and_record(context, &checkout, &queue, &entry, &mut aftermath) => outcome,
         Err(error) = cancel_on_signal => return Err(error),
+        Err(error) = keep_claim(context, &queue, &entry, handoff.as_ref()) => return Err(error),
     };
 
+    if let Some(handoff) = &handoff {
+        let custody = open_custody(context, &queue, &entry).await?;
+        aftermath
+            .notes
+            .extend(conclude_handoff(custody, handoff, &outcome).await);
+    }
     queue.finish(&entry.id, outcome, aftermath.completed_task, aftermath.notes)?;
     Ok(Exit::Done)
 }
@@ -91,7 +103,7 @@ async fn land_and_record(
     aftermath: &mut Aftermath,
 ) -> Outcome {
     let started = Instant::now();
-    let session = open_session(context).await;
+    let session = open_session(context, queue, entry).await;
     let is_recorded = is_recorded_as_landed(context, entry).await;
 
     let result = match &session {
@@ -173,9 +185,12 @@ async fn land(
         {
             tracing::info!("the squashed commit wasn't credited to an agent: {error}");
         }
+        if let Err(error) = open_custody(context, queue, entry).await?.withdraw_reports().await {
+            tracing::info!("an earlier failure may still be in the inbox: {error}");
+        }
         // The agent may have named it since the branch was queued.
         if let Some(task) = queue.find(&entry.branch)?.and_then(|entry| entry.options.task) {
-            match complete_task(context, &task, commit).await {
+            match complete_task(context, queue, entry, &task, commit).await {
                 Ok(key) => aftermath.completed_task = Some(key),
                 Err(error) => aftermath
                     .notes
@@ -190,8 +205,38 @@ async fn land(
     Ok(outcome?)
 }
 
-async fn open_session(context: &Context) -> Result<CoordinationClient, CliError> {
+async fn open_custody<'a>(context: &'a Context, queue: &'a Queue, entry: &'a Entry) -> Result<Custody<'a>, CliError> {
+    Ok(Custody {
+        connection: context.long_lived_connection().await?,
+        queue,
+        entry,
+    })
+}
+
+/// Keeps the claim of a landing in the background alive, until this future is dropped.
+async fn keep_claim(
+    context: &Context,
+    queue: &Queue,
+    entry: &Entry,
+    handoff: Option<&Handoff>,
+) -> Result<Infallible, CliError> {
+    match handoff.and_then(|handoff| handoff.task.as_ref()) {
+        Some(held) => Ok(open_custody(context, queue, entry).await?.keep_alive(held).await),
+        None => std::future::pending().await,
+    }
+}
+
+async fn open_session(context: &Context, queue: &Queue, entry: &Entry) -> Result<CoordinationClient, CliError> {
     let connection = context.long_lived_connection().await?.clone();
+
+    if let Some(handoff) = queue.find_handoff(&entry.id)? {
+        let session = open_custody(context, queue, entry)
+            .await?
+            .prepare_session(&handoff)
+            .await?;
+        return Ok(session.dir(&context.settings().cwd).on(connection).await?);
+    }
+
     let session = context.invocation().prepare_child_session("command", "land").await?;
     Ok(session.builder.on(connection).await?)
 }
@@ -206,8 +251,16 @@ async fn release_locks(
     // Whoever landed the branch may not be the agent that wrote it.
     committed_locks(context).await?.release_all().await?;
 
-    let Some(owner) = context.invocation().find_lock_owner(IfUnknown::Register).await? else {
-        return Ok(());
+    let owner = match context.invocation().find_lock_owner(IfUnknown::Fail).await {
+        Ok(Some(owner)) => owner,
+        // An agent that has left has no locks.
+        Ok(None)
+        | Err(
+            CallerError::SessionEnded(_)
+            | CallerError::OwnerSessionEnded(_)
+            | CallerError::Backend(agentcoord::Error::Stale { .. }),
+        ) => return Ok(()),
+        Err(error) => return Err(error.into()),
     };
     let locks = AgentLocks::new(context.invocation(), &owner);
     if locks.file_paths().await?.is_empty() {
@@ -237,7 +290,22 @@ fn credit_squashed_commit(
     Ok(())
 }
 
-async fn complete_task(context: &Context, task: &str, commit: &CommitId) -> Result<String, CliError> {
+async fn complete_task(
+    context: &Context,
+    queue: &Queue,
+    entry: &Entry,
+    task: &str,
+    commit: &CommitId,
+) -> Result<String, CliError> {
+    if let Some(held) = queue.find_handoff(&entry.id)?.and_then(|handoff| handoff.task)
+        && open_custody(context, queue, entry)
+            .await?
+            .complete(&held, commit)
+            .await?
+    {
+        return Ok(held.key);
+    }
+
     let claim = ClaimedTask::find(context, &ClaimSelector::current(task.to_owned())).await?;
     let key = claim.key.clone();
 

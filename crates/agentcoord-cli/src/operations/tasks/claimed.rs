@@ -12,6 +12,7 @@ use super::lookup::find_task;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::landings::list_queued_tasks;
 use crate::output::text::task_label;
 
 /// Identifies a claim on a task.
@@ -40,6 +41,8 @@ pub(crate) enum FindClaimError {
     Lookup(CliError),
     /// The task exists, but the caller hasn't claimed it.
     NotClaimed(Box<Task>),
+    /// The caller has handed the task to the merge queue, along with this branch.
+    Queued { label: String, branch: String },
 }
 
 impl FindClaimError {
@@ -66,6 +69,12 @@ impl From<FindClaimError> for CliError {
             FindClaimError::Caller(error) => error.into(),
             FindClaimError::Lookup(error) => error,
             FindClaimError::NotClaimed(task) => not_claimed_error(&task),
+            FindClaimError::Queued { label, branch } => {
+                let message = format!("task {label} is in the merge queue, and is completed once {branch} has landed");
+                Self::new(Exit::Refused, "REFUSED", message)
+                    .next("to wait for that", "agentcoord land")
+                    .next("to take it back", "agentcoord land --cancel")
+            }
         }
     }
 }
@@ -115,7 +124,16 @@ impl ClaimedTask {
         let token = match (selector.token, task.token) {
             (Some(given), _) => Token(given),
             (None, Some(current)) if is_ours => current,
-            (None, _) => return Err(FindClaimError::NotClaimed(Box::new(task))),
+            (None, _) => {
+                let mut queued = list_queued_tasks(context, &caller.name).into_iter();
+                return Err(match queued.find(|(held, _)| held.key == task.key) {
+                    Some((held, branch)) => FindClaimError::Queued {
+                        label: held.label(),
+                        branch,
+                    },
+                    None => FindClaimError::NotClaimed(Box::new(task)),
+                });
+            }
         };
         Ok(Self::new(caller, task, token))
     }

@@ -10,6 +10,7 @@ use agentcoord_caller::Caller;
 use super::remaining::RemainingTasks;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::landings::{list_queued_tasks, wait_for_failed_landing};
 
 /// How long to wait for a task. The default doesn't wait.
 #[derive(Clone, Copy, Debug, Default)]
@@ -53,6 +54,7 @@ pub(crate) async fn claim_task(
             biased;
             claimed = connection.claim_and_read(&caller.actor, request) => claimed,
             emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied.map(|()| None),
+            () = wait_for_failed_landing(context, &caller.name), if waited => Ok(None),
         })
     };
     let claimed = match context.interruptible("a task", wait.limit, claim).await? {
@@ -77,6 +79,12 @@ pub(crate) async fn claim_task(
         }
         None => {
             let remaining = RemainingTasks::read(&connection.store().await?, caller).await?;
+            for (task, branch) in list_queued_tasks(context, &caller.name) {
+                context.note(&format!(
+                    "your task {} is waiting for {branch} to land, and any that depend on it start after that",
+                    task.label()
+                ));
+            }
             ClaimOutcome::NothingToClaim { waited, remaining }
         }
     }))

@@ -45,7 +45,8 @@ impl RemainingTasks {
         let claimed = page
             .items
             .into_iter()
-            .filter(|task| task.session.as_ref() != Some(&caller.session))
+            // A task that has only been offered to the caller is about to end its wait.
+            .filter(|task| task.session.as_ref() != Some(&caller.session) || task.offer.is_some())
             .map(|task| OtherClaim {
                 id: task.key.clone(),
                 title: task.title.clone(),

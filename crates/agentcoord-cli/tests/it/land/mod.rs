@@ -9,6 +9,7 @@ mod fixture;
 mod git_settings;
 mod history;
 mod main_branch;
+mod no_wait;
 mod queue;
 mod recording;
 mod reinstall;

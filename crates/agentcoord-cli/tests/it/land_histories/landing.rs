@@ -183,7 +183,8 @@ impl<'a> Landing<'a> {
                     self.perform(activity);
                 }
                 for (agent, exit) in &mut exits[1..] {
-                    *exit = sandbox.land(&self.checkout(*agent), &[&args[..], &["--wait", "0s"]].concat());
+                    let flags = self.choose_queue_flags(*agent);
+                    *exit = sandbox.land(&self.checkout(*agent), &[&args[..], flags].concat());
                 }
             })
         };
@@ -197,6 +198,20 @@ impl<'a> Landing<'a> {
             };
         }
         exits
+    }
+
+    /// Every other agent hands its branch off, unless it shares commits with another. The model would expect those to
+    /// land with whichever branch gets through.
+    fn choose_queue_flags(&self, agent: usize) -> &'static [&'static str] {
+        let agents = &self.world.agents;
+        let is_own = |change: &Change| agents[agent].pending.iter().any(|own| own.message == change.message);
+        let mut others = self.plan.agents.iter().filter(|other| **other != agent);
+
+        if agent % 2 == 1 && !others.any(|other| agents[*other].pending.iter().any(is_own)) {
+            &["--no-wait"]
+        } else {
+            &["--wait", "0s"]
+        }
     }
 
     fn land(&self, agent: usize) -> Exit {

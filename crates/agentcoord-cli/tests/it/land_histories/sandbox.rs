@@ -166,7 +166,8 @@ impl Sandbox {
         let agent = checkout.dir.file_name().unwrap().to_str().unwrap();
         let mut command = self.build_command(checkout, agent);
         command.args(args);
-        if !args.contains(&"--wait") && !args.contains(&"--cancel") {
+        let is_background = args.contains(&"--no-wait");
+        if !args.contains(&"--wait") && !args.contains(&"--cancel") && !is_background {
             command.args(["--wait", &format!("{}s", MAX_WAIT.as_secs())]);
         }
 
@@ -180,6 +181,7 @@ impl Sandbox {
         std::thread::spawn(move || sender.send(child.wait().unwrap()));
 
         let exit = match receiver.recv_timeout(2 * MAX_WAIT).map(|status| status.code()) {
+            Ok(Some(0)) if is_background => Exit::Waiting,
             Ok(Some(0)) => Exit::Landed,
             Ok(Some(5)) => Exit::Refused,
             Ok(Some(6)) => Exit::Waiting,

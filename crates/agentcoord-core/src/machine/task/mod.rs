@@ -27,8 +27,8 @@ use crate::machine::lock;
 use crate::machine::step::{Ruled, Step, stale_session};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
-    CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask, SettleTask,
-    SnoozeTask, StartTask, TaskChanged, TaskStatus,
+    CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
+    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus,
 };
 
 pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {

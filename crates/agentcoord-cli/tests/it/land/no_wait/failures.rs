@@ -1,0 +1,107 @@
+//! The printed steps fix a failed landing from wherever the agent is, and its newer work is safe.
+
+use super::scene::Scene;
+
+/// The ways to start the next task.
+const STARTS: [&str; 3] = ["git switch -qc next main", "git switch -qc next", "true"];
+const FIX_CHECK: &str = "git rm -q bad; save fix";
+const RESOLVE: &str = "if $LAND; then exit 1; fi; put f both";
+
+/// Fails the first landing while the agent has newer work, both committed and not, then lands everything.
+fn recover(start: &str, trouble: &str, work: &str, fix: &str) -> Scene {
+    let scene = Scene::new(work);
+    scene.sh("ann", &format!("{start}; change g g; put g edited; put h untracked"));
+    let branch = scene.sh("ann", "git branch --show-current");
+    scene.sh("repo", trouble);
+    scene.finish();
+
+    scene.follow_steps(&scene.hear(), "ann", fix);
+
+    assert_eq!(scene.sh("ann", "git branch --show-current"), branch);
+    assert_eq!(scene.sh("ann", "git status --porcelain"), " M g\n?? h");
+    scene.sh("ann", "save h; agentcoord land --no-wait; land");
+    assert_eq!(scene.statuses(), ["completed", "completed"], "{start}");
+
+    scene.sh("ann", "agentcoord agents deregister");
+    assert_eq!(scene.inbox(), "[]");
+    scene
+}
+
+#[test]
+fn steps_fix_a_failed_check() {
+    for start in STARTS {
+        let scene = recover(start, "true", "put f new; change bad x", FIX_CHECK);
+        assert_eq!(scene.log(), "start, bad, fix, g, h", "{start}");
+    }
+}
+
+#[test]
+fn steps_resolve_a_conflict() {
+    for start in STARTS {
+        let scene = recover(start, "put f theirs; save theirs", "change f mine", RESOLVE);
+        assert_eq!(scene.log(), "start, theirs, f, g, h", "{start}");
+        assert_eq!(scene.show("f"), "both");
+    }
+}
+
+#[test]
+fn stacked_branch_does_not_land_the_commits_that_failed() {
+    for (start, stacked) in [("git switch -qc next", "next"), ("true", "ann-2")] {
+        let scene = Scene::new("put f new; change bad x");
+        // Together, the two branches would pass the check.
+        scene.sh("ann", &format!("{start}; git rm -q bad; change g g"));
+        scene.sh("ann", "AGENTCOORD_CHECK=true agentcoord land --no-wait");
+        scene.finish();
+
+        let report = scene.hear();
+        assert_eq!(scene.log(), "start");
+        assert_eq!(scene.statuses(), ["claimed", "claimed"]);
+
+        scene.follow_steps(&report, "ann", FIX_CHECK);
+        scene.follow_steps(&report, stacked, "true");
+        scene.land("ann", 0);
+
+        assert_eq!(scene.log(), "start, bad, fix, g");
+        assert_eq!(scene.statuses(), ["completed", "completed"]);
+    }
+}
+
+#[test]
+fn branch_on_top_of_a_failure_is_refused_until_it_drops_those_commits() {
+    let scene = Scene::new("change bad x");
+    scene.sh("ann", "git switch -qc next; change g g");
+    scene.finish();
+    scene.hear();
+
+    let refusal = scene.land("ann", 5).text();
+    let drop = &refusal[refusal.find("git rebase").unwrap()..];
+    scene.sh("ann", &format!("{}; land", drop.lines().next().unwrap()));
+
+    assert_eq!(scene.log(), "start, g");
+    assert_eq!(scene.statuses(), ["claimed", "completed"]);
+}
+
+#[test]
+fn branch_that_was_reset_for_other_work_does_not_complete_the_failed_task() {
+    let scene = Scene::new("change f mine");
+    scene.sh("repo", "change f theirs");
+    scene.finish();
+    scene.hear();
+
+    scene.sh("ann", "git reset -q --hard main; change g g; land");
+
+    assert_eq!(scene.statuses(), ["claimed", "completed"]);
+}
+
+#[test]
+fn plain_land_fails_if_an_earlier_landing_does() {
+    let scene = Scene::new("change bad x");
+    scene.sh("ann", "git switch -qc next main; change g g; agentcoord land --no-wait");
+    scene.finish();
+
+    scene
+        .land("ann", 8)
+        .assert_mentions(&["next has landed", "git switch ann", &scene.id("one")]);
+
+    assert_eq!(scene.hear(), "");
+}

@@ -1,0 +1,59 @@
+//! Tells the model what has become of the branches that it queued with `land --no-wait`.
+
+use agentcoord_land::{Listener, Queue, Reports};
+
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
+
+impl EventHandler {
+    /// Describes the outcomes that the agent hasn't heard, provided that the model will see this response.
+    pub(crate) fn announce_landings(&self, agent: &Agent) -> Vec<String> {
+        if !self.event.response_reaches_model() {
+            return Vec::new();
+        }
+        self.with_reports(agent, |reports| reports.take())
+    }
+
+    /// Describes the outcomes if one is a failure, and the agent can still be kept from ending its turn.
+    pub(crate) fn announce_failed_landings(&self, agent: &Agent) -> Vec<String> {
+        if !self.event.can_continue_turn() {
+            return Vec::new();
+        }
+        self.with_reports(agent, |reports| {
+            if reports.has_failure()? {
+                reports.take()
+            } else {
+                Ok(Vec::new())
+            }
+        })
+    }
+
+    /// Lists the IDs of the tasks that the agent has handed to the merge queue.
+    pub(crate) fn list_queued_tasks(&self, agent: &Agent) -> Vec<String> {
+        // `land` reports a queue that can't be read. Here, the worst outcome is a needless reminder.
+        let queue = Queue::locate(&self.settings().root);
+        let queued = queue.queued_tasks(&agent.name).unwrap_or_default();
+        queued.into_iter().map(|(task, _)| task.key).collect()
+    }
+
+    fn with_reports(
+        &self,
+        agent: &Agent,
+        read: impl FnOnce(&Reports<'_>) -> agentcoord_land::Result<Vec<String>>,
+    ) -> Vec<String> {
+        // Inside `agentcoord run`, hooks act for a child of the agent that the model's own commands act for.
+        let mut names = vec![agent.name.as_str()];
+        if self.event.subagent.is_none() {
+            names.extend(self.invocation.agent_name());
+        }
+
+        let reports = Reports::open(Listener {
+            names: &names,
+            root: &self.settings().root,
+        });
+        // The outcomes stay unheard, and the rest of the hook's work still matters.
+        read(&reports)
+            .inspect_err(|error| tracing::debug!(%error, "could not read the merge queue"))
+            .unwrap_or_default()
+    }
+}
