@@ -12,12 +12,14 @@
 mod bench;
 mod failover;
 mod flow;
+mod git;
 mod library;
 mod locks;
 mod options;
 mod page;
 mod peers;
 mod place;
+mod plan;
 mod process;
 mod programs;
 mod results;

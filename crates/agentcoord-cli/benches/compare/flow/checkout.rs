@@ -9,8 +9,9 @@ use serde_json::Value;
 use tokio::sync::oneshot;
 
 use super::agent::is_shared;
-use super::history::{REPOSITORY, Task, git};
+use super::history::{REPOSITORY, Task};
 use crate::Outcome;
+use crate::git::git;
 
 /// Most paths that a task can touch.
 const TOUCHES: usize = 16;

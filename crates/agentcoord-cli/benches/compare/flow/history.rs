@@ -1,9 +1,9 @@
 //! Tasks made from the changes in this repository's history: a replay edits the same files at the same places.
 
 use std::path::Path;
-use std::process::Command;
 
 use crate::Outcome;
+use crate::git::git;
 
 pub(super) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The newest change that is replayed. Versions of the program are compared on the same tasks, so this stays when the
@@ -132,13 +132,4 @@ fn parse(change: &str) -> Option<Task> {
 fn range(text: &str) -> Option<(usize, usize)> {
     let (line, count) = text.split_once(',').unwrap_or((text, "1"));
     Some((line.parse().ok()?, count.parse().ok()?))
-}
-
-/// Runs git in a directory, and returns what it prints.
-pub(super) fn git(dir: &Path, words: &[&str]) -> Outcome<String> {
-    let output = Command::new("git").arg("-C").arg(dir).args(words).output()?;
-    if !output.status.success() {
-        return Err(format!("git {}: {}", words[0], String::from_utf8_lossy(&output.stderr).trim()).into());
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

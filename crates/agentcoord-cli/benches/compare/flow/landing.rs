@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use agentcoord_testkit::random::Random;
 
-use super::history::{self, REPOSITORY, Task, git};
+use super::history::{self, REPOSITORY, Task};
+use crate::git::git;
 use crate::place::Place;
 use crate::{Outcome, Rounds};
 

@@ -1,10 +1,10 @@
 //! How much do agents wait?
 
 use crate::bench::Bench;
-use crate::flow;
 use crate::place::Place;
 use crate::table::Table;
 use crate::table::Unit::{Bytes, Count, Seconds, Share};
+use crate::{flow, plan};
 
 const TEAM_SIZES: [usize; 2] = [3, 10];
 
@@ -13,6 +13,9 @@ pub(super) async fn measure(bench: &mut Bench) {
         measure_shared_checkout(bench, agents).await;
     }
     measure_merge_queue(bench).await;
+    for agents in TEAM_SIZES {
+        measure_whole_plan(bench, agents).await;
+    }
 }
 
 async fn measure_shared_checkout(bench: &mut Bench, agents: usize) {
@@ -73,4 +76,22 @@ async fn measure_merge_queue(bench: &mut Bench) {
     let rows = [("checks", checks), ("median", median), ("p95", p95)];
     let measure = async |place: &Place| flow::landing::in_worktrees(place, against.as_deref());
     bench.rows("flow-land", rows, measure).await;
+}
+
+async fn measure_whole_plan(bench: &mut Bench, agents: usize) {
+    let table = Table::new("whole-plan", ["Measurement", "`land --no-wait`", "`land`"]);
+
+    let wall_time = table
+        .row(
+            format!("Time until the whole plan is on main, {agents} agents"),
+            Seconds,
+        )
+        .goal(0.85)
+        .reason("Dependent tasks and the last branches still wait for their checks, and failures are fixed later.");
+    let landing = table.row(format!("Time spent blocked in `land`, {agents} agents"), Share);
+    let blocked = table.row(format!("Time spent blocked or without a task, {agents} agents"), Share);
+
+    let rows = [("wall-time", wall_time), ("landing", landing), ("blocked", blocked)];
+    let measure = async |place: &Place| plan::measure(place, agents);
+    bench.rows(&format!("plan-{agents}"), rows, measure).await;
 }

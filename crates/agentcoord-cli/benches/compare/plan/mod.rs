@@ -1,0 +1,89 @@
+//! Measures how long scripted agents take to get a whole plan onto main, with `land --no-wait` and with plain `land`.
+//!
+//! Work and checks are sleeps, but everything else is real: git, the task queue, the merge queue and the conflicts. Both
+//! sides of a round get the same plan and run at the same time, so a busy machine slows them down alike.
+
+mod agent;
+mod project;
+mod tasks;
+
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use self::agent::{Agent, Flow, Timesheet};
+use self::project::Project;
+use self::tasks::Task;
+use crate::place::Place;
+use crate::{Outcome, Rounds};
+
+const TASKS_PER_AGENT: usize = 4;
+/// Rounds run concurrently to save time, with up to this many agents on each side.
+const MAX_CONCURRENT_AGENTS: usize = 30;
+
+/// The wall time in seconds, the share of the agents' time spent in `land`, and that share plus waiting for a task.
+type Figures = [f64; 3];
+
+pub(crate) fn measure(place: &Place, agents: usize) -> Outcome<[Rounds; 3]> {
+    let seeds: Vec<usize> = (0..place.rounds(5)).collect();
+    let mut rounds = Vec::new();
+    for seeds in seeds.chunks(MAX_CONCURRENT_AGENTS / agents) {
+        rounds.extend(map_concurrently(seeds, |seed| run_round(place, agents, *seed))?);
+    }
+
+    Ok(std::array::from_fn(|figure| {
+        rounds
+            .iter()
+            .map(|sides| [sides[0][figure], sides[1][figure]])
+            .collect()
+    }))
+}
+
+fn run_round(place: &Place, agents: usize, seed: usize) -> Outcome<Vec<Figures>> {
+    let plan = tasks::generate(agents * TASKS_PER_AGENT, seed as u64);
+    map_concurrently(&[Flow::NoWait, Flow::Wait], |flow| {
+        let root = place.workspace(&format!("{flow:?}-{seed}"))?;
+        run_plan(&root, &place.program, *flow, agents, &plan)
+    })
+}
+
+fn run_plan(root: &Path, program: &Path, flow: Flow, agents: usize, plan: &[Task]) -> Outcome<Figures> {
+    let project = Project::create(root, program, plan)?;
+    let worktrees = (1..=agents)
+        .map(|number| project.add_worktree(&format!("agent-{number}")))
+        .collect::<Outcome<Vec<_>>>()?;
+
+    let start = Instant::now();
+    let timesheets = map_concurrently(&worktrees, |worktree| Agent::new(worktree, flow, plan).run())?;
+    let wall_time = start.elapsed();
+
+    project.verify(plan)?;
+
+    let sum = |part: fn(&Timesheet) -> Duration| timesheets.iter().map(part).sum::<Duration>().as_secs_f64();
+    let total = sum(|sheet| sheet.total);
+    let landing = sum(|sheet| sheet.landing);
+    let idle = sum(|sheet| sheet.idle);
+    Ok([wall_time.as_secs_f64(), landing / total, (landing + idle) / total])
+}
+
+/// Runs `work` on a thread for each item. If several fail, reports them all, since one error often causes the others.
+fn map_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> Outcome<R> + Sync) -> Outcome<Vec<R>> {
+    let mut results = Vec::new();
+    let mut errors = Vec::new();
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        for thread in threads {
+            match thread.join() {
+                Ok(Ok(result)) => results.push(result),
+                Ok(Err(error)) => errors.push(error.to_string()),
+                Err(_) => errors.push("a thread panicked".to_owned()),
+            }
+        }
+    });
+
+    if errors.is_empty() {
+        Ok(results)
+    } else {
+        Err(errors.join("\n").into())
+    }
+}
