@@ -99,8 +99,12 @@ impl<'a> Agent<'a> {
 
     fn work(&mut self, task: &'a Task) -> Outcome<()> {
         self.branch = task.name();
+
+        // If main moves during `git switch --create NAME main`, the branch can get the new commit but the old files.
+        let base = self.worktree.git(&["rev-parse", "main"])?;
         self.worktree
-            .git(&["switch", "--quiet", "--create", &self.branch, "main"])?;
+            .git(&["switch", "--quiet", "--create", &self.branch, base.trim()])?;
+
         if task
             .depends_on
             .is_some_and(|number| !self.worktree.has_change(&self.plan[number]))
