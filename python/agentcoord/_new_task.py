@@ -11,7 +11,7 @@ from ._session import as_json, words
 
 @dataclass(frozen=True)
 class NewTask:
-    """A task for `create_tasks`. The fields are also the arguments of `create_task`, and times are in seconds."""
+    """A task to pass to `create_tasks`. `create_task` takes the same fields as arguments. Durations are in seconds."""
 
     title: str
     """A one-line summary."""
@@ -27,9 +27,9 @@ class NewTask:
     depends_on: str | Iterable[str] = ()
     """The IDs of up to 256 tasks that have to complete first."""
     key: str | None = None
-    """An idempotency key. For a day, creating the same task again returns the first one's ID."""
+    """An idempotency key. For the next day, creating a task with the same key returns the existing task's ID."""
     touches: str | Iterable[str] = ()
-    """The paths that the work will change. Claims prefer tasks whose paths are free."""
+    """The paths that the work will change. Agents prefer to claim tasks whose paths nobody else is using."""
     requires: str | Iterable[str] = ()
     """The capabilities that a session needs to claim the task. It must have all of them."""
     max_attempts: int = 3
@@ -41,7 +41,7 @@ class NewTask:
     delay: float | None = None
     """How long from now until the task can be claimed."""
     not_before: datetime | None = None
-    """When the task can first be claimed, as an alternative to `delay`."""
+    """The earliest time that the task can be claimed. This is an alternative to `delay`."""
 
 
 def encode(task: NewTask | str) -> dict[str, object]:

@@ -55,14 +55,14 @@ T = TypeVar("T")
 class CoordinationClient:
     """An agent's session in a workspace.
 
-    All threads and event loops in a process can share one session. It ends when the `async with` block exits, you call
-    `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
+    All threads and event loops in a process can share one session. The session ends when the `async with` block
+    exits, you call `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
     """
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
         self.name = session.name
-        """The agent's name. If the name you asked for was taken, it has a number appended."""
+        """The agent's name. If the name you asked for was already taken, a number is appended to it."""
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
         self.board = Board(session)
@@ -93,11 +93,12 @@ class CoordinationClient:
         `state_dir` default to the environment variables that the `agentcoord` command reads, such as
         `AGENTCOORD_REDIS_URL`.
 
-        With `use_settings=True`, the session also follows the approved settings in `.agentcoord/config.toml` and your
-        own settings file, as the command and the hooks do. Explicit arguments take precedence.
+        With `use_settings=True`, the session follows the same settings as the command and the hooks. They come from
+        your own settings file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
+        arguments take precedence.
 
-        `approvers` is an SSH allowed signers file. With it, `Approval.wait` only counts votes that are signed by those
-        keys, except for any in `revoked_approvers`.
+        `approvers` is the path of an SSH allowed signers file. If you pass it, `Approval.wait` only counts votes that
+        are signed with a key in that file. Keys in the `revoked_approvers` file don't count.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
         default = no_variable if use_settings else variable
@@ -138,7 +139,7 @@ class CoordinationClient:
         await run(self._session.working_on(what))
 
     async def busy_for(self, seconds: float) -> None:
-        """Announces a long job, so that the agent isn't reported as stuck while it makes no progress."""
+        """Announces a long job. The agent won't be reported as stuck for this many seconds."""
         await run(self._session.busy_for(seconds))
 
     @pending
@@ -151,15 +152,15 @@ class CoordinationClient:
         `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is how long until the
         lock expires. `shared` locks don't conflict with each other.
 
-        Raises `LockHeld` if there's a conflicting lock, even one held by this session, and `Deadlock` if waiting would
-        block forever.
+        Raises `LockHeld` if there's a conflicting lock, even one that this session holds. Raises `Deadlock` if waiting
+        would block forever.
         """
         return await _lock(self._session, None, paths, intent, wait, ttl, shared)
 
     def locks(
         self, *paths: str, intent: str | None = None, wait: float = 0
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
-        """Returns a decorator for an agent's tools, which keeps the files locked while the function runs.
+        """Returns a decorator that keeps the files locked while a function runs. It's meant for an agent's tools.
 
         `{name}` in a path is replaced with the function's `name` argument.
         """
@@ -178,13 +179,14 @@ class CoordinationClient:
         return decorate
 
     async def list_locks(self) -> list[LockInfo]:
-        """Lists the locks that are held in the workspace, by path."""
+        """Lists the locks that are held in the workspace, sorted by path."""
         return await run(_native.list_locks(self._session))
 
     def semaphore(self, name: str, permits: int) -> Semaphore:
-        """Returns the semaphore called `name`, which lets up to `permits` holders (1 to 64) work at once.
+        """Returns the semaphore called `name`, which up to `permits` callers (1 to 64) can hold at once.
 
-        There's nothing to create or delete. If callers disagree about the number of permits, the largest applies.
+        You don't have to create or delete a semaphore. If callers pass different values for `permits`, the largest
+        value applies.
         """
         return Semaphore(self._session, name, permits)
 
@@ -206,7 +208,7 @@ class CoordinationClient:
         delay: float | None = None,
         not_before: datetime | None = None,
     ) -> str:
-        """Creates a task and returns its ID. Priority 5 is claimed first, and 1 last.
+        """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
         `payload` can be any JSON-serializable value. The task waits until the tasks in `depends_on` have completed.
         Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths that the work will
@@ -232,10 +234,10 @@ class CoordinationClient:
         return task_id
 
     async def create_tasks(self, tasks: Iterable[NewTask | str]) -> list[str]:
-        """Creates any number of tasks, and returns their IDs in the same order. A string is taken as a title.
+        """Creates any number of tasks, and returns their IDs in the same order. A string is treated as a title.
 
-        Large batches are written in chunks of up to 100 tasks. Give the tasks keys if you need to repeat a call that
-        failed halfway.
+        Large batches are written in chunks of up to 100 tasks, so a call can fail partway through. If you give each
+        task a `key`, you can repeat the call without creating duplicates.
         """
         batch = [tasks] if isinstance(tasks, str) else tasks
         return await run(self._session.create_tasks([encode(task) for task in batch]))
@@ -258,11 +260,11 @@ class CoordinationClient:
         await run(call)
 
     async def cancel_task(self, task_id: str, reason: str | None = None) -> None:
-        """Cancels a task, even one that's running. Raises `Refused` if it has already finished."""
+        """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         await run(self._session.cancel_task(task_id, reason))
 
     async def redrive_task(self, task_id: str) -> None:
-        """Retries a failed, dead or cancelled task, with a full set of attempts."""
+        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset."""
         await run(self._session.redrive_task(task_id))
 
     async def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
@@ -273,10 +275,10 @@ class CoordinationClient:
     async def wait_tasks(
         self, task_ids: str | Iterable[str], *, timeout: float = math.inf, any: bool = False
     ) -> list[TaskOutcome]:
-        """Waits for all the tasks to finish (or just one, with `any`), and returns every outcome in order.
+        """Waits for all the tasks to finish, and returns their outcomes in the same order as `task_ids`.
 
-        A timeout doesn't raise: the remaining tasks come back as `unfinished`. The tasks keep running if the wait is
-        interrupted.
+        With `any=True`, it returns as soon as one task finishes. A timeout doesn't raise an exception. Instead, tasks
+        that haven't finished have the status `unfinished`. If the wait is interrupted, the tasks keep running.
         """
         return await run(self._session.wait_tasks(words(task_ids), timeout=timeout, any=any))
 
@@ -294,12 +296,13 @@ class CoordinationClient:
     ) -> Worked:
         """Runs `handler` for each task that has any of the tags, up to `concurrency` (1 to 1,000) at a time.
 
-        The handler's return value is the task's result. An exception fails the attempt, `Fatal` fails the task
-        without a retry, and `Snooze` postpones it.
+        The handler's return value is the task's result. If the handler raises `Fatal`, the task fails without a retry.
+        If it raises `Snooze`, the task is postponed. Any other exception counts as a failed attempt.
 
-        The worker stops claiming when `until` is set, after `limit` claims, or with `until_empty` when there's nothing
-        left to claim or retry. Once `until` is set, running handlers have `grace` seconds before their tasks are
-        released. If this call is interrupted, they're released immediately.
+        The worker stops claiming tasks when the `until` event is set, or after `limit` claims. With `until_empty=True`,
+        it also stops when there's nothing left to claim or retry. Once `until` is set, running handlers have `grace`
+        seconds to finish before their tasks are released. If this call is interrupted, the tasks are released
+        immediately.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
@@ -319,14 +322,17 @@ class CoordinationClient:
     ) -> Task | None:
         """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
-        Returns `None` if no task becomes available within `wait` seconds. The claim lasts for `lease` seconds, or by
-        default as long as the session.
+        Returns `None` if no task becomes available within `wait` seconds. The claim lasts for `lease` seconds. By
+        default, it lasts as long as the session.
         """
         task = await run(self._session.claim_task(words(tags), wait=wait, lease=lease))
         return None if task is None else Task(self._session, task)
 
     async def claim_task_by_id(self, task_id: str) -> Task:
-        """Claims a particular task. Raises `Refused` if it isn't pending or needs a capability that you lack."""
+        """Claims a particular task.
+
+        Raises `Refused` if the task isn't pending, or if it requires a capability that this session doesn't have.
+        """
         return Task(self._session, await run(self._session.claim_task_by_id(task_id)))
 
     async def post_thread(
@@ -340,12 +346,13 @@ class CoordinationClient:
     ) -> str:
         """Posts a thread on the board, and returns its ID.
 
-        In `to`, `@ada` is an agent, `human:eve` is a person, and any other word is a role.
+        `to` lists the recipients, such as `agent:ada`, `role:reviewer` or `human:eve`. A plain name, such as `ada` or
+        `@ada`, means the agent with that name. If there's no such agent, it means the role with that name.
         """
         return await run(self._session.post_thread(title, message, priority=priority, tags=words(tags), to=words(to)))
 
     async def reply(self, thread: str, message: str, *, to: str | Iterable[str] = ()) -> None:
-        """Posts a message to a thread. All its participants receive it."""
+        """Posts a message to a thread. The thread's other participants all receive the message."""
         await run(self._session.reply(thread, message, to=words(to)))
 
     async def inbox(self, limit: int = 32) -> list[Message]:
@@ -369,9 +376,9 @@ class CoordinationClient:
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
-        Approvers see `payload` and `diff`, and that's exactly what they approve. `quorum` people must approve within
-        `expires_in` seconds (an hour by default). Requests with the same `key` share one approval, even across
-        restarts.
+        Approvers are shown `payload` and `diff`, and their votes apply to exactly those values. `quorum` is how many
+        people must approve, and `expires_in` is how many seconds they have (an hour by default). If you repeat a
+        request with the same `key`, even after a restart, you get the existing approval.
         """
         call = self._session.request_approval(
             action_type,
@@ -390,7 +397,7 @@ class CoordinationClient:
 
     @pending
     async def events(self, since: int | None = None) -> EventStream:
-        """Follows the workspace's events from now on, or from after the event numbered `since`."""
+        """Returns a stream of the workspace's new events. To resume after an event, pass its number as `since`."""
         return EventStream(await run(_native.follow_events(self._session, since)))
 
 
@@ -404,12 +411,12 @@ class Lock(WarnsIfUnused):
         self.paths = lock.paths
         """The locked paths, relative to the workspace root."""
         self.token = lock.token
-        """The fencing token. Any later lock on the same file has a higher one."""
+        """The lock's fencing token. Any later lock on the same file has a higher token."""
 
     async def release(self) -> None:
         """Releases the lock.
 
-        Raises `LeaseLost` if you no longer held it, in which case another agent may have changed the files.
+        Raises `LeaseLost` if you had already lost the lock. In that case, another agent may have changed the files.
         """
         self._mark_used()
         await run(self._lock.release())
@@ -428,7 +435,7 @@ class Lock(WarnsIfUnused):
     async def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Acquires a nested lock, which doesn't conflict with this one."""
+        """Acquires a nested lock. The new lock can cover files that this lock already covers, without a conflict."""
         self._mark_used()
         return await _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
@@ -452,8 +459,8 @@ FileLock = Lock
 class Task:
     """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
-    If you don't, its `async with` block completes the task on a normal exit, fails it on an exception, and releases it
-    on an interruption.
+    You can also use the task in `async with`, which finishes it for you if you haven't. The task is completed if the
+    block exits normally, fails if the block raises an exception, and is released if the block is interrupted.
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
@@ -469,7 +476,7 @@ class Task:
         self.attempt = task.attempt
         """The number of this attempt, starting at 1."""
         self.token = task.token
-        """The fencing token. Any later claim on the same task has a higher one."""
+        """The claim's fencing token. Any later claim on the same task has a higher token."""
 
     @property
     def is_lost(self) -> bool:
@@ -485,15 +492,15 @@ class Task:
         await run(self._task.end(Ending.complete(as_json(result))))
 
     async def fail(self, reason: str, *, retry: bool = True) -> None:
-        """Fails this attempt. With `retry`, the task is retried if it has attempts left."""
+        """Marks this attempt as failed. The task is retried if it has attempts left, unless you pass `retry=False`."""
         await run(self._task.end(Ending.fail(reason, retry)))
 
     async def snooze(self, delay: float, reason: str = "snoozed") -> None:
-        """Returns the task to the queue in `delay` seconds, without using up an attempt."""
+        """Puts the task back in the queue after `delay` seconds, without using up an attempt."""
         await run(self._task.end(Ending.snooze(delay, reason)))
 
     async def release(self) -> None:
-        """Returns the task to its place in the queue."""
+        """Gives up the claim, and puts the task back in its original place in the queue."""
         await run(self._task.end(Ending.release()))
 
     async def progress(self, note: str, percent: int | None = None) -> None:
@@ -535,16 +542,17 @@ class Task:
 
 
 class Approval:
-    """A requested approval. People vote on it with `agentcoord approve ID` or `agentcoord reject ID`."""
+    """A request for approval. People vote on it with `agentcoord approve ID` or `agentcoord reject ID`."""
 
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
         self.id = approval.id
 
     async def wait(self, timeout: float = math.inf) -> None:
-        """Waits until the action is approved. Raises `Denied` if it isn't, or if `timeout` seconds pass first.
+        """Waits for a decision, and returns normally if the action is approved.
 
-        An approval can only be used once, so a second call raises `Denied`.
+        Raises `Denied` if the action isn't approved, or if there's no decision within `timeout` seconds. An approval
+        can only be used once, so a second call also raises `Denied`.
         """
         status, by, note = await run(self._approval.decision(timeout))
         if status != "approved":

@@ -20,7 +20,7 @@ class LockHeld(AgentCoordError):
     path: str
     """The locked path."""
     holder: str | None
-    """The name of the agent that holds it, or `None` if it has been released since."""
+    """The name of the agent that holds the lock, or `None` if the lock was released in the meantime."""
     intent: str | None
     """The reason that the holder gave."""
     until: datetime | None
@@ -50,7 +50,7 @@ class Denied(AgentCoordError):
     """The action wasn't approved."""
 
     status: str
-    """`rejected`, `expired`, `cancelled`, `pending` (not decided in time) or `used` (consumed by an earlier call)."""
+    """`rejected`, `expired`, `cancelled`, `pending` (the wait timed out) or `used` (an earlier call used it up)."""
     by: str | None
     """The person who cast the deciding vote."""
     note: str | None
@@ -87,7 +87,7 @@ class Refused(AgentCoordError):
 class Unavailable(AgentCoordError):
     """The backend is unreachable or unusable. The message says why, and whether the operation may have taken effect.
 
-    It's also raised in a process that was forked from one that uses AgentCoord.
+    This is also raised in a child process that was forked after its parent opened a session.
     """
 
 

@@ -18,16 +18,19 @@ ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelle
 
 @dataclass(frozen=True)
 class TaskOutcome:
-    """What became of a task. Only `result` raises, so one failure doesn't hide the other results."""
+    """What happened to a task that you waited for.
+
+    A failed task doesn't raise an exception until you call `result`, so you can still read the other tasks' outcomes.
+    """
 
     id: str
     title: str | None
     status: Literal["completed", "failed", "cancelled", "unreachable", "pruned", "unfinished"]
-    """A task that ran out of attempts is `failed`. An `unreachable` one has a dependency that didn't complete."""
+    """`failed` includes tasks that ran out of attempts. `unreachable` means that a dependency didn't complete."""
     reason: str | None
     """Why there's no result."""
     dependency: str | None
-    """The ID of the task that made this one unreachable."""
+    """If the task is `unreachable`, the ID of the dependency that didn't complete."""
     _json: str | None = field(repr=False)
 
     @property
@@ -41,7 +44,10 @@ class TaskOutcome:
         return self.status != "unfinished"
 
     def result(self) -> Any:
-        """Returns the task's result. Raises `TimeoutError` if it's unfinished, or `TaskFailed` if unsuccessful."""
+        """Returns the task's result.
+
+        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished without completing.
+        """
         if self.is_completed:
             return None if self._json is None else json.loads(self._json)
         if not self.is_finished:
@@ -53,7 +59,7 @@ class TaskOutcome:
 
 @dataclass(frozen=True)
 class Worked:
-    """What a worker did."""
+    """Counts of what a worker did, as returned by `work`."""
 
     completed: int
     retried: int
@@ -63,7 +69,7 @@ class Worked:
     released: int
     """Tasks that were released or snoozed."""
     lost: int
-    """Claims that ended before their result was recorded."""
+    """Tasks that the worker lost before it could record a result, for example because they were cancelled."""
 
 
 @dataclass(frozen=True)
@@ -73,7 +79,7 @@ class TaskInfo:
     id: str
     title: str
     status: TaskStatus
-    """A task is `failed` after a fatal failure, and `dead` once it has run out of attempts."""
+    """`failed` means that the task failed without a retry. `dead` means that it ran out of attempts."""
     priority: int
     tags: list[str]
     requires: list[str]
@@ -122,7 +128,7 @@ class TaskDetail(TaskInfo):
 
 @dataclass(frozen=True)
 class LockInfo:
-    """One holder's lock on one path."""
+    """A lock that one agent holds on one path."""
 
     path: str
     holder: str
@@ -147,7 +153,7 @@ class AgentInfo:
     working_on: str | None
     waiting_for: str | None
     busy_for: float | None
-    """How many seconds are left of a long job that it announced."""
+    """If the agent announced a long job with `busy_for`, the number of seconds that remain."""
     capabilities: list[str]
     host: str
     locks: list[str]
@@ -163,7 +169,7 @@ class HungAgent:
 
     agent: AgentInfo
     verdict: Literal["silent", "stuck"]
-    """A silent agent sends no heartbeats. A stuck one holds work but makes no progress."""
+    """A `silent` agent has stopped sending heartbeats. A `stuck` agent holds locks or tasks but makes no progress."""
     evidence: str
 
 
@@ -245,7 +251,7 @@ class AuditReport:
     is_valid: bool
     entries: int
     problem: str | None
-    """Which entry is the first bad one, and what's wrong with it."""
+    """If the log isn't valid, a description of the first bad entry and what's wrong with it."""
 
 
 @dataclass(frozen=True)
@@ -264,10 +270,10 @@ class Event:
     """One change to the workspace."""
 
     number: int
-    """Its position in the event log. Pass it as `since` to resume after it."""
+    """The event's position in the log. To resume after this event, pass the number to `events` as `since`."""
     at: datetime
     verb: str
-    """The request, such as `task/create`."""
+    """The operation that caused the event, such as `task/create`."""
     by: str
     """Who made the request, such as `agent:amber`, `human:eve` or `system`."""
     changes: list[Change]
@@ -275,9 +281,14 @@ class Event:
 
 @dataclass(frozen=True)
 class EventGap:
-    """A range of events that are missing from the log. If you're tracking state from events, reload it."""
+    """A range of events that are missing from the log.
+
+    If you use events to keep your own copy of the workspace's state, reload that copy when you get a gap.
+    """
 
     reason: Literal["pruned", "lost", "ahead"]
-    """The events are too old, the backend lost them after you saw them, or `since` is beyond the end of the log."""
+    """Why the events are missing. `pruned` means that they were deleted because of their age. `lost` means that the
+    backend lost them after you saw them. `ahead` means that `since` is beyond the end of the log.
+    """
     first: int
     last: int

@@ -11,16 +11,16 @@ from ..records import Event, EventGap
 
 
 class EventStream:
-    """The workspace's events, in order. Iterate over it with `async for`.
+    """The workspace's events, in order. Iterate over the stream with `async for`.
 
-    After `Unavailable` or an interrupted wait, you can keep reading: the stream picks up where it left off.
+    If a read raises `Unavailable` or is interrupted, you can keep reading. The stream picks up where it left off.
     """
 
     def __init__(self, events: _native.Events) -> None:
         self._events: _native.Events | None = events
 
     async def next(self, timeout: float = math.inf) -> Event | EventGap | None:
-        """Returns the next item, or `None` if there's none within `timeout` seconds or the stream is closed."""
+        """Returns the next item, or `None` if the stream is closed or nothing arrives within `timeout` seconds."""
         while (events := self._events) is not None:
             is_ready = await run(events.wait(timeout))
             if not is_ready:
@@ -30,7 +30,7 @@ class EventStream:
         return None
 
     def close(self) -> None:
-        """Stops following the workspace."""
+        """Closes the stream."""
         self._events = None
 
     def __aiter__(self) -> EventStream:

@@ -16,7 +16,9 @@ class Permit(WarnsIfUnused):
     """A semaphore permit. It's released when the `async with` block exits, or when you call `release`."""
 
     slot: int
-    """A number, starting at 1, that no other holder has. It's handy for choosing a port or a database."""
+    """The permit's number, starting at 1. No other holder has the same number, so you can use it to pick a port or a
+    database.
+    """
 
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
         super().__init__(session, f"the permit for {name}")
@@ -48,9 +50,10 @@ class Permit(WarnsIfUnused):
 
 
 class Semaphore:
-    """A limit that the whole workspace shares. `async with semaphore:` waits in line for a permit and holds it.
+    """Limits how many callers in the workspace can use something at once.
 
-    One object can be shared by all threads and event loops of its process.
+    `async with semaphore:` waits in line for a permit, and holds the permit until the block exits.
+    All threads and event loops in a process can share one `Semaphore`.
     """
 
     name: str
