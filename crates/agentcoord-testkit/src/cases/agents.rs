@@ -1,4 +1,4 @@
-//! Agents and sessions: registration, and what happens to the locks and tasks of an ended session.
+//! Agents and sessions: registration, and what happens to a session's locks and tasks when it ends.
 
 use agentcoord_core::agent::{Heartbeat, Register, SessionKind, Tick};
 use agentcoord_core::ids::Id;
@@ -9,7 +9,7 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, claimed, contended, granted, locking, queued, registration, waiting};
 use crate::refused;
 
-/// Checks that two processes configured with one name are two agents and never share ownership.
+/// Checks that two processes configured with the same name are separate agents and never share ownership.
 pub async fn same_name_is_two_agents(scene: Scene) {
     let (one, two) = (scene.agent("ada").await, scene.agent("ada").await);
     assert_eq!((one.name(), two.name()), ("ada", "ada-2"));
@@ -23,7 +23,8 @@ pub async fn same_name_is_two_agents(scene: Scene) {
     refused!(two.claim_id(&task).await, Error::Held { holder, .. } if holder.as_deref() == Some("ada"));
 }
 
-/// Checks that names are assigned in order, and the name of an ended session goes to the next agent that asks for it.
+/// Checks that names are assigned in order, and that once a session ends, its name goes to the next agent to ask for
+/// it.
 pub async fn a_name_is_taken_up_again_after_its_session(scene: Scene) {
     let one = scene.agent("ada").await;
     let two = scene.agent("ada").await;
@@ -34,7 +35,8 @@ pub async fn a_name_is_taken_up_again_after_its_session(scene: Scene) {
     assert_ne!(next.agent(), two.agent());
 }
 
-/// Checks that with `resume`, the same name and key continue the same session. Another key is another agent.
+/// Checks that with `resume`, the same name and key resume the same session, while a different key means a different
+/// agent.
 pub async fn shell_agent_continues_its_session(scene: Scene) {
     let shell = |key: &str| Register {
         key: key.to_owned(),
@@ -62,7 +64,7 @@ pub async fn shell_agent_continues_its_session(scene: Scene) {
     assert_ne!(other.session(), first.session());
     first.leave().await;
     let new = scene.agent_as(shell("tty-1")).await;
-    assert_ne!(new.session(), first.session(), "an ended session is not continued");
+    assert_ne!(new.session(), first.session(), "an ended session can't be resumed");
     assert_eq!(new.agent(), first.agent());
     new.leave().await;
     let elsewhere = scene.agent_as(shell("tty-3")).await;
@@ -74,11 +76,11 @@ pub async fn shell_agent_continues_its_session(scene: Scene) {
     assert_ne!(
         scene.agent_as(shell("tty-1")).await.agent(),
         first.agent(),
-        "it belongs to that key now"
+        "the name now belongs to that key"
     );
 }
 
-/// Checks that at the end of a session its locks go to waiters, its tasks back to the front of their queue, and its
+/// Checks that when a session ends, its locks go to waiters, its tasks return to the front of their queue, and its
 /// waits are cancelled.
 pub async fn deregister_passes_holdings_on(scene: Scene) {
     let (ada, bob, eve) = (
@@ -96,11 +98,11 @@ pub async fn deregister_passes_holdings_on(scene: Scene) {
     let ticket = queued(bob.lock(&["a"]).await);
     assert_eq!(ada.leave().await, 3);
     granted(bob.confirm_lock(&ticket).await);
-    assert_eq!(bob.claim().await.key, first, "in front of the second");
+    assert_eq!(bob.claim().await.key, first, "it's ahead of the second task");
     assert!(scene.waiters("b").await.is_empty());
 }
 
-/// Checks that requests that an ended session sends are refused and write nothing.
+/// Checks that requests from an ended session are refused and write nothing.
 pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
@@ -127,7 +129,7 @@ pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     assert_eq!((task.token, task.error), (Some(again.token), None));
 }
 
-/// Checks that a session with more locks than one step may settle ends at once and is settled in bounded steps.
+/// Checks that a session with more locks than one step can release ends immediately and is cleaned up in bounded steps.
 pub async fn a_session_with_many_holdings_ends_in_bounded_steps(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let mut tokens = Vec::new();
@@ -138,7 +140,7 @@ pub async fn a_session_with_many_holdings_ends_in_bounded_steps(scene: Scene) {
     for (number, token) in tokens.into_iter().enumerate() {
         assert!(
             !scene.is_current(&format!("p{number:03}"), token).await,
-            "all are void at once"
+            "all tokens become stale at once"
         );
     }
     scene.settle().await;
@@ -149,7 +151,7 @@ pub async fn a_session_with_many_holdings_ends_in_bounded_steps(scene: Scene) {
     ));
 }
 
-/// Checks that the end of a child session leaves the locks of its agent's own session alone.
+/// Checks that ending a child session doesn't affect the locks held by the agent's main session.
 pub async fn a_child_session_ends_alone(scene: Scene) {
     let ada = scene.agent("ada").await;
     let child = scene
@@ -184,7 +186,7 @@ pub async fn a_session_id_is_used_once(scene: Scene) {
     );
 }
 
-/// Checks that agents are found by exact name, id, and unique prefix of the id.
+/// Checks that an agent can be looked up by its exact name, its ID, or a unique ID prefix.
 pub async fn agents_are_found_by_name_and_prefix(scene: Scene) {
     let ada = scene.agent("ada").await;
     scene.agent("bob").await;
@@ -197,7 +199,7 @@ pub async fn agents_are_found_by_name_and_prefix(scene: Scene) {
     refused!(scene.store().agents().find("nobody").await, Error::NotFound { .. });
 }
 
-/// Checks that a lock and a task that were offered to a session pass on when the session ends before it confirms them.
+/// Checks that a lock and a task offered to a session are passed on if the session ends before confirming them.
 pub async fn nothing_offered_to_an_ended_session_is_lost(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -297,7 +299,7 @@ pub async fn an_unknown_session_is_stale(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that the lock requests of a reaped agent are refused, for the paths it held and for any other.
+/// Checks that a reaped agent's lock requests are refused, whether or not it used to hold the paths.
 pub async fn a_reaped_agent_gets_no_lock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["a"]).await;

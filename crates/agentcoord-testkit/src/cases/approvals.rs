@@ -13,8 +13,8 @@ fn deployment() -> RequestApproval {
     RequestApproval::new("deployment", "deploy version 7")
 }
 
-/// Checks that a repeated request with the same key attaches to the same approval. Another action under that key is
-/// refused.
+/// Checks that repeating a request with the same key returns the same approval, and that reusing the key for a
+/// different action is refused.
 pub async fn request_with_the_same_key_attaches_again(scene: Scene) {
     let ada = scene.agent("ada").await;
     let keyed = || RequestApproval {
@@ -42,7 +42,7 @@ pub async fn request_with_the_same_key_attaches_again(scene: Scene) {
     );
 }
 
-/// Checks that only people can vote, not agents under any name and not AgentCoord itself.
+/// Checks that only people can vote. Agents can't, whatever their name, and neither can AgentCoord itself.
 pub async fn agents_never_vote(scene: Scene) {
     let ada = scene.agent("ada").await;
     let approval = ada.request(deployment()).await;
@@ -174,7 +174,7 @@ pub async fn a_decided_approval_stays_decided(scene: Scene) {
     assert_eq!(found.deciding_vote().map(|v| v.by.as_str()), Some("human:eve"));
 }
 
-/// Checks that only one request for the verdict consumes an approval.
+/// Checks that an approval is consumed only once, however often its verdict is requested.
 pub async fn approval_is_consumed_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let approval = ada.request(deployment()).await;
@@ -246,8 +246,7 @@ pub async fn only_the_requester_consumes_a_verdict(scene: Scene) {
     );
 }
 
-/// Checks that an approval that demands signatures refuses a vote without one. The engine does not verify the
-/// signature.
+/// Checks that an approval that requires signatures refuses unsigned votes. The backend doesn't verify the signature.
 pub async fn an_approval_can_demand_signatures(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.human("eve").await);
     let approval = ada
@@ -287,7 +286,7 @@ pub async fn a_rejected_approval_is_never_consumed(scene: Scene) {
     assert_eq!((answer.status, answer.consumed), (ApprovalStatus::Rejected, false));
 }
 
-/// Checks that an approval without a decision in time is expired, not rejected.
+/// Checks that an approval that isn't decided in time expires instead of being rejected.
 pub async fn expiry_is_not_rejection(scene: Scene) {
     let ada = scene.agent("ada").await;
     let approval = ada
@@ -307,7 +306,7 @@ pub async fn expiry_is_not_rejection(scene: Scene) {
     assert!(found.deciding_vote().is_none() && found.votes.is_empty());
 }
 
-/// Checks that a wrong wall clock of a caller neither expires an approval nor ends its idempotency key.
+/// Checks that a caller with a wrong wall clock can't expire an approval or its idempotency key.
 pub async fn a_wrong_wall_clock_expires_no_approval(scene: Scene) {
     const YEARS: i64 = 4 * 365 * 86_400_000;
     let ada = scene.agent("ada").await;
@@ -324,13 +323,13 @@ pub async fn a_wrong_wall_clock_expires_no_approval(scene: Scene) {
         id: Id::random(),
         ..body
     };
-    assert_eq!(ada.request(again).await, approval, "the key still names it");
+    assert_eq!(ada.request(again).await, approval, "the key still refers to it");
     scene.set_wall_by(-YEARS).await;
     scene.pass(10_000).await;
     assert_eq!(ada.consume(&approval).await.status, ApprovalStatus::Expired);
 }
 
-/// Checks that an approval past its time takes no vote and is not consumed, even when many items are due at once.
+/// Checks that an approval past its deadline can't be voted on or consumed, even when many items are due at once.
 pub async fn no_vote_counts_after_the_time_however_much_is_due(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut approvals = Vec::new();
@@ -344,7 +343,7 @@ pub async fn no_vote_counts_after_the_time_however_much_is_due(scene: Scene) {
         );
     }
     scene.pass(1_000).await;
-    // Items that are due at the same time are settled in the order of their keys.
+    // Items that are due at the same time are processed in key order.
     let last = approvals.iter().max().expect("there are some");
     refused!(scene.human("eve").await.approve(last).await, Error::WrongState { actual, .. } if actual == "expired");
     refused!(ada.ask(CancelApproval { approval: last.clone() }).await, Error::WrongState { actual, .. } if actual == "expired");
@@ -359,7 +358,7 @@ pub async fn no_vote_counts_after_the_time_however_much_is_due(scene: Scene) {
     assert_eq!(expired.len(), approvals.len());
 }
 
-/// Checks that an approval is pending until either side has its quorum.
+/// Checks that an approval stays pending until either side reaches its quorum.
 pub async fn a_quorum_decides(scene: Scene) {
     let ada = scene.agent("ada").await;
     let approval = ada
@@ -404,10 +403,10 @@ pub async fn only_eligible_people_vote(scene: Scene) {
         .await
         .approve(&approval)
         .await
-        .expect("eligible, whatever the case of letters");
+        .expect("voter names are case-insensitive");
 }
 
-/// Checks that a vote for another content than that of the approval is refused.
+/// Checks that a vote is refused if it's for content that differs from the approval's.
 pub async fn a_vote_is_bound_to_the_content(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.human("eve").await);
     let approval = ada
@@ -422,7 +421,7 @@ pub async fn a_vote_is_bound_to_the_content(scene: Scene) {
     assert_eq!(
         seen.digest(),
         seen.approval.digest,
-        "what is stored is what was asked for"
+        "the stored content matches the request"
     );
     let stricter = RequestApproval {
         quorum: 2,
@@ -432,7 +431,7 @@ pub async fn a_vote_is_bound_to_the_content(scene: Scene) {
     assert_ne!(
         stricter.seal().digest,
         seen.approval.digest,
-        "the eligible voters are part of it"
+        "the content includes the eligible voters"
     );
     assert_ne!(other, seen.approval.digest);
     let wrong = CastVote {
@@ -482,11 +481,11 @@ pub async fn every_vote_is_audited(scene: Scene) {
     refused!(scene.human("eve").await.approve(&approval).await, Error::Refused { .. });
     scene.human("trent").await.approve(&approval).await.expect("pending");
     let page = scene.store().audit().read(0, 10).await.expect("readable");
-    assert_eq!(page.items.len(), 2, "a refused vote leaves none");
+    assert_eq!(page.items.len(), 2, "a refused vote leaves no audit entry");
     assert_eq!(page.items[0].entry, vote(&approval, Verdict::Approve).audit);
 }
 
-/// Checks that an agent that waits for an approval is shown as waiting for it.
+/// Checks that an agent's status shows which approval it's waiting for.
 pub async fn a_requester_is_shown_as_waiting(scene: Scene) {
     let ada = scene.agent("ada").await;
     let approval = ada.request(deployment()).await;

@@ -1,4 +1,4 @@
-//! The audit log: it grows without gaps, and keeps each entry byte by byte.
+//! The audit log: it grows without gaps and preserves each entry byte for byte.
 
 use agentcoord_core::Error;
 use agentcoord_core::audit::chain::{HASH_DIGITS, Head};
@@ -108,7 +108,7 @@ pub async fn a_refused_append_leaves_no_gap(scene: Scene) {
     );
 }
 
-/// Checks that the time of an entry is that of the engine, whatever its text says.
+/// Checks that an entry's timestamp comes from the backend, regardless of what its text says.
 pub async fn entries_are_stamped_by_the_engine(scene: Scene) {
     let person = scene.human("grace").await;
     let mut times = Vec::new();
@@ -151,7 +151,7 @@ async fn seals(scene: &Scene, head: &mut Head, last: u64) -> SealAudit {
     let (mut hashes, mut labels) = (String::new(), String::new());
     for place in places(scene, after + 1, last).await {
         let Stored::Entry(record) = place.stored else {
-            panic!("an entry is at {}", place.seq)
+            panic!("expected an entry at {}", place.seq)
         };
         *head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
@@ -160,7 +160,8 @@ async fn seals(scene: &Scene, head: &mut Head, last: u64) -> SealAudit {
     SealAudit { after, hashes, labels }
 }
 
-/// Checks that seals are stored when they continue the last ones and their entries exist. Otherwise nothing changes.
+/// Checks that seals are stored only if they pick up where the previous seals left off and their entries exist.
+/// Otherwise nothing changes.
 pub async fn seals_go_on_where_the_last_ones_ended(scene: Scene) {
     let (system, person) = (scene.system().await, scene.human("grace").await);
     let last = limits::SEAL_RUN + 3;
@@ -173,7 +174,7 @@ pub async fn seals_go_on_where_the_last_ones_ended(scene: Scene) {
         assert_eq!(
             system.ask(body).await.expect("an outcome").sealed,
             part,
-            "they are not taken twice"
+            "the same seals aren't accepted twice"
         );
         assert_eq!(scene.csn().await, csn);
     }
@@ -187,7 +188,7 @@ pub async fn seals_go_on_where_the_last_ones_ended(scene: Scene) {
     let mut check = Head::START;
     for place in places(&scene, 1, last).await {
         let Stored::Entry(record) = place.stored else {
-            panic!("an entry is at {}", place.seq)
+            panic!("expected an entry at {}", place.seq)
         };
         check = check.then(record.at, &record.entry);
         assert_eq!(place.seal, Some(check.hash), "seal {}", place.seq);
@@ -219,7 +220,7 @@ pub async fn seals_go_on_where_the_last_ones_ended(scene: Scene) {
     }
 }
 
-/// Checks that a search reads the entries that have the label of the sought ones, and those that are not sealed.
+/// Checks that a search reads the entries with a matching label, plus those that aren't sealed.
 pub async fn a_search_reads_what_its_labels_leave(scene: Scene) {
     let (system, person) = (scene.system().await, scene.human("grace").await);
     let last = limits::SEAL_RUN + 9;
@@ -253,7 +254,7 @@ pub async fn a_search_reads_what_its_labels_leave(scene: Scene) {
     }
 }
 
-/// Checks that a search goes back to the last run that has a sought author, type or time, or that is not full.
+/// Checks that a search skips back to the latest run that either has a matching author, type or time, or isn't full.
 pub async fn a_search_passes_over_the_runs_that_their_summaries_exclude(scene: Scene) {
     const RUN: u64 = limits::SEAL_RUN;
     let (system, person) = (scene.system().await, scene.human("grace").await);

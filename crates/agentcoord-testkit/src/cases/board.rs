@@ -1,4 +1,4 @@
-//! The board: threads that only grow.
+//! The board: append-only threads.
 
 use agentcoord_core::Error;
 use agentcoord_core::board::{
@@ -15,7 +15,7 @@ fn message(thread: &str, text: &str) -> PostMessage {
     PostMessage::new(thread, text)
 }
 
-/// Checks that simultaneous posts are all kept, and are read in one order.
+/// Checks that concurrent posts are all kept and are read back in a consistent order.
 pub async fn concurrent_posts_are_all_kept(scene: Scene) {
     let ada = scene.agent("ada").await;
     let thread = ada
@@ -68,7 +68,7 @@ pub async fn concurrent_posts_are_all_kept(scene: Scene) {
     );
 }
 
-/// Checks that a thread with a first message returns title, author, priority, link and text as they were posted.
+/// Checks that a thread with an opening message is read back with its title, author, priority, link and text unchanged.
 pub async fn a_thread_is_read_as_it_was_posted(scene: Scene) {
     let ada = scene.agent("ada").await;
     let text = "first line\nsecond \u{1F980}".to_owned();
@@ -102,7 +102,7 @@ pub async fn a_thread_is_read_as_it_was_posted(scene: Scene) {
     assert_eq!(again.messages, 2);
 }
 
-/// Checks that a post reaches a thread by its short id or any longer form. For an unknown id nothing is written.
+/// Checks that a post can refer to a thread by its short ID or any longer form, and that an unknown ID writes nothing.
 pub async fn a_thread_is_named_by_any_longer_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("a question", None);
@@ -123,7 +123,7 @@ pub async fn a_thread_is_named_by_any_longer_form_of_its_id(scene: Scene) {
     assert_eq!(found.key, key);
 }
 
-/// Checks that a short prefix that matches several threads lists them.
+/// Checks that an ambiguous prefix lists the threads it matches.
 pub async fn an_ambiguous_prefix_lists_the_candidates(scene: Scene) {
     let ada = scene.agent("ada").await;
     for tail in ["1", "2"] {
@@ -188,8 +188,8 @@ pub async fn threads_are_listed_urgent_then_newest(scene: Scene) {
     assert_eq!(list(Vec::new(), 3, cursor).await.0, ["low"]);
 }
 
-/// Checks that a thread can be resolved, reopened, and given another priority and other tags. A reply can resolve it in
-/// the same step.
+/// Checks that a thread can be resolved, reopened, reprioritized and retagged, and that a reply can resolve it in the
+/// same step.
 pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread {
@@ -291,7 +291,8 @@ pub async fn a_listing_keeps_to_its_filters(scene: Scene) {
     );
 }
 
-/// Checks that a repeated idempotency key posts nothing and returns the first post. With other content it is refused.
+/// Checks that reusing an idempotency key posts nothing and returns the original post, or is refused if the content
+/// differs.
 pub async fn a_repeated_key_posts_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let open = || OpenThread {
@@ -404,8 +405,7 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
     );
 }
 
-/// Checks that a thread with more messages than one page of a search looks at is searched to its end over several
-/// pages.
+/// Checks that a search continues across pages when a thread has more messages than a single page scans.
 pub async fn a_search_goes_on_inside_a_long_thread(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;

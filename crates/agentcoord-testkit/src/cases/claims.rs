@@ -8,7 +8,7 @@ use super::tasks::{tagged, urgent};
 use crate::actor::{Scene, claimed, strings};
 use crate::refused;
 
-/// Checks that simultaneous claims give every task exactly one claimer and lose none.
+/// Checks that concurrent claims give every task exactly one owner, and that no task is lost.
 pub async fn claim_is_exclusive(scene: Scene) {
     let boss = scene.human("grace").await;
     boss.ask(CreateTasks::new(
@@ -37,7 +37,7 @@ pub async fn claim_is_exclusive(scene: Scene) {
     assert_eq!(all.len(), 40, "no task was claimed twice");
 }
 
-/// Checks that one of several simultaneous claims of one task succeeds. The others receive the owner's name.
+/// Checks that when several agents claim the same task at once, one succeeds and the rest are told who owns it.
 pub async fn one_of_many_claims_of_one_task_succeeds(scene: Scene) {
     let key = scene.human("grace").await.create_titled("wanted").await;
     let mut running = Vec::new();
@@ -56,7 +56,7 @@ pub async fn one_of_many_claims_of_one_task_succeeds(scene: Scene) {
     assert_eq!((won, told), (1, 5));
 }
 
-/// Checks that a claim takes the highest priority first, and the oldest task within a priority. Age never lifts a low
+/// Checks that a claim takes the highest-priority task, and the oldest one if there's a tie. Age never raises a task's
 /// priority.
 pub async fn claim_takes_priority_then_age(scene: Scene) {
     let ada = scene.agent("ada").await;
@@ -78,8 +78,8 @@ pub async fn claim_takes_priority_then_age(scene: Scene) {
     assert_eq!(order, ["urgent", "high", "middle", "middle too", "old and low"]);
 }
 
-/// Checks that a claim matches a task that has any of its tags, if the agent has all capabilities that the task
-/// requires.
+/// Checks that a claim matches a task that has any of the claim's tags, provided the agent has every capability the
+/// task requires.
 pub async fn claim_matches_any_tag_and_all_requirements(scene: Scene) {
     let plain = scene.agent("plain").await;
     let able = scene.able("able", &["rust", "gpu"]).await;
@@ -104,12 +104,12 @@ pub async fn claim_matches_any_tag_and_all_requirements(scene: Scene) {
     let untagged = able.create_titled("untagged").await;
     assert!(
         matches!(able.try_claim(&["backend"]).await, Claim::Nothing { .. }),
-        "no tag is not any tag"
+        "an untagged task doesn't match a tag"
     );
     assert_eq!(claimed(plain.try_claim(&[]).await).key, untagged);
 }
 
-/// Checks that the claim of a task that is taken returns the owner's name.
+/// Checks that claiming a task that's already taken returns the owner's name.
 pub async fn claim_by_id_names_the_owner_when_taken(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create_titled("a task").await;
@@ -120,7 +120,7 @@ pub async fn claim_by_id_names_the_owner_when_taken(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that the claim of a finished task returns the task's state, not its last worker.
+/// Checks that claiming a finished task returns the task's state, not its last worker.
 pub async fn claiming_a_finished_task_names_its_state(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create_titled("a task").await;
@@ -128,7 +128,7 @@ pub async fn claiming_a_finished_task_names_its_state(scene: Scene) {
     refused!(bob.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "completed");
 }
 
-/// Checks that a listing with a filter that rarely matches returns pages of bounded work.
+/// Checks that a listing does a bounded amount of work per page, even if its filter rarely matches.
 pub async fn a_rare_task_is_looked_for_in_bounded_pages(scene: Scene) {
     let ada = scene.agent("ada").await;
     let needle = limits::TASKS_PER_LOOK + 50;
@@ -175,6 +175,6 @@ pub async fn a_rare_task_is_looked_for_in_bounded_pages(scene: Scene) {
     assert_eq!(
         page.items.first().map(|task| &task.key),
         Some(&claim.key),
-        "waiting tasks have no holder, so they are not looked at"
+        "waiting tasks have no holder, so they aren't scanned"
     );
 }

@@ -6,7 +6,7 @@ use agentcoord_core::lock::{Acquire, AcquireLock, LockMode};
 
 use crate::actor::{Player, Scene, contended, granted, lane, locking, queued};
 
-/// Returns the cycle of an acquire that must have been answered with a deadlock.
+/// Returns the cycle from an acquire that's expected to have reported a deadlock.
 fn cycle_of(outcome: Acquire) -> Vec<Waits> {
     match outcome {
         Acquire::Deadlock { cycle } => cycle,
@@ -28,8 +28,8 @@ async fn share(player: &Player, paths: &[&str]) -> Acquire {
         .expect("well-formed")
 }
 
-/// Checks that the request that would cause a deadlock is answered with the cycle, its paths and intents, and is not
-/// queued.
+/// Checks that a request that would cause a deadlock isn't queued, and that the response describes the cycle with its
+/// paths and intents.
 pub async fn a_deadlock_is_answered_when_it_would_arise(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let first = ada.hold(&["a"]).await;
@@ -49,11 +49,11 @@ pub async fn a_deadlock_is_answered_when_it_would_arise(scene: Scene) {
     assert_eq!(cycle[0].intent.as_deref(), Some("the other way round"));
     assert_eq!(cycle[1].intent.as_deref(), Some("needs both"));
     assert_eq!(cycle[1].agent, ada.agent());
-    assert!(scene.waiters("a").await.is_empty(), "the victim is the one that asks");
+    assert!(scene.waiters("a").await.is_empty(), "the requester is the victim");
     assert!(scene.is_current("a", first.token).await);
 }
 
-/// Checks that a deadlock is reported to the last of the two requests, in either order.
+/// Checks that a deadlock is reported to whichever of the two requests comes second.
 pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["a"]).await;
@@ -64,12 +64,12 @@ pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
     assert_eq!(
         queued(bob.confirm_lock(&ticket).await),
         ticket,
-        "the other still waits, and there is no deadlock"
+        "the other agent is still waiting, with no deadlock"
     );
     ada.hold(&["b"]).await;
 }
 
-/// Checks that deadlocks of three and of six agents are found, with all of them in order.
+/// Checks that deadlocks among three and six agents are detected, and that the cycle lists every agent in order.
 pub async fn a_deadlock_of_many_is_found(scene: Scene) {
     for many in [3, 6] {
         let mut agents = Vec::new();
@@ -88,7 +88,7 @@ pub async fn a_deadlock_of_many_is_found(scene: Scene) {
     }
 }
 
-/// Checks that two readers that each want to write what the other reads are a deadlock.
+/// Checks that two readers deadlock if each wants to write what the other is reading.
 pub async fn a_deadlock_of_readers_is_found(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -106,7 +106,7 @@ pub async fn a_deadlock_of_readers_is_found(scene: Scene) {
     queued(share(&scene.agent("late").await, &["b"]).await);
 }
 
-/// Checks that a deadlock through an agent that holds nothing but is earlier in the queue is found.
+/// Checks that a deadlock is detected when it involves an agent that holds nothing but is ahead in the queue.
 pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -135,7 +135,7 @@ pub async fn a_deadlock_over_one_of_several_paths_is_found(scene: Scene) {
     assert_eq!(names(&cycle_of(eve.lock(&["b"]).await)), ["eve", "bob"]);
 }
 
-/// Checks that a deadlock over subtrees is found.
+/// Checks that deadlocks involving subtrees are detected.
 pub async fn a_deadlock_over_subtrees_is_found(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["src/"]).await;
@@ -144,7 +144,7 @@ pub async fn a_deadlock_over_subtrees_is_found(scene: Scene) {
     assert_eq!(names(&cycle_of(ada.lock(&["docs/"]).await)), ["ada", "bob"]);
 }
 
-/// Checks that two lanes of one program that wait for each other are a deadlock. A single lane never deadlocks with
+/// Checks that two lanes in one process deadlock if they wait for each other. A single lane never deadlocks with
 /// itself.
 pub async fn lanes_of_one_program_can_deadlock(scene: Scene) {
     let ada = scene.agent("ada").await;
@@ -159,7 +159,7 @@ pub async fn lanes_of_one_program_can_deadlock(scene: Scene) {
     cycle_of(ada.ask(of("two", "a")).await.expect("accepted"));
 }
 
-/// Checks that a chain of waits is not a deadlock: every request is granted in the end.
+/// Checks that a chain of waits isn't a deadlock, and that every request is eventually granted.
 pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -178,7 +178,7 @@ pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
     granted(eve.confirm_lock(&third).await);
 }
 
-/// Checks that a wait behind another lane of the same program is not a deadlock when that lane holds nothing.
+/// Checks that waiting behind another lane in the same process isn't a deadlock if that lane holds nothing.
 pub async fn waiting_without_holding_is_no_deadlock(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -214,7 +214,7 @@ pub async fn sharing_is_no_deadlock(scene: Scene) {
     granted(share(&bob, &["a"]).await);
 }
 
-/// Checks that a cycle that a release or a withdrawal has broken is not a deadlock.
+/// Checks that no deadlock is reported once a release or withdrawal has broken the cycle.
 pub async fn a_broken_cycle_is_no_deadlock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
@@ -240,11 +240,11 @@ pub async fn ended_sessions_are_in_no_deadlock(scene: Scene) {
     }
     match bob.lock(&["a"]).await {
         Acquire::Granted(_) | Acquire::Queued { .. } => {}
-        other => panic!("the waiting agents have ended: {other:?}"),
+        other => panic!("the waiting agents have exited: {other:?}"),
     }
 }
 
-/// Checks that a request that does not wait is answered with the conflicts, not with a deadlock.
+/// Checks that a non-waiting request gets a list of conflicts instead of a deadlock.
 pub async fn a_request_that_does_not_wait_is_no_deadlock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["a"]).await;
@@ -272,7 +272,7 @@ pub async fn a_deadlock_is_found_behind_a_crowd(scene: Scene) {
     queued(
         bob.send(&waiting)
             .await
-            .expect("no cycle, though another agent waits for bob"),
+            .expect("no cycle, even though another agent is waiting for bob"),
     );
     assert_eq!(names(&cycle_of(ada.lock(&["b"]).await)), ["ada", "bob"]);
 }

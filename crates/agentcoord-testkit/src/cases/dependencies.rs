@@ -1,4 +1,4 @@
-//! Tasks that depend on other tasks: released once, when all of those are completed.
+//! Task dependencies: a task is unblocked exactly once, when all its dependencies have completed.
 
 use agentcoord_core::Error;
 use agentcoord_core::ids::Csn;
@@ -20,7 +20,7 @@ async fn complete(player: &Player, key: &str) {
     player.complete(&claim).await.expect("claimed");
 }
 
-/// Creates a number of tasks like the given one and settles the remaining work. Returns their keys.
+/// Creates several copies of the given task, processes any deferred work, and returns their keys.
 async fn crowd(scene: &Scene, player: &Player, number: usize, like: &NewTask) -> Vec<String> {
     let mut keys = Vec::new();
     while keys.len() < number {
@@ -38,9 +38,9 @@ async fn crowd(scene: &Scene, player: &Player, number: usize, like: &NewTask) ->
     keys
 }
 
-/// Asserts that no step since a commit changed more than its share of records.
+/// Asserts that no step since the given commit changed more records than its limit allows.
 async fn assert_bounded(scene: &Scene, since: Csn) {
-    // A verb changes a few records when its step is full already.
+    // An operation still changes a few records of its own when its step is already full.
     let most = limits::WORK_PER_STEP + 16;
     for event in scene.events(since).await {
         assert!(
@@ -78,7 +78,7 @@ pub async fn a_task_waits_for_what_it_depends_on(scene: Scene) {
     assert_eq!(
         scene.wakes(before).await,
         [ticket.as_str()],
-        "released in the same step"
+        "unblocked in the same step"
     );
     assert_eq!(claimed(bob.confirm_task(&ticket).await).key, last);
     let listed = scene.detail(&last).await.depends_on;
@@ -89,7 +89,7 @@ pub async fn a_task_waits_for_what_it_depends_on(scene: Scene) {
     assert!(listed.iter().all(done), "{listed:?}");
 }
 
-/// Checks that a dependency that is named twice, in any spelling, counts once.
+/// Checks that a dependency listed twice counts once, however its ID is written.
 pub async fn a_dependency_named_twice_is_one(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("one").await;
@@ -116,7 +116,7 @@ pub async fn a_completed_dependency_is_no_obstacle(scene: Scene) {
     assert_eq!(scene.task(&bound).await.waits_for, Some(1));
 }
 
-/// Checks that a task can depend only on existing tasks, so that there are no cycles. A refusal writes nothing.
+/// Checks that a task can only depend on existing tasks, which rules out cycles. A refused request writes nothing.
 pub async fn only_existing_tasks_are_depended_on(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
@@ -149,8 +149,8 @@ pub async fn only_existing_tasks_are_depended_on(scene: Scene) {
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Pending);
 }
 
-/// Checks that a task that depends on a failed, cancelled or dead one stays blocked and counts it as lost. A redrive
-/// can release it later.
+/// Checks that a task stays blocked if a dependency is failed, cancelled or dead, and counts that dependency as lost.
+/// Retrying the dependency can unblock it later.
 pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
     let ada = scene.agent("ada").await;
     let fragile = || NewTask {
@@ -194,8 +194,8 @@ pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
     }
 }
 
-/// Checks that a task whose work was done elsewhere is completed without a claim, even if it waits for others, and
-/// releases those that wait for it. A claimed one belongs to its agent.
+/// Checks that a task whose work was done elsewhere can be completed without a claim, even while it's blocked, and that
+/// this unblocks its dependents. A claimed task still belongs to its agent.
 pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     let first = ada.create_titled("first").await;
@@ -220,7 +220,7 @@ pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
     refused!(grace.ask(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
 }
 
-/// Checks that a cancelled dependent stays cancelled when its dependencies are completed, until it is redriven.
+/// Checks that a cancelled dependent stays cancelled until it's retried, even after its dependencies complete.
 pub async fn a_cancelled_dependent_stays_cancelled(scene: Scene) {
     let ada = scene.agent("ada").await;
     let (one, two) = (ada.create_titled("one").await, ada.create_titled("two").await);
@@ -234,7 +234,7 @@ pub async fn a_cancelled_dependent_stays_cancelled(scene: Scene) {
     assert_eq!(ada.redrive(&last).await.expect("cancelled").status, TaskStatus::Pending);
 }
 
-/// Checks that a task that is released before its start time is scheduled until then.
+/// Checks that a task that's unblocked before its start time stays scheduled until then.
 pub async fn a_released_task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let one = ada.create_titled("one").await;
@@ -252,7 +252,7 @@ pub async fn a_released_task_waits_for_its_start_time(scene: Scene) {
     assert_eq!(ada.claim().await.key, last);
 }
 
-/// Checks that many dependents of one task are released in bounded steps, each once.
+/// Checks that a task's many dependents are unblocked in bounded steps, each exactly once.
 pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
     let ada = scene.agent("ada").await;
     let hub = ada.create_titled("hub").await;
@@ -261,7 +261,7 @@ pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
     let released = scene.store().now().await.expect("readable").0.pending;
-    assert!((1..300).contains(&released), "{released} are released in the same step");
+    assert!((1..300).contains(&released), "{released} were unblocked in the same step");
     scene.settle().await;
     assert_bounded(&scene, before).await;
     let counts = scene.store().now().await.expect("readable").0;
@@ -270,10 +270,10 @@ pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
     while let Claim::Claimed(claim) = ada.try_claim(&[]).await {
         order.push(claim.key);
     }
-    assert_eq!(order, keys, "in the order of their age");
+    assert_eq!(order, keys, "oldest first");
 }
 
-/// Checks that a task can wait for as many tasks as one request may name.
+/// Checks that a task can have as many dependencies as a single request allows.
 pub async fn a_task_waits_for_the_last_of_many(scene: Scene) {
     let ada = scene.agent("ada").await;
     let parts = crowd(&scene, &ada, limits::DEPENDENCIES, &NewTask::titled("part")).await;
@@ -291,7 +291,7 @@ pub async fn a_task_waits_for_the_last_of_many(scene: Scene) {
     assert_eq!(scene.detail(&whole).await.depends_on.len(), limits::DEPENDENCIES);
 }
 
-/// Checks that dependents follow a task that changes its state faster than they can all be updated.
+/// Checks that dependents end up consistent when a task changes state faster than they can all be updated.
 pub async fn dependents_follow_a_task_that_changes_quickly(scene: Scene) {
     let ada = scene.agent("ada").await;
     let hub = ada.create_titled("hub").await;

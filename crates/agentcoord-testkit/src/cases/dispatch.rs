@@ -1,4 +1,4 @@
-//! Dispatch of tasks to claims: tags, requirements, wake-ups, and bounded work.
+//! Dispatching tasks to claims: tags, requirements, wake-ups, and bounded work.
 
 use agentcoord_core::Error;
 use agentcoord_core::limits;
@@ -20,7 +20,7 @@ pub(super) const SKILLS: [&str; 16] = [
     "c00", "c01", "c02", "c03", "c04", "c05", "c06", "c07", "c08", "c09", "c10", "c11", "c12", "c13", "c14", "c15",
 ];
 
-/// Returns tasks that no agent can do, with more combinations of required skills than one claim looks at.
+/// Returns tasks that no agent can do, with more combinations of required skills than a single claim examines.
 pub(super) fn puzzles() -> Vec<NewTask> {
     let mut tasks = Vec::new();
     for (a, first) in SKILLS.iter().enumerate() {
@@ -45,8 +45,8 @@ pub(super) async fn create_all(player: &Player, tasks: Vec<NewTask>) {
     }
 }
 
-/// Checks that a claim that misses an offer gets no other until it asks again. Then it gets a task that has become
-/// ready meanwhile.
+/// Checks that a claim that misses an offer isn't offered anything else until it asks again, at which point it gets a
+/// task that became ready in the meantime.
 pub async fn a_claim_that_missed_its_task_asks_again(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let grace = scene.human("grace").await;
@@ -59,7 +59,7 @@ pub async fn a_claim_that_missed_its_task_asks_again(scene: Scene) {
     assert_eq!(
         scene.task(&first).await.status,
         TaskStatus::Pending,
-        "no second offer to a waiter that does not confirm"
+        "a waiter that doesn't confirm gets no second offer"
     );
     assert_eq!(claimed(bob.try_claim(&["a"]).await).key, first);
     let before = scene.csn().await;
@@ -98,8 +98,8 @@ pub async fn a_task_goes_to_the_longest_waiting_of_all_lines(scene: Scene) {
     assert_eq!(scene.task(&rust).await.status, TaskStatus::Pending);
 }
 
-/// Checks that a task that meets more dead waiters than a step may look at reaches the live one behind them in later
-/// steps.
+/// Checks that when there are more dead waiters than one step can examine, later steps deliver the task to the live
+/// waiter behind them.
 pub async fn a_task_finds_its_claim_behind_many_dead_ones(scene: Scene) {
     let (dead, eve) = (scene.agent("dead").await, scene.agent("eve").await);
     let many = 2 * limits::WORK_PER_STEP + 5;
@@ -118,7 +118,7 @@ pub async fn a_task_finds_its_claim_behind_many_dead_ones(scene: Scene) {
     assert_eq!(claimed(eve.confirm_task(&ticket).await).key, key);
     let events = scene.events(before).await;
     let most = events.iter().map(|event| event.images.len()).max().unwrap_or(0);
-    // What a step looks at, what it reaps, and its own records.
+    // The records that a step examines, the ones it reaps, and its own.
     assert!(
         most <= limits::WORK_PER_STEP * 2 + limits::REAP_PER_STEP + 8,
         "{most} records in one step"
@@ -131,8 +131,8 @@ pub async fn a_task_finds_its_claim_behind_many_dead_ones(scene: Scene) {
     );
 }
 
-/// Checks that tasks that an agent cannot do add no work to its claim. A claim with too many combinations to look at is
-/// refused.
+/// Checks that tasks an agent can't do add no work to its claim, and that a claim is refused if it has too many
+/// combinations to examine.
 pub async fn a_claim_looks_only_at_what_it_can_do(scene: Scene) {
     let (plain, able) = (scene.agent("plain").await, scene.able("able", &["x0", "x1"]).await);
     let clever = scene.able("clever", &SKILLS).await;
@@ -202,7 +202,7 @@ pub async fn pending_tasks_are_listed_in_claim_order_under_change(scene: Scene) 
     assert_eq!(
         rest,
         ["task 3", "task 4", "task 5", "task 2"],
-        "the claimed one comes with its state"
+        "the claimed task is listed with its state"
     );
     let (all, _) = page(4, None, &["even", "odd"]).await;
     assert_eq!(all, ["task 0", "task 1", "task 3", "task 4"], "each once");
@@ -235,10 +235,10 @@ pub async fn a_task_that_no_live_agent_can_take_is_marked(scene: Scene) {
     let other = scene.able("other", &["gpu", "python", "rust"]).await;
     assert!(!scene.task(&both).await.stranded);
     scene.outlive_sessions().await;
-    assert!(scene.task(&both).await.stranded, "{} has fallen silent", other.name());
+    assert!(scene.task(&both).await.stranded, "{} has gone silent", other.name());
 }
 
-/// Checks that a claim is withdrawn together with its confirmation.
+/// Checks that withdrawing a confirmation also withdraws the claim.
 pub async fn a_withdrawn_confirm_gives_its_task_back(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let op = ada.op(ClaimTask::new(Vec::new()));
@@ -257,8 +257,7 @@ pub async fn a_withdrawn_confirm_gives_its_task_back(scene: Scene) {
     assert_eq!(bob.claim().await.key, key);
 }
 
-/// Checks that only one of two sessions configured with the same name can claim a task. The other receives the owner's
-/// name.
+/// Checks that only one of two sessions configured with the same name can claim a task. The other is told who owns it.
 pub async fn two_sessions_of_one_name_never_both_win(scene: Scene) {
     let twins = [scene.agent("twin").await, scene.agent("twin").await];
     let key = scene.human("grace").await.create_titled("wanted").await;

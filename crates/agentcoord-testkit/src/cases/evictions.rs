@@ -26,8 +26,8 @@ fn evicting_all(agent: &str) -> EvictAgent {
     }
 }
 
-/// Checks that an eviction ends every session of an agent as an expiry does: locks pass on, tasks return, late writes
-/// are stale.
+/// Checks that evicting an agent ends all its sessions as if they had expired: locks are passed on, tasks are requeued,
+/// and late writes are stale.
 pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let child = scene
@@ -61,7 +61,7 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
     refused!(child.ask(locking(&["c"])).await, Error::Stale { .. });
 }
 
-/// Checks that the eviction of one session leaves the agent's other sessions alive.
+/// Checks that evicting one session leaves the agent's other sessions alive.
 pub async fn evicting_a_session_leaves_its_agents_others(scene: Scene) {
     let ada = scene.agent("ada").await;
     let child = scene
@@ -83,8 +83,8 @@ pub async fn evicting_a_session_leaves_its_agents_others(scene: Scene) {
     ada.beat().await;
 }
 
-/// Checks that the end of a session wakes its client at once, whether by eviction or expiry. A shell session has no
-/// client to wake.
+/// Checks that a client is woken immediately when its session is evicted or expires. A shell session has no client to
+/// wake.
 pub async fn the_end_of_a_session_is_told_to_its_client(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let shell = Register {
@@ -122,8 +122,8 @@ pub async fn agents_never_evict(scene: Scene) {
     bob.beat().await;
 }
 
-/// Checks that an evicted agent's record names the author and the reason. A second eviction is refused, so that one
-/// audit entry is written.
+/// Checks that an evicted agent's record says who evicted it and why. A second eviction is refused, so only one audit
+/// entry is written.
 pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     scene
@@ -144,7 +144,7 @@ pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
             .await
             .expect("still known")
             .ended
-            .expect("it has ended")
+            .expect("the session has ended")
             .1
     };
     assert_eq!(reason("ada").await, "evicted by human:eve: its process has ended");
@@ -179,7 +179,7 @@ pub async fn an_eviction_of_many_sessions_is_bounded(scene: Scene) {
     assert_eq!(evicted.sessions, 5);
     assert!(evicted.settled < 2 * limits::WORK_PER_STEP as u64, "{evicted:?}");
     for (token, path) in held {
-        assert!(!scene.is_current(&path, token).await, "all are void at once");
+        assert!(!scene.is_current(&path, token).await, "all tokens become stale at once");
     }
     scene.settle().await;
     assert!(scene.store().locks().list().await.expect("readable").is_empty());

@@ -22,8 +22,7 @@ async fn stale(player: &Player, fence: Token) {
     refused!(player.ask_under(fence, entry()).await, Error::Stale { noun: Noun::Lock, id, .. } if id == fence.to_string());
 }
 
-/// Checks that tasks, threads, approvals and audit entries can be written under a lock while it is held, and not
-/// afterwards.
+/// Checks that tasks, threads, approvals and audit entries can be written under a lock only while it's held.
 pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = granted(
@@ -65,11 +64,11 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
         Error::Stale { noun: Noun::Lock, .. }
     );
     assert_eq!(scene.csn().await, before, "nothing was written");
-    ada.ask(back).await.expect("without the lock it is as ever");
+    ada.ask(back).await.expect("an unfenced write still works");
 }
 
-/// Checks that a fence is stale after its lock has ended by a release, a revocation, or the end of its session. The
-/// token of a lock that is only offered, or was never granted, is stale too.
+/// Checks that a fence is stale once its lock is released or revoked, or its session ends. A token is also stale if its
+/// lock has only been offered or was never granted.
 pub async fn a_fence_ends_with_its_lock(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -115,7 +114,7 @@ pub async fn a_fence_is_the_lock_of_any_session(scene: Scene) {
     stale(&ada, held).await;
 }
 
-/// Checks that a repeated request returns its first answer even after its lock has ended.
+/// Checks that a repeated request returns its original response even after its lock is gone.
 pub async fn a_repeat_is_answered_after_its_lock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a"]).await.token;
@@ -126,7 +125,8 @@ pub async fn a_repeat_is_answered_after_its_lock(scene: Scene) {
     assert_eq!(ada.send(&op).await.expect("answered before"), first);
 }
 
-/// Checks that the lock on a subtree protects every file in it. A lock inside a subtree does not protect the subtree.
+/// Checks that a subtree lock protects every file in the subtree, but a lock inside a subtree doesn't protect the
+/// subtree itself.
 pub async fn a_file_in_a_held_subtree_is_held(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,

@@ -1,4 +1,4 @@
-//! History: final records are removed in bounded steps, oldest first, and no others.
+//! Pruning history: only finished records are removed, oldest first and in bounded steps.
 
 use agentcoord_core::approval::RequestApproval;
 use agentcoord_core::audit::AppendAudit;
@@ -15,13 +15,13 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Player, Scene, id};
 use crate::refused;
 
-/// Removes all final records.
+/// Removes all finished records.
 const ALL: PruneHistory = PruneHistory {
     older_than: 0,
     keep: u64::MAX >> 20,
 };
 
-/// Prunes until no record is left to remove.
+/// Prunes until there's nothing left to remove.
 async fn prune(player: &Player, body: PruneHistory) -> Pruned {
     let mut pruned = Pruned::default();
     for _ in 0..1_000 {
@@ -30,7 +30,7 @@ async fn prune(player: &Player, body: PruneHistory) -> Pruned {
             return pruned;
         }
     }
-    panic!("there was always more to forget");
+    panic!("pruning never finished");
 }
 
 /// Creates tasks and completes them, in order. Returns their keys.
@@ -57,8 +57,8 @@ async fn titles(scene: &Scene) -> Vec<String> {
     page.items.into_iter().map(|task| task.record.title).collect()
 }
 
-/// Checks that final records are removed together with their texts. The audit log stays, and so does the idempotency
-/// key of a task for its own time. The key of an approval is removed with it.
+/// Checks that finished records are removed along with their texts. The audit log is kept, and a task's idempotency key
+/// lasts until its own expiry. An approval's key is removed with the approval.
 pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
     let (ada, grace, system) = (
         scene.agent("ada").await,
@@ -150,7 +150,7 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
     assert_eq!(
         again().await,
         CreatedTask { key, duplicate: true },
-        "it was done, however soon it was forgotten"
+        "the key still prevents a duplicate after the task is pruned"
     );
     let once_more = RequestApproval {
         id: Id::random(),
@@ -164,7 +164,7 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
     assert!(!again().await.duplicate);
 }
 
-/// Checks that records that are not final are never removed, however old they are.
+/// Checks that unfinished records are never removed, however old they are.
 pub async fn work_in_progress_is_never_deleted(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     ada.create_titled("claimed").await;
@@ -183,7 +183,7 @@ pub async fn work_in_progress_is_never_deleted(scene: Scene) {
     scene.store().approvals().find(&id(&approval)).await.expect("there");
 }
 
-/// Checks that records are removed by the time since they became final.
+/// Checks that a record's age for pruning is measured from when it finished.
 pub async fn old_records_are_forgotten_and_young_ones_stay(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     completed(&ada, &["old".to_owned()]).await;
@@ -206,7 +206,7 @@ pub async fn old_records_are_forgotten_and_young_ones_stay(scene: Scene) {
     assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 1);
 }
 
-/// Checks that a wrong wall clock of a caller does not make records old.
+/// Checks that a caller with a wrong wall clock can't make records look old.
 pub async fn a_wrong_wall_clock_deletes_no_history(scene: Scene) {
     const YEARS: i64 = 4 * 365 * 86_400_000;
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
@@ -219,7 +219,7 @@ pub async fn a_wrong_wall_clock_deletes_no_history(scene: Scene) {
     assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 0);
 }
 
-/// Checks that records beyond the number to keep are removed, whatever their age. Each kind is counted on its own.
+/// Checks that records in excess of the retention count are removed regardless of age. Each kind is counted separately.
 pub async fn of_too_many_records_the_oldest_are_forgotten(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     for number in 1..=5 {
@@ -274,7 +274,7 @@ pub async fn a_step_forgets_a_bounded_part(scene: Scene) {
     assert_eq!(system.ask(ALL).await.expect("accepted"), Pruned::default());
 }
 
-/// Checks that the failed attempts and dependencies of a task are removed with it, once its dependents are done.
+/// Checks that a task's failed attempts and dependencies are removed with it, once its dependents are done.
 pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     let mut first = NewTask::titled("first");
@@ -330,7 +330,8 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
     );
 }
 
-/// Checks that a thread that is too long for one step loses its messages first, and can be read meanwhile.
+/// Checks that a thread that's too long to remove in one step loses its messages first, and stays readable in the
+/// meantime.
 pub async fn a_long_thread_is_forgotten_message_by_message(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     let thread = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;
@@ -403,8 +404,8 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
     next.create_titled("still at work").await;
 }
 
-/// Checks that an agent that comes back after its removal continues its inbox. The read mark is removed with the last
-/// message that it covers.
+/// Checks that an agent that returns after being pruned picks up its inbox where it left off. The read marker is
+/// removed with the last message it covers.
 pub async fn an_inbox_goes_on_until_its_messages_are_forgotten(scene: Scene) {
     let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
     let unread = async || {
@@ -512,7 +513,7 @@ pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
     assert_eq!(titles(&scene).await, ["join"]);
 }
 
-/// Checks that a prune gets past more kept tasks than one step looks at, and leaves nothing of its own behind.
+/// Checks that a prune gets past more retained tasks than one step can examine, and leaves no bookkeeping behind.
 pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     let names: Vec<String> = (0..130).map(|number| format!("needed {number}")).collect();
@@ -540,7 +541,7 @@ pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
     );
 }
 
-/// Checks that the youngest tasks stay, however many older ones have to be kept.
+/// Checks that the newest tasks stay, however many older ones have to be kept.
 pub async fn kept_tasks_do_not_push_out_younger_ones(scene: Scene) {
     let (ada, system) = (scene.agent("ada").await, scene.system().await);
     let mut keys = Vec::new();

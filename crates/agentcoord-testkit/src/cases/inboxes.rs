@@ -9,7 +9,7 @@ use agentcoord_core::store::Backend;
 use crate::actor::{Player, Scene, registration, strings};
 use crate::refused;
 
-/// Returns a new thread with addressees.
+/// Builds a new thread with recipients.
 fn letter(to: &[&str], text: &str) -> OpenThread {
     OpenThread {
         to: strings(to),
@@ -26,7 +26,7 @@ async fn inbox(scene: &Scene, reader: &str) -> Inbox {
         .expect("readable")
 }
 
-/// Returns the unread texts of a reader.
+/// Returns the text of a reader's unread messages.
 async fn waiting(scene: &Scene, reader: &str) -> Vec<String> {
     inbox(scene, reader)
         .await
@@ -49,7 +49,7 @@ async fn with_role(scene: &Scene, name: &str, role: &str) -> Player {
         .await
 }
 
-/// Checks that a message reaches its addressees, together with its thread, and no other inbox.
+/// Checks that a message reaches its recipients' inboxes, along with its thread, and nobody else's.
 pub async fn an_addressed_message_arrives_in_the_inbox(scene: Scene) {
     let (ada, _bob) = (scene.agent("ada").await, scene.agent("bob").await);
     scene.agent("cyd").await;
@@ -76,8 +76,8 @@ pub async fn an_addressed_message_arrives_in_the_inbox(scene: Scene) {
     );
 }
 
-/// Checks that a message to a role reaches every agent with that role. An agent with that name takes
-/// precedence.
+/// Checks that a message to a role reaches every agent with that role. If an agent has the same name as the role, the
+/// agent takes precedence.
 pub async fn a_role_reaches_all_its_agents(scene: Scene) {
     let ada = scene.agent("ada").await;
     with_role(&scene, "bob", "reviewer").await;
@@ -123,7 +123,7 @@ pub async fn a_person_has_an_inbox(scene: Scene) {
     assert_eq!(waiting(&scene, "agent:ada").await, ["yes"]);
 }
 
-/// Checks that the last message to a person in an open thread is a question until a person answers.
+/// Checks that the last message to a person in an open thread counts as a question until a person replies.
 pub async fn a_question_waits_for_the_answer_of_a_person(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -174,7 +174,7 @@ pub async fn an_unknown_addressee_is_refused_and_nothing_is_written(scene: Scene
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that a message to an agent that is gone is kept and reported to the sender. The next agent of that name
+/// Checks that a message to an agent that has left is kept, and that the sender is told. The next agent with that name
 /// receives it.
 pub async fn a_message_to_an_absent_agent_is_reported_and_kept(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
@@ -199,7 +199,8 @@ pub async fn a_message_to_an_absent_agent_is_reported_and_kept(scene: Scene) {
     assert_eq!(late.away, ["agent:bob"]);
 }
 
-/// Checks that a reply reaches the thread's author, its addressees and all its authors, and no other agent.
+/// Checks that a reply reaches the thread's author, its recipients and everyone who has posted in it, but no other
+/// agent.
 pub async fn replies_reach_the_participants(scene: Scene) {
     let (ada, bob, cyd) = (
         scene.agent("ada").await,
@@ -217,7 +218,7 @@ pub async fn replies_reach_the_participants(scene: Scene) {
     assert!(waiting(&scene, "agent:dan").await.is_empty());
 }
 
-/// Checks that an author does not receive its own messages, even when it writes to its own role or to itself.
+/// Checks that authors don't receive their own messages, even when writing to themselves or their own role.
 pub async fn authors_do_not_receive_their_own_messages(scene: Scene) {
     let ada = with_role(&scene, "ada", "reviewer").await;
     with_role(&scene, "bob", "reviewer").await;
@@ -235,7 +236,7 @@ pub async fn authors_do_not_receive_their_own_messages(scene: Scene) {
     assert_eq!(
         board.unread("agent:ada", 2).await.expect("readable"),
         0,
-        "also when the page is full of them"
+        "even when they fill the page"
     );
 }
 
@@ -249,7 +250,7 @@ pub async fn peeking_consumes_nothing(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that marking a page as read leaves later messages unread. The mark never goes back, and never beyond the last
+/// Checks that marking a page as read leaves later messages unread. The marker never moves backward or past the last
 /// message.
 pub async fn reading_advances_only_over_what_was_delivered(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
@@ -263,7 +264,7 @@ pub async fn reading_advances_only_over_what_was_delivered(scene: Scene) {
     assert_eq!(scene.csn().await, before);
     let all = read(&bob, u64::from(u32::MAX)).await;
     ada.ask(PostMessage::new(&thread, "three")).await.expect("accepted");
-    assert_eq!(waiting(&scene, "agent:bob").await, ["three"], "the mark was at {all}");
+    assert_eq!(waiting(&scene, "agent:bob").await, ["three"], "the marker was at {all}");
     refused!(
         scene.system().await.ask(ReadInbox { up_to: 1 }).await,
         Error::Refused {
@@ -273,7 +274,7 @@ pub async fn reading_advances_only_over_what_was_delivered(scene: Scene) {
     );
 }
 
-/// Checks that paging shows every message once, in the order of the board, whichever of its addresses matched.
+/// Checks that paging shows every message once, in board order, whichever of its addresses matched.
 pub async fn an_inbox_is_read_in_pages(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = with_role(&scene, "bob", "reviewer").await;
@@ -302,7 +303,7 @@ pub async fn an_inbox_is_read_in_pages(scene: Scene) {
     assert_eq!(seen, (0..12).map(|number| number.to_string()).collect::<Vec<_>>());
 }
 
-/// Checks that a new agent does not receive what was posted to its role before it registered. A returning agent does.
+/// Checks that a new agent doesn't receive messages sent to its role before it registered, but a returning agent does.
 pub async fn a_new_agent_begins_with_an_empty_inbox(scene: Scene) {
     let ada = scene.agent("ada").await;
     let shell = |name: &str| Register {
@@ -325,8 +326,8 @@ pub async fn a_new_agent_begins_with_an_empty_inbox(scene: Scene) {
     assert!(waiting(&scene, "agent:dan").await.is_empty());
 }
 
-/// Checks that the audience of a thread is bounded. An addressee of a message receives that message even when the
-/// audience is full.
+/// Checks that a thread's audience is limited in size, but that a message's recipients get it even when the audience is
+/// full.
 pub async fn an_audience_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
     let thread = ada
@@ -344,7 +345,7 @@ pub async fn an_audience_is_bounded(scene: Scene) {
         .expect("accepted");
     }
     ada.ask(PostMessage::new(&thread, "welcome")).await.expect("accepted");
-    // The thread's author takes one place.
+    // The thread's author counts toward the limit.
     let last = limits::AUDIENCE - 1;
     assert_eq!(waiting(&scene, &format!("human:{last}")).await, ["come"]);
     assert_eq!(
@@ -356,7 +357,7 @@ pub async fn an_audience_is_bounded(scene: Scene) {
     );
 }
 
-/// Checks that a post wakes the readers that wait for their inbox, and those that wait for news of the thread.
+/// Checks that a post wakes both the readers waiting on their inbox and those following the thread.
 pub async fn a_post_wakes_its_addressees_and_the_followers_of_its_thread(scene: Scene) {
     let ada = scene.agent("ada").await;
     with_role(&scene, "bob", "reviewer").await;

@@ -24,8 +24,8 @@ fn issue(number: u32, title: &str, body: &str) -> NewTask {
     }
 }
 
-/// Checks that a claimed task can be updated: its holder goes on with it, and its description is replaced. A text with a
-/// new name takes the place of the old one.
+/// Checks that a claimed task can be updated: its holder keeps it, and its description is replaced. A text with a new
+/// name replaces the old one.
 pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create(issue(42, "Parse", "one")).await;
@@ -68,7 +68,7 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
     assert_eq!(scene.detail(&second).await.description, None);
 }
 
-/// Checks that a pending task goes at once to an agent that waits for one of its new tags.
+/// Checks that a pending task immediately goes to an agent that's waiting for one of its new tags.
 pub async fn a_task_that_gets_a_tag_goes_to_the_agent_that_waits_for_it(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     let key = grace.create(issue(42, "Parse", "text")).await;
@@ -81,7 +81,8 @@ pub async fn a_task_that_gets_a_tag_goes_to_the_agent_that_waits_for_it(scene: S
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
-/// Checks that an issue has one task, also when several agents create it, and that its number finds it.
+/// Checks that an issue has only one task, even if several agents create it, and that the task can be found by issue
+/// number.
 pub async fn an_issue_has_one_task(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create(issue(42, "Parse", "text")).await;

@@ -9,7 +9,8 @@ use agentcoord_core::task::{Claim, ClaimTask, ExtendTask, NewTask, TaskStatus};
 use crate::actor::{Scene, claimed, waiting};
 use crate::refused;
 
-/// Checks that the task of a dead worker returns to its place, and the crash does not count as a failed attempt.
+/// Checks that a dead worker's task returns to its place in the queue, and that the crash doesn't count as a failed
+/// attempt.
 pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada
@@ -28,13 +29,13 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
     assert_eq!(
         (again.key.as_str(), again.attempt),
         (key.as_str(), 1),
-        "a crash is no failed attempt"
+        "a crash isn't a failed attempt"
     );
     assert_eq!(scene.task(&key).await.crashes, 1);
     refused!(ada.complete(&claim).await, Error::Stale { .. });
 }
 
-/// Checks that a task that loses too many workers ends dead and does not stop the queue.
+/// Checks that a task that loses too many workers is marked dead and doesn't hold up the queue.
 pub async fn a_task_that_loses_its_workers_ends_dead(scene: Scene) {
     let boss = scene.agent("boss").await;
     let key = boss
@@ -55,8 +56,8 @@ pub async fn a_task_that_loses_its_workers_ends_dead(scene: Scene) {
     assert_eq!(boss.claim().await.key, next);
 }
 
-/// Checks that a task returns to its place however often a person evicts its worker, because that is no crash. The
-/// record of its attempts names the person.
+/// Checks that a task returns to its place however often a person evicts its worker, because an eviction isn't a crash.
+/// The task's attempt history names the person.
 pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
     let (boss, eve) = (scene.agent("boss").await, scene.human("eve").await);
     let key = boss.create_titled("a task").await;
@@ -86,7 +87,7 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
     );
 }
 
-/// Checks that a claim with a lease ends with it unless the lease is extended. Heartbeats do not extend it.
+/// Checks that a claim expires with its lease unless the lease is extended. Heartbeats don't extend it.
 pub async fn a_lease_ends_a_claim_unless_extended(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada
@@ -112,7 +113,7 @@ pub async fn a_lease_ends_a_claim_unless_extended(scene: Scene) {
     refused!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
 }
 
-/// Checks that the lease of a claim takes precedence over that of the task.
+/// Checks that a claim's lease takes precedence over the task's lease.
 pub async fn a_claims_own_lease_comes_first(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada
@@ -131,7 +132,7 @@ pub async fn a_claims_own_lease_comes_first(scene: Scene) {
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
-/// Checks that the fallback lease of a claim applies when neither the claim nor the task has a lease, however the task
+/// Checks that a claim's fallback lease applies if neither the claim nor the task has a lease, no matter how the task
 /// was claimed.
 pub async fn a_claims_fallback_comes_last(scene: Scene) {
     let ada = scene.agent("ada").await;
@@ -170,7 +171,7 @@ pub async fn a_claims_fallback_comes_last(scene: Scene) {
     }
 }
 
-/// Checks that the end of a lease wakes its holder under the ticket of the claim.
+/// Checks that when a lease expires, its holder is woken with the claim's ticket.
 pub async fn the_end_of_a_lease_is_told_to_its_holder(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("a task").await;

@@ -8,7 +8,7 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, contended, granted, queued, registration, waiting};
 use crate::refused;
 
-/// Checks that a session without a heartbeat ends after its time to live, and its locks and tasks pass on.
+/// Checks that a session without heartbeats expires after its TTL, and that its locks and tasks are passed on.
 pub async fn session_ends_without_heartbeat(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["a"]).await;
@@ -41,11 +41,11 @@ pub async fn session_ends_without_heartbeat(scene: Scene) {
         .await
         .expect("still known")
         .ended
-        .expect("it has ended");
+        .expect("the session has ended");
     assert_eq!(ended.1, "no heartbeat");
 }
 
-/// Checks that one heartbeat keeps everything that a session holds.
+/// Checks that a single heartbeat renews everything a session holds.
 pub async fn heartbeats_keep_everything_held(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a", "b"]).await;
@@ -60,8 +60,7 @@ pub async fn heartbeats_keep_everything_held(scene: Scene) {
     assert_eq!(scene.task(&task).await.status, TaskStatus::Claimed);
 }
 
-/// Checks that a heartbeat updates the time of the last sign of life but not that of the last progress. An operation
-/// updates both.
+/// Checks that a heartbeat updates the last-seen time but not the last-progress time. An operation updates both.
 pub async fn heartbeat_is_not_progress(scene: Scene) {
     let ada = scene.agent("ada").await;
     scene.pass(10_000).await;
@@ -80,7 +79,7 @@ pub async fn heartbeat_is_not_progress(scene: Scene) {
     assert_eq!(agent.status.as_deref(), Some("reading"));
 }
 
-/// Checks that a heartbeat leaves no event.
+/// Checks that a heartbeat doesn't produce an event.
 pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
@@ -89,8 +88,8 @@ pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
     assert!(scene.events(before).await.is_empty());
 }
 
-/// Checks that an agent without heartbeats is reported as silent, and one that holds a file and has heartbeats but no progress
-/// as stuck, each with evidence.
+/// Checks that an agent with no heartbeats is reported as silent, and one that holds a file and sends heartbeats but
+/// makes no progress is reported as stuck. Both reports include evidence.
 pub async fn hung_tells_silent_from_stuck(scene: Scene) {
     let long = |name: &str| Register {
         ttl: 3_600_000,
@@ -120,7 +119,7 @@ pub async fn hung_tells_silent_from_stuck(scene: Scene) {
     assert!(suspects.iter().all(|s| s.evidence.contains("600 s")), "{suspects:?}");
 }
 
-/// Checks that an agent that waits for a lock or a task, or has declared a long job, is never reported as stuck.
+/// Checks that an agent is never reported as stuck while it's waiting for a lock or task, or has declared a long job.
 pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
     let long = |name: &str| Register {
         ttl: 3_600_000,
@@ -169,7 +168,7 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
     assert_eq!(state("busy").await, AgentState::Idle);
 }
 
-/// Checks that a jump of the wall clock by an hour either way ends no session.
+/// Checks that no session expires when the wall clock jumps an hour in either direction.
 pub async fn a_wall_clock_that_jumps_ends_no_session(scene: Scene) {
     let ada = scene.agent("ada").await;
     for jump in [3_600_000, -7_200_000] {
@@ -179,7 +178,7 @@ pub async fn a_wall_clock_that_jumps_ends_no_session(scene: Scene) {
     }
 }
 
-/// Checks that a tick settles what is due and returns the time until the next item.
+/// Checks that a tick processes whatever is due and returns the time until the next item.
 pub async fn a_tick_says_when_the_next_item_is_due(scene: Scene) {
     scene.agent("ada").await;
     let system = scene.system().await;
@@ -194,8 +193,8 @@ async fn live(scene: &Scene) -> usize {
     scene.store().agents().list(false).await.expect("readable").len()
 }
 
-/// Checks that sessions survive a time in which no agent reached the store, whichever agent comes back first. What agents
-/// hold then lasts as long as their sessions.
+/// Checks that sessions survive a period in which no agent reached the backend, whichever agent comes back first.
+/// Whatever the agents hold lasts as long as their sessions do.
 pub async fn a_store_that_was_away_ends_no_session(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
@@ -206,7 +205,7 @@ pub async fn a_store_that_was_away_ends_no_session(scene: Scene) {
         ada.beat().await;
     }
     ada.release(held.number).await.expect("still held");
-    // When no agent comes back, the sessions end after all.
+    // If no agent comes back, the sessions do eventually expire.
     scene.pass(3_600_000).await;
     scene.settle().await;
     assert_eq!(live(&scene).await, 2);

@@ -8,8 +8,7 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, granted, lock_path, locking, queued};
 use crate::refused;
 
-/// Checks that only the session that holds a lock can renew it. Others receive the holder's name, and nothing is
-/// written.
+/// Checks that only the session holding a lock can renew it. Anyone else is told who holds it, and nothing is written.
 pub async fn renew_checks_the_owner(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = granted(
@@ -41,7 +40,7 @@ pub async fn renew_checks_the_owner(scene: Scene) {
     assert!(!scene.is_current("a", held.token).await);
 }
 
-/// Checks that a release by another agent or with another token frees nothing.
+/// Checks that a release by another agent or with the wrong token frees nothing.
 pub async fn release_never_frees_anothers_lock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
@@ -85,7 +84,7 @@ pub async fn the_system_releases_only_automatic_locks(scene: Scene) {
     refused!(system.release(automatic.number).await, Error::Stale { .. });
 }
 
-/// Checks that a release that comes after the lock expired leaves the lock of the next holder alone. The original
+/// Checks that releasing a lock after it has expired doesn't affect the next holder's lock. The original implementation
 /// deleted it.
 pub async fn late_release_never_frees_anothers_lock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
@@ -104,7 +103,8 @@ pub async fn late_release_never_frees_anothers_lock(scene: Scene) {
     assert_eq!(scene.holders("a").await, ["bob"]);
 }
 
-/// Checks that a release with an expired token leaves the same agent's newer lock alone. The original deleted it.
+/// Checks that releasing with an expired token doesn't affect the same agent's newer lock. The original implementation
+/// deleted it.
 pub async fn an_old_token_never_frees_the_same_agents_newer_lock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let old = granted(
@@ -132,7 +132,7 @@ pub async fn release_frees_the_path_at_once(scene: Scene) {
     refused!(ada.release(held.number).await, Error::Stale { .. });
 }
 
-/// Checks that some paths of a lock can be released. The others stay held under the same token.
+/// Checks that a lock can be partially released. The remaining paths stay held under the same token.
 pub async fn part_of_a_grant_may_be_released(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a", "b", "c"]).await;
@@ -147,7 +147,7 @@ pub async fn part_of_a_grant_may_be_released(scene: Scene) {
     assert!(!scene.is_current("b", held.token).await);
 }
 
-/// Checks that a lock with its own deadline ends at that deadline, despite heartbeats.
+/// Checks that a lock with its own deadline expires at that deadline, despite heartbeats.
 pub async fn a_deadline_ends_a_lock_despite_heartbeats(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     granted(
@@ -167,7 +167,7 @@ pub async fn a_deadline_ends_a_lock_despite_heartbeats(scene: Scene) {
     granted(bob.confirm_lock(&ticket).await);
 }
 
-/// Checks that many expired idempotency keys do not delay the end of a lock that expired after them.
+/// Checks that a backlog of expired idempotency keys doesn't delay the release of a lock that expired after them.
 pub async fn expired_keys_do_not_delay_an_expired_lock(scene: Scene) {
     let keyed = |n: usize| NewTask {
         key: Some(format!("key {n}")),
@@ -189,7 +189,7 @@ pub async fn expired_keys_do_not_delay_an_expired_lock(scene: Scene) {
     bob.hold(&["a"]).await;
 }
 
-/// Checks that a jump of the wall clock by an hour either way neither ends nor prolongs a lease.
+/// Checks that a lease is neither cut short nor extended when the wall clock jumps an hour in either direction.
 pub async fn a_wall_clock_that_jumps_ends_no_lease(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = granted(

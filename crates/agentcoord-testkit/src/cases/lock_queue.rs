@@ -16,7 +16,7 @@ pub async fn acquire_is_fair(scene: Scene) {
     ada.hold(&["a"]).await;
     queued(bob.lock(&["a", "b"]).await);
     let conflicts = contended(eve.try_lock(&["b"]).await);
-    assert!(conflicts[0].waiting, "bob does not hold it but comes first");
+    assert!(conflicts[0].waiting, "bob doesn't hold it but is ahead in the queue");
     assert_eq!(conflicts[0].name, "bob");
     queued(eve.lock(&["b"]).await);
     assert_eq!(scene.waiters("b").await, ["bob", "eve"]);
@@ -42,8 +42,7 @@ pub async fn release_grants_to_the_oldest_waiter(scene: Scene) {
     contended(ada.try_lock(&["a"]).await);
 }
 
-/// Checks that a waiter that does not confirm within the offer time loses the offer to the next one and queues behind
-/// it.
+/// Checks that a waiter that doesn't confirm in time loses the offer to the next waiter and queues behind it.
 pub async fn unconfirmed_offer_moves_on(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -94,7 +93,7 @@ pub async fn withdraw_leaves_the_queue(scene: Scene) {
     assert!(scene.holders("a").await.is_empty());
 }
 
-/// Checks that a withdrawal releases the lock of its request, whether it was given at once, offered or confirmed.
+/// Checks that withdrawing a request releases its lock, whether the lock was granted immediately, offered or confirmed.
 pub async fn withdraw_gives_the_grant_back(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let at_once = ada.op(locking(&["a"]));
@@ -141,7 +140,7 @@ pub async fn withdrawing_a_repeated_acquire_keeps_the_lock(scene: Scene) {
     assert!(scene.is_current("a", held.token).await);
 }
 
-/// Checks that a queued answer says when the next look may help.
+/// Checks that the response to a queued request says when it's worth checking again.
 pub async fn a_queued_answer_says_when_to_look_again(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     granted(
@@ -171,7 +170,7 @@ pub async fn a_queued_answer_says_when_to_look_again(scene: Scene) {
     );
 }
 
-/// Checks that a wait ends at its own deadline, and the other waiters still get their locks.
+/// Checks that a wait times out at its own deadline, and that the other waiters still get their locks.
 pub async fn a_wait_that_times_out_delays_no_other_request(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -191,14 +190,14 @@ pub async fn a_wait_that_times_out_delays_no_other_request(scene: Scene) {
     scene.pass(2_000).await;
     let before = scene.csn().await;
     scene.settle().await;
-    assert!(scene.wakes(before).await.contains(&short.to_string()), "it is told");
+    assert!(scene.wakes(before).await.contains(&short.to_string()), "the waiter is woken");
     assert!(matches!(bob.confirm_lock(&short).await, Acquire::Lapsed { .. }));
     granted(eve.confirm_lock(&behind).await);
     ada.release(held.number).await.expect("held");
     granted(eve.confirm_lock(&front).await);
 }
 
-/// Checks that a lock is never passed to a waiter with an ended session.
+/// Checks that a lock is never passed to a waiter whose session has ended.
 pub async fn a_grant_never_goes_to_a_dead_waiter(scene: Scene) {
     let ada = scene.agent("ada").await;
     let (dead, eve) = (scene.agent("bob").await, scene.agent("eve").await);
@@ -214,7 +213,7 @@ pub async fn a_grant_never_goes_to_a_dead_waiter(scene: Scene) {
     granted(eve.confirm_lock(&ticket).await);
 }
 
-/// Checks that each of many agents that want one path gets it once, in the order of the requests.
+/// Checks that when many agents want the same path, each gets it once, in request order.
 pub async fn every_waiter_gets_a_turn(scene: Scene) {
     let mut held = None;
     let mut waiting = Vec::new();
@@ -226,7 +225,7 @@ pub async fn every_waiter_gets_a_turn(scene: Scene) {
         }
     }
     let mut turns = 1;
-    let (mut holder, mut lock) = held.expect("the first gets it");
+    let (mut holder, mut lock) = held.expect("the first agent gets the lock");
     for (agent, ticket) in waiting {
         holder.release(lock.number).await.expect("held");
         lock = granted(agent.confirm_lock(&ticket).await);

@@ -1,4 +1,4 @@
-//! Acquiring file locks: exclusive, fenced, all or none.
+//! Acquiring file locks: exclusive, fenced, and all-or-nothing.
 
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::lock::{Acquire, AcquireLock, LockPath, RenewLock};
@@ -27,7 +27,7 @@ pub async fn acquire_is_exclusive(scene: Scene) {
     assert_eq!(scene.holders("src/main.rs").await, ["ada"]);
 }
 
-/// Checks that when one path is taken, none of the request's paths is held, whether the request queues or not.
+/// Checks that if one of a request's paths is taken, it acquires none of them, whether or not it queues.
 pub async fn acquire_is_all_or_none(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -100,7 +100,7 @@ pub async fn automatic_locks_conflict_within_their_checkout(scene: Scene) {
     );
 }
 
-/// Checks that an agent's explicit lock is a lock of its own beside its automatic one, and excludes other checkouts.
+/// Checks that an agent's explicit lock is separate from its automatic one, and excludes other checkouts.
 pub async fn an_explicit_lock_is_never_an_automatic_one(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let automatic = || AcquireLock {
@@ -134,7 +134,7 @@ pub async fn tokens_strictly_increase(scene: Scene) {
     assert!(last.0 < 1 << 53);
 }
 
-/// Checks that a repeated request returns the first answer, even after the lock is gone.
+/// Checks that a repeated request returns the original response, even after the lock is gone.
 pub async fn acquire_is_idempotent(scene: Scene) {
     let ada = scene.agent("ada").await;
     let op = ada.op(locking(&["a"]));
@@ -145,7 +145,7 @@ pub async fn acquire_is_idempotent(scene: Scene) {
     assert!(scene.holders("a").await.is_empty(), "a repeat does nothing");
 }
 
-/// Checks that a token is not current after the release, the expiry or the end of the session.
+/// Checks that a token is stale once its lock is released or expires, or its session ends.
 pub async fn verify_knows_stale_tokens(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let released = ada.hold(&["a"]).await.token;
@@ -166,11 +166,11 @@ pub async fn verify_knows_stale_tokens(scene: Scene) {
     scene.outlive_sessions().await;
     assert!(
         !scene.is_current("a", silent).await,
-        "no step has settled it yet, but it has ended"
+        "the lock has expired, although no step has removed it yet"
     );
 }
 
-/// Checks that all spellings of a path are one lock.
+/// Checks that every spelling of a path refers to the same lock.
 pub async fn spellings_of_one_path_are_one_lock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["./p.py"]).await;
@@ -179,7 +179,7 @@ pub async fn spellings_of_one_path_are_one_lock(scene: Scene) {
     }
 }
 
-/// Checks that paths that share only a prefix of characters are different locks.
+/// Checks that paths that merely share a string prefix are different locks.
 pub async fn paths_that_begin_alike_are_different_locks(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["src/main.rs"]).await;
@@ -195,7 +195,7 @@ pub async fn paths_that_begin_alike_are_different_locks(scene: Scene) {
     }
 }
 
-/// Checks that two lanes of one program exclude each other.
+/// Checks that two lanes in the same process exclude each other.
 pub async fn two_lanes_of_one_program_exclude_each_other(scene: Scene) {
     let ada = scene.agent("ada").await;
     let one = AcquireLock {
@@ -333,7 +333,7 @@ pub async fn bad_lock_requests_write_nothing(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that people and AgentCoord itself cannot hold locks: without a session, nothing would end the locks.
+/// Checks that people and AgentCoord itself can't hold locks, because without a session the locks would never expire.
 pub async fn a_lock_needs_a_session(scene: Scene) {
     let before = scene.csn().await;
     for player in [scene.human("eve").await, scene.system().await] {

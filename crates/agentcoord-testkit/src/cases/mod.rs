@@ -1,4 +1,5 @@
-//! The conformance cases: one function per behaviour, run on every engine by [`conformance!`](crate::conformance!).
+//! The conformance cases: one function per behavior, run against every backend by
+//! [`conformance!`](crate::conformance!).
 
 pub mod agents;
 pub mod approvals;

@@ -1,4 +1,5 @@
-//! Waits until paths are free without taking them: they keep their turn and delay no other request.
+//! Waiting for paths to be free without locking them. These waits keep their place in the queue and never delay other
+//! requests.
 
 use agentcoord_core::Error;
 use agentcoord_core::limits;
@@ -8,8 +9,8 @@ use agentcoord_core::store::Backend;
 use crate::actor::{Scene, contended, granted, lane, lock_path, locking, queued};
 use crate::refused;
 
-/// Checks that a wait ends in the step that releases the path, and takes nothing. For a free path it is answered at
-/// once.
+/// Checks that a wait finishes in the step that releases the path, without locking it. If the path is already free, it
+/// returns immediately.
 pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     assert_eq!(bob.wait_free(&["a"]).await, Acquire::Free);
@@ -17,7 +18,7 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     assert_eq!(
         ada.wait_free(&["a"]).await,
         Acquire::Free,
-        "one's own lock is not in one's way"
+        "an agent's own lock doesn't block it"
     );
     let ticket = queued(bob.wait_free(&["a"]).await);
     assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
@@ -28,7 +29,7 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     assert!(scene.holders("a").await.is_empty());
     assert!(
         matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }),
-        "it has left"
+        "the waiter has left the queue"
     );
 }
 
@@ -54,7 +55,7 @@ pub async fn a_wait_delays_no_later_request(scene: Scene) {
     granted(ada.confirm_lock(&write).await);
 }
 
-/// Checks that a wait ends only after the requests that came before it.
+/// Checks that a wait finishes only after the requests that were queued before it.
 pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -109,7 +110,7 @@ pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
     ada.release(a.number).await.expect("held");
 }
 
-/// Checks that a wait ends at its time limit, with its session, or when it is withdrawn, and leaves nothing behind.
+/// Checks that a wait leaves nothing behind when it times out, is withdrawn, or its session ends.
 pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -140,7 +141,7 @@ pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
     assert!(bob.withdraw_lock(withdrawn.request).await.paths.is_empty());
     eve.leave().await;
     assert!(scene.waiters("a").await.is_empty());
-    // An answer that is not confirmed is dropped as well.
+    // An unconfirmed response is dropped as well.
     let unheard = queued(bob.wait_free(&["a"]).await);
     ada.release(held.number).await.expect("held");
     scene.pass(limits::OFFER).await;
@@ -176,8 +177,8 @@ pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
     }
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written, and only agents can
-/// wait.
+/// Checks that invalid input is refused before anything is written, with an error that names the field, and that only
+/// agents can wait.
 pub async fn bad_wait_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;

@@ -1,4 +1,4 @@
-//! What the owner of a task can do with it: complete it, fail it, release it or report progress.
+//! What a task's owner can do with it: complete it, fail it, release it or report progress.
 
 use agentcoord_core::ids::Token;
 use agentcoord_core::store::Backend;
@@ -8,7 +8,8 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, id};
 use crate::refused;
 
-/// Checks that a change with another token or session is stale, names the owner, and writes nothing.
+/// Checks that a change with the wrong token or session is refused as stale and writes nothing. The error names the
+/// owner.
 pub async fn only_the_claimer_may_change_a_task(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create_titled("a task").await;
@@ -93,8 +94,8 @@ pub async fn a_result_never_lands_at_another_task(scene: Scene) {
     assert_eq!(scene.task(&first).await.status, TaskStatus::Claimed);
 }
 
-/// Checks that a failed task is retried after a pause, at its old place in the queue, until its attempts are used up.
-/// Then it is dead.
+/// Checks that a failed task is retried after a backoff, at its old place in the queue, until it runs out of attempts
+/// and is marked dead.
 pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada
@@ -115,7 +116,7 @@ pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
     assert_eq!(
         (again.key.as_str(), again.attempt),
         (key.as_str(), 2),
-        "in front of the next"
+        "it's ahead of the next task"
     );
     assert!(again.token > claim.token);
     assert_eq!(
@@ -130,7 +131,7 @@ pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
     assert_ne!(ada.claim().await.key, key);
 }
 
-/// Checks that a failure without retry is final at once.
+/// Checks that a failure with no retry is terminal immediately.
 pub async fn a_failure_without_retry_is_final(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("hopeless").await;
@@ -155,7 +156,7 @@ pub async fn released_task_keeps_its_place(scene: Scene) {
     refused!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
 }
 
-/// Checks that the start and the progress of a task are shown, and a new attempt begins without the old note.
+/// Checks that a task shows its start and its progress, and that a new attempt doesn't inherit the old progress note.
 pub async fn progress_is_shown_and_begins_anew(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada

@@ -46,7 +46,7 @@ pub async fn shared_locks_coexist(scene: Scene) {
     assert_eq!(contended(eve.try_lock(&["a"]).await).len(), 2);
     let ticket = queued(eve.lock(&["a"]).await);
     ada.release(one.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob still reads");
+    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob is still reading");
     bob.release(two.number).await.expect("held");
     granted(eve.confirm_lock(&ticket).await);
     contended(
@@ -142,8 +142,8 @@ pub async fn a_shared_lock_is_not_upgraded(scene: Scene) {
     ada.hold(&["src/a"]).await;
 }
 
-/// Checks that sharing a path again returns the same lease, and the holder of an exclusive lock can also share the
-/// path.
+/// Checks that requesting the same shared lock again returns the same lease, and that the holder of an exclusive lock
+/// can also take a shared one.
 pub async fn sharing_again_is_the_same_lease(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let first = granted(share(&ada, &["a"]).await);
@@ -176,8 +176,7 @@ pub async fn a_subtree_conflicts_with_everything_inside(scene: Scene) {
     granted(ada.confirm_lock(&ticket).await);
 }
 
-/// Checks that a subtree does not conflict with paths that share only a prefix of characters, or that lie beside or
-/// above it.
+/// Checks that a subtree doesn't conflict with its siblings, its ancestors, or paths that merely share a string prefix.
 pub async fn a_subtree_leaves_its_neighbours_alone(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["src/deep/"]).await;
@@ -237,7 +236,7 @@ pub async fn a_lane_never_waits_for_its_own_subtree(scene: Scene) {
     contended(bob.try_lock(&["src/a"]).await);
 }
 
-/// Checks that a holder is granted a path ahead of an older waiter when that waiter waits for one of the holder's own
+/// Checks that a holder is granted a path ahead of an older waiter if that waiter is blocked by one of the holder's
 /// locks.
 pub async fn a_holder_does_not_wait_for_its_own_waiters(scene: Scene) {
     let (ada, bob, eve) = (
@@ -253,7 +252,8 @@ pub async fn a_holder_does_not_wait_for_its_own_waiters(scene: Scene) {
     granted(ada.confirm_lock(&ticket).await);
 }
 
-/// Checks that the same holds when many other lanes of the session wait: they do not hide the lane that can proceed.
+/// Checks that a holder still goes ahead of its own waiters when many other lanes in the session are waiting. They
+/// don't hide the lane that can proceed.
 pub async fn a_lane_is_found_among_many_of_its_session(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -276,7 +276,7 @@ pub async fn a_lane_is_found_among_many_of_its_session(scene: Scene) {
     granted(ada.confirm_lock(&ticket).await);
 }
 
-/// Checks that the release of a subtree grants locks to all its waiters, a bounded number in each step.
+/// Checks that releasing a subtree grants locks to all its waiters, a bounded number per step.
 pub async fn a_subtree_with_many_waiters_passes_on_in_bounded_steps(scene: Scene) {
     let ada = scene.agent("ada").await;
     let tree = ada.hold(&["src/"]).await;
@@ -357,7 +357,7 @@ pub async fn a_revoked_lock_passes_on(scene: Scene) {
     refused!(eve.ask(revoking("nobody/holds/it")).await, Error::NotFound { .. });
 }
 
-/// Checks that news of lost locks is kept for a shell agent until its next call. A process is woken instead.
+/// Checks that a shell agent is notified of lost locks on its next call, whereas a process is woken.
 pub async fn a_shell_agent_finds_what_it_has_lost(scene: Scene) {
     let shell = Register {
         kind: SessionKind::Shell,
@@ -397,7 +397,7 @@ pub async fn a_shell_agent_finds_what_it_has_lost(scene: Scene) {
     assert_eq!(news("ada").await, told[1..]);
 }
 
-/// Checks that a revocation takes only the named path out of a lock on several paths.
+/// Checks that revoking one path of a multi-path lock leaves the other paths held.
 pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.human("eve").await);
     let held = ada.hold(&["a", "b"]).await;
@@ -407,7 +407,8 @@ pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
     assert_eq!(ada.release(held.number).await.expect("held").paths, [lock_path("b")]);
 }
 
-/// Checks that a revocation takes a path from all that share it, in bounded steps. A lock of a later request stays.
+/// Checks that revoking a path takes it from every shared holder, in bounded steps. A lock from a later request isn't
+/// affected.
 pub async fn a_path_is_revoked_from_all_that_share_it(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -432,7 +433,7 @@ pub async fn a_path_is_revoked_from_all_that_share_it(scene: Scene) {
     let woken = scene.wakes(before).await;
     assert!(
         held.iter().all(|lock| woken.contains(&lock.ticket.to_string())),
-        "each holder is told"
+        "each holder is notified"
     );
     assert_eq!(scene.store().audit().extent().await.expect("readable").entries, 1);
 }
@@ -455,7 +456,7 @@ pub async fn only_people_revoke_locks(scene: Scene) {
     assert!(scene.is_current("a", held.token).await && held.token > Token(0));
 }
 
-/// Checks that an offered lock can be revoked before it is confirmed. The waiter's ticket has then lapsed.
+/// Checks that an offered lock can be revoked before it's confirmed, which makes the waiter's ticket lapse.
 pub async fn an_offered_lock_is_revoked(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,

@@ -1,5 +1,5 @@
-//! Owners form a tree: a request passes the locks of the owners above it, siblings exclude each other, and deadlocks
-//! are reported.
+//! Owners form a tree: a request isn't blocked by its ancestors' locks, siblings exclude each other, and deadlocks are
+//! reported.
 
 use agentcoord_core::Error;
 use agentcoord_core::agent::{EvictAgent, Register};
@@ -12,7 +12,7 @@ use agentcoord_core::task::{Claim, ClaimRef};
 use crate::actor::{Player, Scene, contended, granted, lane, locking, queued, registration};
 use crate::refused;
 
-/// Registers a session of the same agent below another one, as each `locks run` does.
+/// Registers a child session for the same agent, as each `locks run` does.
 async fn below(scene: &Scene, above: &Player) -> Player {
     scene
         .agent_as(Register {
@@ -44,7 +44,7 @@ fn names(outcome: Acquire) -> Vec<String> {
     }
 }
 
-/// Checks that a command can lock what its agent holds, at any depth, and so can the commands below it.
+/// Checks that a command can lock what its agent holds, and so can its nested commands at any depth.
 pub async fn a_command_never_waits_for_its_own_agent(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["src/"]).await;
@@ -82,8 +82,8 @@ pub async fn siblings_exclude_each_other(scene: Scene) {
     assert!(ada.hold(&["a"]).await.reacquired);
 }
 
-/// Checks that a lock that is covered by one above it has the same token, so that a resource sees one holder. Otherwise
-/// the token is new and higher.
+/// Checks that a lock covered by an ancestor's lock has the same token, so that a resource sees a single holder. Any
+/// other lock gets a new, higher token.
 pub async fn a_covered_lock_carries_the_token_above(scene: Scene) {
     let ada = scene.agent("ada").await;
     let tree = ada.hold(&["src/", "x"]).await;
@@ -96,12 +96,12 @@ pub async fn a_covered_lock_carries_the_token_above(scene: Scene) {
     assert_eq!(
         below(&scene, &command).await.hold(&["src/a"]).await.token,
         wider.token,
-        "the highest that covers"
+        "the highest covering token"
     );
     ada.release(tree.number).await.expect("held");
     assert!(
         scene.is_current("src/a", tree.token).await,
-        "a lock with this token is left"
+        "a lock with this token remains"
     );
     command.release(covered.number).await.expect("held");
     assert!(!scene.is_current("x", tree.token).await);
@@ -128,7 +128,7 @@ pub async fn a_command_does_not_upgrade_its_agents_lock(scene: Scene) {
     );
 }
 
-/// Checks that guards of one lane exclude each other. A guard below another one passes its lock.
+/// Checks that guards in the same lane exclude each other, but that a nested guard isn't blocked by its parent's lock.
 pub async fn guards_exclude_each_other(scene: Scene) {
     let ada = scene.agent("ada").await;
     let (one, two) = (Lane::default().guard(1), Lane::default().guard(2));
@@ -141,7 +141,7 @@ pub async fn guards_exclude_each_other(scene: Scene) {
     granted(ada.confirm_lock(&waiting).await);
 }
 
-/// Checks that the locks and waits of a claim end with it. A command started by the claim keeps its own locks.
+/// Checks that a claim's locks and waits end with the claim. A command started under the claim keeps its own locks.
 pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.create_titled("one").await;
@@ -168,7 +168,7 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
     ada.complete(&task).await.expect("its claim");
     assert!(
         scene.wakes(before).await.contains(&waiting.to_string()),
-        "the waiter is told"
+        "the waiter is notified"
     );
     assert!(matches!(ada.confirm_lock(&waiting).await, Acquire::Lapsed { .. }));
     assert_eq!(scene.holders("a").await, ["ada"], "the command's");
@@ -184,7 +184,8 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
     );
 }
 
-/// Checks that the second attempt at a task is another owner, and the many locks of a claim end in bounded steps.
+/// Checks that a task's second attempt is a different owner, and that a claim's many locks are released in bounded
+/// steps.
 pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("one").await;
@@ -206,7 +207,7 @@ pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
     granted(ask(&ada, Lane::of_claim(&again.key, again.token), &["0"]).await);
 }
 
-/// Checks that the many waits of a claim end with it, in bounded steps.
+/// Checks that a claim's many waits are cancelled in bounded steps when it ends.
 pub async fn many_waits_of_a_claim_end_with_it(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = bob.hold(&["a"]).await;
@@ -222,7 +223,7 @@ pub async fn many_waits_of_a_claim_end_with_it(scene: Scene) {
     bob.hold(&["a"]).await;
 }
 
-/// Checks that the heartbeats of a command keep its agent alive beyond the agent's own time to live.
+/// Checks that a command's heartbeats keep its agent alive beyond the agent's own TTL.
 pub async fn a_command_keeps_its_agent_alive(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a"]).await;
@@ -238,7 +239,7 @@ pub async fn a_command_keeps_its_agent_alive(scene: Scene) {
     assert!(!scene.is_current("a", held.token).await);
 }
 
-/// Checks that a session with another name below an agent is an agent of its own. It passes the locks above it, and an
+/// Checks that a child session with a different name is a separate agent. Its ancestors' locks don't block it, and an
 /// eviction ends the whole tree.
 pub async fn an_agent_below_another_ends_with_it(scene: Scene) {
     let ada = scene.agent("ada").await;
@@ -275,7 +276,7 @@ pub async fn an_agent_below_another_ends_with_it(scene: Scene) {
     assert!(scene.holders("a").await.is_empty() && scene.is_current("b", other.token).await);
 }
 
-/// Checks that two agents that hold one path each are deadlocked when their commands want the other's path.
+/// Checks that two agents that each hold a path deadlock when their commands request each other's path.
 pub async fn nested_commands_in_opposite_order_are_a_deadlock(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.hold(&["a"]).await;
@@ -285,7 +286,7 @@ pub async fn nested_commands_in_opposite_order_are_a_deadlock(scene: Scene) {
     assert_eq!(names(closing.lock(&["a"]).await), ["bob", "ada"]);
 }
 
-/// Checks that two simultaneous waits of one agent can close a cycle, because its earlier wait blocks later requests.
+/// Checks that two concurrent waits by one agent can close a cycle, because its earlier wait blocks later requests.
 pub async fn two_waits_of_one_agent_can_close_a_cycle(scene: Scene) {
     let (zoe, ada, bob) = (
         scene.agent("zoe").await,
@@ -322,8 +323,8 @@ pub async fn a_cycle_through_the_askers_own_subtree_is_found(scene: Scene) {
     );
 }
 
-/// Checks that a release that puts an older waiter in the way again can close a cycle without a new request. The next
-/// confirmation finds it.
+/// Checks that a release can close a cycle without any new request, by making an older waiter block others again. The
+/// next confirmation detects the cycle.
 pub async fn a_cycle_that_a_release_closes_is_found_at_the_next_look(scene: Scene) {
     let (zoe, ada, bob, eve) = (
         scene.agent("zoe").await,
@@ -351,8 +352,8 @@ pub async fn a_cycle_that_a_release_closes_is_found_at_the_next_look(scene: Scen
     granted(ada.confirm_lock(&first).await);
 }
 
-/// Checks that a free path is granted to a waiter that nothing blocks, even when the first waiter has more conflicts
-/// than a hand-over looks at.
+/// Checks that a free path is granted to an unblocked waiter, even if the first waiter has more conflicts than a
+/// handover examines.
 pub async fn a_free_path_is_granted_however_many_wait(scene: Scene) {
     let (zoe, bob) = (scene.agent("zoe").await, scene.agent("bob").await);
     let free = zoe.hold(&["a0"]).await;

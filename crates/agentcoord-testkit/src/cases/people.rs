@@ -1,4 +1,4 @@
-//! What people decide about agents at work: which agent does a task, and which agent is left alone.
+//! How people direct working agents: reassigning tasks and snoozing agents.
 
 use agentcoord_core::agent::{AgentState, LeaveAgent, Register, SessionKind, UpdateAgent};
 use agentcoord_core::ids::Id;
@@ -9,8 +9,8 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, claimed, registration, waiting};
 use crate::refused;
 
-/// Checks that a person gives a task to an agent, whether or not another one has claimed it, and back to the queue. The
-/// attempt does not count, the old claim is stale, and both shell agents are told.
+/// Checks that a person can assign a task to an agent, even if another agent has claimed it, or return it to the queue.
+/// The attempt doesn't count, the old claim becomes stale, and both shell agents are notified.
 pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
     let shell = |name: &str| Register {
         kind: SessionKind::Shell,
@@ -59,8 +59,8 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
     grace
         .ask(give(Some(ada.session())))
         .await
-        .expect("a pending task can be given too");
-    // A task that returns to the queue goes to the agent that waits for one.
+        .expect("a pending task can also be assigned");
+    // A task that returns to the queue goes to a waiting agent.
     let ticket = waiting(bob.wait_claim(&[]).await);
     grace.ask(give(None)).await.expect("a person may");
     assert_eq!(claimed(bob.confirm_task(&ticket).await).key, key);
@@ -70,7 +70,7 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
     refused!(grace.ask(give(None)).await, Error::WrongState { .. });
 }
 
-/// Checks that an agent that a person leaves alone is not stuck for that time, and that agents cannot do it themselves.
+/// Checks that an agent isn't reported as stuck while a person has snoozed it, and that agents can't snooze themselves.
 pub async fn an_agent_that_a_person_leaves_alone_is_not_stuck(scene: Scene) {
     let ada = scene
         .agent_as(Register {
@@ -103,7 +103,7 @@ pub async fn an_agent_that_a_person_leaves_alone_is_not_stuck(scene: Scene) {
     refused!(scene.human("grace").await.ask(leave()).await, Error::WrongState { .. });
 }
 
-/// Checks that neither the agent's own declarations nor a new session cut a leave short, but that a person can.
+/// Checks that neither the agent's own declarations nor a new session can cut a snooze short, but that a person can.
 pub async fn a_leave_lasts_whatever_the_agent_does(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     let leave = |time| LeaveAgent {
@@ -132,7 +132,7 @@ pub async fn a_leave_lasts_whatever_the_agent_does(scene: Scene) {
     assert_eq!(busy_for().await, None);
 }
 
-/// Checks that a person gives up a task that has failed. What waits for it stays blocked.
+/// Checks that a person can give up on a failed task. Its dependents stay blocked.
 pub async fn a_failed_task_can_be_given_up(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("hopeless").await;
@@ -142,7 +142,7 @@ pub async fn a_failed_task_can_be_given_up(scene: Scene) {
     assert_eq!(
         ada.cancel(&key, Some("not needed"))
             .await
-            .expect("it has failed")
+            .expect("the task has failed")
             .status,
         TaskStatus::Cancelled
     );

@@ -1,4 +1,4 @@
-//! The envelope of every mutation: its request number, its repeats, and its event.
+//! What every mutation has in common: a request number, safe repeats, and an event.
 
 use agentcoord_core::agent::Tick;
 use agentcoord_core::audit::AppendAudit;
@@ -22,7 +22,7 @@ fn entry(text: &str) -> AppendAudit {
     AppendAudit { entry: text.to_owned() }
 }
 
-/// Checks that a repeated request returns the first answer and does nothing, for every kind of mutation.
+/// Checks that a repeated request returns the original response and has no effect, for every kind of mutation.
 pub async fn a_repeat_returns_the_first_answer(scene: Scene) {
     let ada = scene.agent("ada").await;
     let create = ada.op(CreateTasks::new(vec![NewTask::titled("once")]));
@@ -46,7 +46,7 @@ pub async fn a_repeat_returns_the_first_answer(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that a repeated request is answered even when its session has ended in between.
+/// Checks that a repeated request gets its response even if its session has ended in the meantime.
 pub async fn a_repeat_is_answered_after_the_session(scene: Scene) {
     let ada = scene.agent("ada").await;
     let op = ada.op(entry("{}"));
@@ -55,7 +55,7 @@ pub async fn a_repeat_is_answered_after_the_session(scene: Scene) {
     assert_eq!(ada.send(&op).await.expect("repeated"), first);
 }
 
-/// Checks that a request number that is used again with another body is refused.
+/// Checks that reusing a request number with a different body is refused.
 pub async fn a_number_with_another_body_is_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     let op = ada.op(entry("{\"a\":1}"));
@@ -81,7 +81,7 @@ pub async fn a_number_with_another_body_is_refused(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that the blobs of a body belong to it: the same number with another text is refused.
+/// Checks that blobs count as part of the body, so reusing a request number with a different text is refused.
 pub async fn a_number_with_another_blob_is_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("a question", Some("first".to_owned()));
@@ -103,7 +103,7 @@ pub async fn a_number_with_another_blob_is_refused(scene: Scene) {
     );
 }
 
-/// Checks that equal request numbers of two clients are different requests.
+/// Checks that two clients can use the same request number for different requests.
 pub async fn numbers_belong_to_their_client(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let (one, two) = (ada.op_numbered(77, entry("{}")), bob.op_numbered(77, entry("{}")));
@@ -114,7 +114,7 @@ pub async fn numbers_belong_to_their_client(scene: Scene) {
     assert_eq!((one.seq, two.seq), (1, 2));
 }
 
-/// Checks that a request number a whole window below the newest one in its slot is refused as too old.
+/// Checks that a request is refused as too old if its number is a full window behind the newest one in its slot.
 pub async fn a_number_below_the_window_is_too_old(scene: Scene) {
     let ada = scene.agent("ada").await;
     let old = ada.op_numbered(20, entry("{}"));
@@ -145,7 +145,7 @@ pub async fn the_window_holds_the_newest_requests(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that a refused request has changed nothing and can be sent again under its number.
+/// Checks that a refused request changes nothing and can be resent with the same number.
 pub async fn a_refused_request_may_be_asked_again(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = ada.hold(&["a"]).await;
@@ -162,7 +162,7 @@ pub async fn a_refused_request_may_be_asked_again(scene: Scene) {
     assert_eq!(
         scene.csn().await,
         before,
-        "an answer that changed nothing leaves nothing"
+        "a request that changed nothing leaves no record"
     );
     ada.release(held.token).await.expect("held");
     granted(bob.send(&op).await.expect("accepted"));
@@ -187,7 +187,7 @@ pub async fn withdrawing_another_kind_of_request_does_nothing(scene: Scene) {
     assert_eq!(ada.withdraw_task(append.request).await, None);
 }
 
-/// Checks that the replay slots of a client are removed after a long silence, and not before.
+/// Checks that a client's replay slots are removed after a long period of inactivity, and no sooner.
 pub async fn replay_slots_live_an_hour_past_the_last_use(scene: Scene) {
     let person = scene.human("grace").await;
     let op = person.op(entry("{}"));
@@ -207,7 +207,8 @@ pub async fn replay_slots_live_an_hour_past_the_last_use(scene: Scene) {
     assert_eq!(fetched, [None]);
 }
 
-/// Checks that each mutation is one event, numbered without gaps, with its actor, its verb and the changed records.
+/// Checks that each mutation produces one event with its actor, verb and changed records, and that events are numbered
+/// without gaps.
 pub async fn every_mutation_is_one_event(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
@@ -229,7 +230,7 @@ pub async fn every_mutation_is_one_event(scene: Scene) {
         .images
         .iter()
         .find(|i| i.table == Table::Lock)
-        .expect("the lock is in it");
+        .expect("the event includes the lock");
     assert_eq!(
         (image.key.as_str(), image.record.len()),
         (lock.token.to_string().as_str(), 0),
@@ -274,8 +275,8 @@ pub async fn an_empty_state_is_empty(scene: Scene) {
     assert!(scene.store().approvals().list(None).await.expect("readable").is_empty());
 }
 
-/// Checks that the answer to a repeated request is final. The first copy has no effect when it arrives later, since its
-/// client would not learn of it.
+/// Checks that the response to a repeated request is definitive. If the first copy arrives later, it has no effect,
+/// since the client would never find out about it.
 pub async fn late_copy_of_a_request_asked_again_does_nothing(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = bob.hold(&["a"]).await;
@@ -288,11 +289,12 @@ pub async fn late_copy_of_a_request_asked_again_does_nothing(scene: Scene) {
     let heard = scene.store().engine().step(again).await.expect("an answer");
     contended(answer::<AcquireLock>(&heard).expect("no refusal"));
     bob.release(held.token).await.expect("held");
-    contended(ada.send(&first).await.expect("the answer that was heard"));
+    contended(ada.send(&first).await.expect("the response that the client received"));
     assert!(scene.holders("a").await.is_empty());
 }
 
-/// Checks that voiding a request settles it: either it has taken effect, or it never will, even when it arrives late.
+/// Checks that voiding a request decides its outcome: either it has already taken effect, or it never will, even if it
+/// arrives late.
 pub async fn a_voided_request_never_happens(scene: Scene) {
     let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
     let (done, late) = (ada.op(entry("{\"a\":1}")), ada.op(entry("{\"a\":2}")));
@@ -303,13 +305,13 @@ pub async fn a_voided_request_never_happens(scene: Scene) {
     };
     assert!(
         system.ask(void(&done)).await.expect("accepted").settled,
-        "it has happened"
+        "it already took effect"
     );
-    assert!(!system.ask(void(&late)).await.expect("accepted").settled, "it has not");
+    assert!(!system.ask(void(&late)).await.expect("accepted").settled, "it never took effect");
     let csn = scene.csn().await;
     assert!(
         matches!(ada.send(&late).await, Err(Error::TooOld { .. })),
-        "it came too late"
+        "it arrived too late"
     );
     assert_eq!(ada.send(&done).await.expect("repeated"), seq);
     assert!(
@@ -326,7 +328,7 @@ pub async fn a_voided_request_never_happens(scene: Scene) {
     assert_eq!(scene.csn().await, csn);
 }
 
-/// Checks that a refusal of a repeated request is final as well.
+/// Checks that refusing a repeated request is also definitive.
 pub async fn late_copy_of_a_request_refused_again_does_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let first = ada.op(PostMessage::new("0".repeat(8), "x"));
@@ -343,8 +345,8 @@ pub async fn late_copy_of_a_request_refused_again_does_nothing(scene: Scene) {
     assert_eq!(scene.csn().await, csn, "the refusal was remembered once");
 }
 
-/// Checks that a refused request leaves no text, also when its refusal is final: the text belongs to a record that the
-/// request did not change.
+/// Checks that a refused request stores no text, even when the refusal is definitive, because the text belongs to a
+/// record that the request didn't change.
 pub async fn a_request_refused_again_stores_no_text(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.create_titled("one").await;
@@ -355,13 +357,12 @@ pub async fn a_request_refused_again_stores_no_text(scene: Scene) {
     let mut again = Call::encode(&bob.op(completion("\"of bob\""))).expect("a valid request");
     again.again = true;
     let heard = scene.store().engine().step(again).await.expect("an answer");
-    assert!(answer::<CompleteTask>(&heard).is_err(), "bob does not have the task");
+    assert!(answer::<CompleteTask>(&heard).is_err(), "bob doesn't own the task");
     ada.ask(completion("\"of ada\"")).await.expect("claimed");
     assert_eq!(scene.detail(&claim.key).await.result.as_deref(), Some("\"of ada\""));
 }
 
-/// Checks that a tick that removes the replay slots of one silent client leaves those of the next client to a later
-/// tick.
+/// Checks that a tick that removes one idle client's replay slots leaves the next client's slots for a later tick.
 pub async fn a_step_that_has_settled_much_leaves_the_rest(scene: Scene) {
     for _ in 0..2 {
         let client = scene.system().await;

@@ -1,4 +1,4 @@
-//! Failed attempts, start times, cancellation and redrive of tasks.
+//! Failed attempts, start times, and cancelling and retrying tasks.
 
 use agentcoord_core::Error;
 use agentcoord_core::ids::Ticket;
@@ -18,7 +18,7 @@ fn steady(first: u64, most: u64, max_attempts: u32) -> NewTask {
     }
 }
 
-/// Checks that each pause after a failure is twice as long as the one before, up to the maximum.
+/// Checks that the backoff doubles after each failure, up to the maximum.
 pub async fn a_failed_task_rests_longer_each_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create(steady(1_000, 3_000, 5)).await;
@@ -43,7 +43,7 @@ pub async fn a_failed_task_rests_longer_each_time(scene: Scene) {
     assert_eq!(ada.claim().await.attempt, 5);
 }
 
-/// Checks that the pause varies with the random value that the operation carries.
+/// Checks that the backoff is jittered by the random value in the operation.
 pub async fn a_pause_varies_with_the_luck_of_the_attempt(scene: Scene) {
     let ada = scene.agent("ada").await;
     for (chance, pause) in [(0, 800), (500, 1_000), (1_000, 1_200)] {
@@ -63,7 +63,7 @@ pub async fn a_pause_varies_with_the_luck_of_the_attempt(scene: Scene) {
     }
 }
 
-/// Checks that after its pause a task goes to a waiting agent, and is claimed before younger tasks.
+/// Checks that after its backoff, a task goes to a waiting agent and is claimed ahead of newer tasks.
 pub async fn a_task_that_has_rested_is_back_in_its_place(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create(steady(1_000, 1_000, 3)).await;
@@ -81,7 +81,8 @@ pub async fn a_task_that_has_rested_is_back_in_its_place(scene: Scene) {
     assert_eq!(bob.claim().await.key, key);
 }
 
-/// Checks that the reason of every failure and crash is kept, with the worker and the time, even after a redrive.
+/// Checks that the reason for every failure and crash is kept, along with the worker and time, even after a manual
+/// retry.
 pub async fn every_attempts_reason_is_kept(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada
@@ -94,7 +95,7 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
     bob.claim().await;
     scene.pass(5_000).await;
     let claim = ada.claim().await;
-    assert_eq!(claim.attempt, 2, "a crash is no attempt");
+    assert_eq!(claim.attempt, 2, "a crash doesn't count as an attempt");
     ada.leave().await;
     let claim = bob.claim().await;
     let logged = scene.store().audit().extent().await.expect("readable").entries;
@@ -137,8 +138,8 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
     assert_eq!(detail.task.error.as_deref(), Some("never"));
 }
 
-/// Checks that the simultaneous end of a worker's session and lease counts as one crash, and the task stays with its
-/// next claimer.
+/// Checks that it counts as one crash when a worker's session and lease expire together, and that the next worker to
+/// claim the task keeps it.
 pub async fn a_worker_is_lost_once(scene: Scene) {
     let boss = scene.agent("boss").await;
     let key = boss
@@ -172,7 +173,7 @@ pub async fn a_worker_is_lost_once(scene: Scene) {
     );
 }
 
-/// Checks that a task that always fails pauses between its attempts while other tasks are done.
+/// Checks that a task that always fails backs off between attempts, so other tasks still get done.
 pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
     let ada = scene.agent("ada").await;
     let poison = ada
@@ -213,7 +214,7 @@ pub async fn a_long_job_runs_once(scene: Scene) {
     assert_eq!((task.status, task.attempt, task.crashes), (TaskStatus::Completed, 1, 0));
 }
 
-/// Checks that a worker that reuses a name neither keeps the claim of the previous one alive nor takes it over.
+/// Checks that a worker that reuses a name neither keeps its predecessor's claim alive nor takes it over.
 pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
     let first = scene.agent("worker").await;
     let key = first.create_titled("a task").await;
@@ -226,12 +227,12 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
         second.beat().await;
     }
     let again = second.claim().await;
-    assert_eq!(again.key, key, "the orphan has expired whatever the second does");
+    assert_eq!(again.key, key, "the orphaned claim expires regardless of the second worker");
     refused!(first.complete(&claim).await, Error::Stale { .. });
     second.complete(&again).await.expect("claimed");
 }
 
-/// Checks that a task with a start time is not handed out earlier. At that time a waiting agent gets it.
+/// Checks that a task isn't handed out before its start time, and goes to a waiting agent once that time comes.
 pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 20_000;
@@ -274,7 +275,7 @@ pub async fn a_start_time_follows_the_wall_clock(scene: Scene) {
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
-/// Checks that the holder of a cancelled claim is woken under its ticket, and its late writes are stale.
+/// Checks that the holder of a cancelled claim is woken with its ticket, and that its late writes are stale.
 pub async fn a_cancelled_claim_is_over_and_its_holder_is_told(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = ada.create_titled("a task").await;
@@ -301,7 +302,7 @@ pub async fn a_cancelled_claim_is_over_and_its_holder_is_told(scene: Scene) {
     assert!(task.session.is_none() && task.completed_at.is_some());
 }
 
-/// Checks that a task can be cancelled in any state in which it has not ended.
+/// Checks that a task can be cancelled in any non-terminal state.
 pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
     let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
     let pending = ada.create_titled("pending").await;
@@ -342,7 +343,7 @@ pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
     );
 }
 
-/// Checks that an agent gets another task when the offered one is cancelled, or keeps its place in the queue.
+/// Checks that when an offered task is cancelled, the agent either gets another task or keeps its place in the queue.
 pub async fn a_cancelled_hand_off_leaves_its_waiter_in_line(scene: Scene) {
     let (ada, bob, grace) = (
         scene.agent("ada").await,
@@ -371,7 +372,7 @@ pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
         scene.agent("eve").await,
         scene.human("grace").await,
     );
-    // More waiters than the create, the cancellation and the settling before them can look at.
+    // More waiters than the create, the cancellation and the cleanup before each can examine.
     for _ in 0..6 * limits::WORK_PER_STEP {
         waiting(dead.wait_claim(&[]).await);
     }
@@ -387,7 +388,8 @@ pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
     assert_eq!(scene.task(&key).await.status, TaskStatus::Cancelled);
 }
 
-/// Checks that a task that is cancelled during its pause has no next attempt, and does not pause when it is redriven.
+/// Checks that a task cancelled during its backoff gets no further attempt, and skips the backoff if it's retried
+/// manually.
 pub async fn a_cancelled_task_does_not_rest(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create(steady(60_000, 60_000, 3)).await;
@@ -397,7 +399,8 @@ pub async fn a_cancelled_task_does_not_rest(scene: Scene) {
     assert_eq!(ada.redrive(&key).await.expect("cancelled").status, TaskStatus::Pending);
 }
 
-/// Checks that a redriven task has all its attempts again, keeps its place, and has no error from before.
+/// Checks that retrying a task manually restores all its attempts, keeps its place in the queue, and clears its last
+/// error.
 pub async fn a_redriven_task_begins_anew(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada
@@ -425,7 +428,7 @@ pub async fn a_redriven_task_begins_anew(scene: Scene) {
     refused!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "completed");
 }
 
-/// Checks that the crashes before a redrive do not count after it.
+/// Checks that retrying a task manually resets its crash count.
 pub async fn stall_counter_starts_anew_after_a_redrive(scene: Scene) {
     let boss = scene.agent("boss").await;
     let key = boss.create_titled("a task").await;

@@ -22,7 +22,8 @@ pub(super) fn tagged(title: &str, tags: &[&str]) -> NewTask {
     }
 }
 
-/// Checks that an idempotency key always refers to the first task created with it. With other content it is refused.
+/// Checks that an idempotency key always refers to the first task created with it. Reusing it with different content is
+/// refused.
 pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     let keyed = |title: &str| NewTask {
@@ -57,7 +58,7 @@ pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
         .iter()
         .flat_map(|e| e.images.clone())
         .any(|i| i.key != first.key && i.table == agentcoord_core::table::Table::Task);
-    assert!(!created, "a refused create makes none of its tasks");
+    assert!(!created, "a refused request creates none of its tasks");
 }
 
 /// Checks that an idempotency key is free once it has expired, even while its record is still stored.
@@ -70,12 +71,12 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
     let first = (0..limits::CREATE_CHUNK).map(|n| keyed(n, "first")).collect();
     grace.ask(CreateTasks::new(first)).await.expect("accepted");
     scene.pass(limits::KEY_TTL).await;
-    // The step deletes only a few expired keys before it looks at the last one.
+    // The step deletes only a few expired keys before it checks the last one.
     let second = || CreateTasks::new(vec![keyed(limits::CREATE_CHUNK - 1, "second")]);
     let created = grace
         .ask(second())
         .await
-        .expect("other content is accepted")
+        .expect("different content is accepted")
         .items
         .remove(0);
     assert!(!created.duplicate);
@@ -83,7 +84,7 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
     assert_eq!((again.key, again.duplicate), (created.key, true));
 }
 
-/// Checks that a task can be claimed by its short id, its whole id, or any length between, ignoring hyphens and case.
+/// Checks that a task can be claimed by its short ID, its full ID, or anything in between, ignoring hyphens and case.
 pub async fn a_task_is_named_by_any_longer_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
     let whole: Id = "3f9a1c22-0b0d-4000-8000-000000000001".parse().expect("a uuid");
@@ -95,7 +96,7 @@ pub async fn a_task_is_named_by_any_longer_form_of_its_id(scene: Scene) {
         .await;
     assert_eq!(key, "3f9a1c22");
     for typed in ["3f9a1c22", "3F9A1C22-0b0d", "3f9a1c220b0d40008000000000000001"] {
-        let claim = claimed(ada.claim_id(typed).await.expect("it is there"));
+        let claim = claimed(ada.claim_id(typed).await.expect("the task exists"));
         assert_eq!(claim.key, key);
         ada.release_task(&claim).await.expect("claimed");
     }
@@ -246,7 +247,7 @@ pub async fn listings_page_and_filter(scene: Scene) {
     assert_eq!((held.len(), held[0].key.as_str()), (1, claim.key.as_str()));
 }
 
-/// Checks that the counters follow the states of the tasks.
+/// Checks that the counters track task states.
 pub async fn counters_follow_the_tasks(scene: Scene) {
     let ada = scene.agent("ada").await;
     for number in 0..4 {

@@ -1,4 +1,4 @@
-//! Tasks that say which files they touch: a claim prefers those that do not meet the work of others.
+//! Tasks that declare which files they touch. A claim prefers tasks that don't overlap with other agents' work.
 
 use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::limits;
@@ -20,8 +20,8 @@ async fn next(scene: &Scene, player: &Player) -> String {
     scene.task(&player.claim().await.key).await.record.title
 }
 
-/// Checks that a claim takes the oldest task whose files are neither locked nor touched by a claimed task of another
-/// agent. A locked directory has all files in it, and a name is a path like any other.
+/// Checks that a claim takes the oldest task whose files are neither locked nor touched by another agent's claimed
+/// task. A locked directory covers every file in it, and a name is treated like any other path.
 pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
     let (ada, bob, eve) = (
         scene.agent("ada").await,
@@ -46,12 +46,12 @@ pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
     );
     assert_eq!(next(&scene, &ada).await, "time");
     assert_eq!(next(&scene, &bob).await, "number");
-    // What eve has locked herself is no reason to pass a task over.
+    // Eve's own locks are no reason to skip a task.
     assert_eq!(next(&scene, &eve).await, "all of docs");
 }
 
-/// Checks that a claim counts the first task that it passes over, and that this task is taken after [`limits::PASSES`] times. What is
-/// counted ends with its claim.
+/// Checks that a claim records a pass against the first task it skips, and that this task is taken after
+/// [`limits::PASSES`] passes. The count resets once the task is claimed.
 pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
     eve.hold(&["a"]).await;
@@ -75,8 +75,8 @@ pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
     }
 }
 
-/// Checks that files in use keep no task from an agent: without another task of the same priority among the first ones,
-/// it gets the best task, which is then not passed over.
+/// Checks that files in use never leave an agent without a task. If there's no alternative with the same priority near
+/// the front of the queue, the agent gets the best task, which doesn't count as skipped.
 pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
     eve.hold(&["src/"]).await;
@@ -105,7 +105,7 @@ pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene)
     );
 }
 
-/// Checks that a turn claims tasks that do not meet each other, and fills up with others in their order.
+/// Checks that a turn claims tasks that don't overlap, then fills the remainder with other tasks in queue order.
 pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
     let ada = scene.agent("ada").await;
     for (title, path) in [("a1", "a"), ("a2", "a"), ("b1", "b"), ("a3", "a"), ("c1", "c")] {
@@ -124,7 +124,8 @@ pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
     assert_eq!(titles, ["a1", "b1", "c1", "a2", "a3"]);
 }
 
-/// Checks that the tasks of a shell agent do not keep it from others in the same files: it does one thing at a time.
+/// Checks that a shell agent's own tasks don't steer it away from others that touch the same files, since it does one
+/// thing at a time.
 pub async fn the_own_tasks_of_a_shell_agent_do_not_count(scene: Scene) {
     let shell = Register {
         kind: SessionKind::Shell,
@@ -152,7 +153,7 @@ pub async fn a_waiting_claim_gets_a_task_whose_files_are_in_use(scene: Scene) {
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
-/// Checks that the paths of a task are checked as those of locks are, and that their number is bounded.
+/// Checks that a task's paths are validated like lock paths, and that their number is limited.
 pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     for path in ["", ".", "../a", "/etc/passwd", "a\nb"] {

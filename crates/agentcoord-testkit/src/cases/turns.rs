@@ -1,4 +1,4 @@
-//! Turns: several tasks end and the next ones are claimed in one step.
+//! Turns: finishing several tasks and claiming the next ones in a single step.
 
 use agentcoord_core::error::{Noun, Refusal};
 use agentcoord_core::task::{
@@ -42,7 +42,8 @@ async fn turn(player: &Player, ends: Vec<EndTask>, claim: Option<NextTasks>) -> 
     player.ask(TurnTasks { ends, claim }).await.expect("a live session")
 }
 
-/// Checks that all ends and claims of a turn are one step, and that a repeated turn returns the first answer.
+/// Checks that a turn finishes and claims all its tasks in one step, and that repeating it returns the original
+/// response.
 pub async fn a_turn_ends_and_claims_tasks_in_one_step(scene: Scene) {
     let ada = scene.agent("ada").await;
     for title in ["first", "second", "third", "fourth", "fifth"] {
@@ -74,7 +75,8 @@ pub async fn a_turn_ends_and_claims_tasks_in_one_step(scene: Scene) {
     assert_eq!(keys(&turn(&ada, Vec::new(), next(&[], limits::TURN)).await).len(), 1);
 }
 
-/// Checks that an end that is stale, unknown or repeated is refused alone. It leaves no result either.
+/// Checks that a stale, unknown or duplicate outcome is refused without affecting the rest of the turn, and stores no
+/// result.
 pub async fn a_refused_end_changes_nothing_and_stops_no_other(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     ada.create(NewTask {
@@ -125,7 +127,7 @@ pub async fn a_refused_end_changes_nothing_and_stops_no_other(scene: Scene) {
     assert_eq!(scene.detail(&lost.key).await.result, None);
 }
 
-/// Checks that a caller that has lost all its tasks gets no others, and that such a turn writes nothing.
+/// Checks that a caller that has lost all its tasks gets no new ones, and that such a turn writes nothing.
 pub async fn a_turn_without_an_end_that_counts_claims_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("cancelled").await;
@@ -151,7 +153,7 @@ pub async fn a_turn_without_an_end_that_counts_claims_nothing(scene: Scene) {
     );
 }
 
-/// Checks that a turn claims what as many single claims would claim, whatever the tags and capabilities.
+/// Checks that a turn claims the same tasks as the equivalent single claims would, whatever the tags and capabilities.
 pub async fn a_turn_claims_the_best_tasks_in_order(scene: Scene) {
     let (plain, able) = (scene.agent("plain").await, scene.able("able", &["gpu", "rust"]).await);
     let create = async |title: &str, priority, tags: &[&str], requires: &[&str]| {
@@ -187,7 +189,7 @@ pub async fn a_turn_claims_the_best_tasks_in_order(scene: Scene) {
     refused!(plain.ask(too_many).await, Error::Invalid { field: "most", .. });
 }
 
-/// Checks that the ends of a turn are recorded even when its search for the next tasks is too complex.
+/// Checks that a turn's outcomes are recorded even if its search for the next tasks is too complex.
 pub async fn an_end_counts_though_the_claim_of_its_turn_is_too_complex(scene: Scene) {
     let clever = scene.able("clever", &SKILLS).await;
     clever.create_titled("easy").await;
@@ -201,7 +203,7 @@ pub async fn an_end_counts_though_the_claim_of_its_turn_is_too_complex(scene: Sc
     assert_eq!(scene.task(&claim.key).await.status, TaskStatus::Completed);
 }
 
-/// Checks that a turn claims nothing when it would have to read too many tasks, and that a smaller one does.
+/// Checks that a turn claims nothing if it would have to read too many tasks, while a smaller turn succeeds.
 pub async fn a_search_for_many_tasks_counts_each_that_it_reads(scene: Scene) {
     let clever = scene.able("clever", &SKILLS).await;
     let mut tasks = Vec::new();

@@ -36,7 +36,7 @@ pub async fn an_unconfirmed_hand_off_moves_on(scene: Scene) {
     scene.settle().await;
     let claim = claimed(bob.confirm_task(&second).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 1));
-    assert_eq!(waiting(ada.confirm_task(&first).await), first, "ada waits on");
+    assert_eq!(waiting(ada.confirm_task(&first).await), first, "ada is still waiting");
     assert_eq!(scene.task(&key).await.crashes, 0);
 }
 
@@ -64,7 +64,7 @@ pub async fn each_task_wakes_one_agent(scene: Scene) {
     waiting(eve.confirm_task(&third).await);
 }
 
-/// Checks that a task is never handed to a waiter with an ended session.
+/// Checks that a task is never handed to a waiter whose session has ended.
 pub async fn a_task_never_goes_to_a_dead_waiter(scene: Scene) {
     let (dead, eve) = (scene.agent("dead").await, scene.agent("eve").await);
     waiting(dead.wait_claim(&[]).await);
@@ -77,7 +77,7 @@ pub async fn a_task_never_goes_to_a_dead_waiter(scene: Scene) {
     claimed(eve.confirm_task(&ticket).await);
 }
 
-/// Checks that a claim that reaches its time limit leaves the queue, and its client is woken.
+/// Checks that a claim that times out leaves the queue, and that its client is woken.
 pub async fn a_claim_stops_waiting_in_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = ClaimTask {
@@ -93,7 +93,7 @@ pub async fn a_claim_stops_waiting_in_time(scene: Scene) {
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
-/// Checks that a claim that is offered a task in the step in which its wait ends gets the task.
+/// Checks that a claim still gets a task that's offered in the same step in which its wait times out.
 pub async fn a_claim_gets_a_task_in_its_last_moment(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let key = bob
@@ -133,7 +133,7 @@ pub async fn a_withdrawn_claim_gives_the_task_back(scene: Scene) {
     assert_eq!(scene.task(&next).await.status, TaskStatus::Pending);
 }
 
-/// Checks that a repeated claim returns the same task, so that a lost answer loses no task.
+/// Checks that a repeated claim returns the same task, so a lost response doesn't lose the task.
 pub async fn a_claim_asked_again_is_the_same_claim(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("first").await;
