@@ -1,4 +1,4 @@
-//! A certificate authority for servers and clients of a test. The command `openssl` does the work.
+//! A certificate authority for test servers and clients, built on the `openssl` command.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 pub struct Authority(TempDir);
 
 impl Authority {
-    /// Founds an authority.
+    /// Creates a certificate authority.
     #[must_use]
     pub fn found() -> Self {
         let authority = Self(tempfile::tempdir().expect("a directory for certificates"));
@@ -18,13 +18,13 @@ impl Authority {
         authority
     }
 
-    /// Returns the file with the authority's own certificate.
+    /// Returns the path to the CA certificate.
     #[must_use]
     pub fn certificate(&self) -> String {
         self.file("authority.crt")
     }
 
-    /// Issues a certificate for a host, and returns the files of certificate and key.
+    /// Issues a certificate for a host and returns the paths to the certificate and its key.
     #[must_use]
     pub fn issue(&self, host: &str) -> (String, String) {
         let (own, key, name) = (
@@ -37,13 +37,13 @@ impl Authority {
         (self.file(&format!("{host}.crt")), self.file(&format!("{host}.key")))
     }
 
-    /// Returns the files of the authority's own certificate, which is self-signed and names no host, and of its key.
+    /// Returns the paths to the CA certificate, which is self-signed and has no hostname, and its key.
     #[must_use]
     pub fn own(&self) -> (String, String) {
         (self.certificate(), self.file("authority.key"))
     }
 
-    /// Issues a certificate of X.509 version 1, which has no names of hosts, and returns the files of certificate and
+    /// Issues an X.509 version 1 certificate, which has no hostnames, and returns the paths to the certificate and its
     /// key.
     #[must_use]
     pub fn issue_version_1(&self) -> (String, String) {

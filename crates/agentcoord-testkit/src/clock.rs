@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord_core::time::{Clock, Reading};
 
-/// A manual clock. The boot clock and the wall clock advance together, or the wall clock is shifted alone.
+/// A manual clock. The boot clock and wall clock advance together, and the wall clock can also be shifted on its own.
 #[derive(Debug)]
 pub struct ManualClock {
     reading: Mutex<Reading>,
@@ -40,13 +40,13 @@ impl ManualClock {
         reading.boot += ms;
     }
 
-    /// Shifts the wall clock of the engine alone.
+    /// Shifts only the backend's wall clock.
     pub fn set_wall_by(&self, ms: i64) {
         let mut reading = self.reading();
         reading.wall = reading.wall.saturating_add_signed(ms);
     }
 
-    /// Continues in another boot, with its clock at `boot`.
+    /// Simulates a reboot, with the new boot clock at `boot`.
     pub fn reboot(&self, boot_id: &str, boot: u64) {
         let mut reading = self.reading();
         reading.boot_id = boot_id.to_owned();

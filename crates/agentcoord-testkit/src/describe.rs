@@ -1,4 +1,4 @@
-//! Readable forms of stored records, for the comparison of two engines.
+//! Readable forms of stored records, for comparing two backends.
 
 use agentcoord_core::op::decode;
 use agentcoord_core::record::{
@@ -8,8 +8,9 @@ use agentcoord_core::record::{
 };
 use agentcoord_core::table::{Record, Table};
 
-/// Formats a stored record, independent of the order of its fields. For a replay slot, only the presence of the answer
-/// is shown: two dialects may encode one answer differently, and its content is compared when the request is repeated.
+/// Formats a stored record, regardless of its field order. For a replay slot, this only shows whether there's a
+/// response, because two dialects may encode the same response differently. The content is compared when the request is
+/// repeated.
 pub fn describe(table: Table, bytes: &[u8]) -> String {
     fn as_record<T: Record>(bytes: &[u8]) -> String {
         match decode::<T>(bytes, T::TABLE.name()) {

@@ -1,4 +1,4 @@
-//! The interface between the cases and an engine, which starts empty and with a manual clock.
+//! The interface between the cases and a backend, which starts out empty and uses a manual clock.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use async_trait::async_trait;
 
 use crate::clock::ManualClock;
 
-/// An empty, private state and the clients for it.
+/// An empty, isolated backend state and its clients.
 #[async_trait]
 pub trait Harness: Send + Sync + 'static {
     /// Returns the variants to run the cases on, such as server binaries. The default is one unnamed variant.
@@ -27,16 +27,16 @@ pub trait Harness: Send + Sync + 'static {
     where
         Self: Sized;
 
-    /// Returns the clock that all engines of this harness read.
+    /// Returns the clock shared by all of this harness's clients.
     fn clock(&self) -> Arc<ManualClock>;
 
-    /// Updates a store that has its own wall clock. Called after each change of the clock.
+    /// Updates a backend that has its own wall clock. Called whenever the clock changes.
     async fn clock_moved(&self) {}
 
-    /// Returns a client of the state.
+    /// Returns a client for the backend.
     fn engine(&self) -> Arc<dyn Engine>;
 
-    /// Returns another client of the same state, as independent of the first as one in another process.
+    /// Returns another client for the same backend, as independent of the first as if it were in another process.
     async fn peer(&self) -> Arc<dyn Engine>;
 
     /// Advances the clock.
@@ -45,14 +45,14 @@ pub trait Harness: Send + Sync + 'static {
         self.clock_moved().await;
     }
 
-    /// Shifts the wall clock alone.
+    /// Shifts only the wall clock.
     async fn set_wall_by(&self, ms: i64) {
         self.clock().set_wall_by(ms);
         self.clock_moved().await;
     }
 }
 
-/// The harness of the engine in memory.
+/// The harness for the in-memory backend.
 #[derive(Debug)]
 pub struct MemoryHarness {
     engine: MemoryEngine,
@@ -82,7 +82,7 @@ impl Harness for MemoryHarness {
     }
 }
 
-/// Runs a future to its end on a runtime of its own. A panic in it is passed on.
+/// Runs a future to completion on its own runtime, propagating any panic.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)

@@ -1,15 +1,15 @@
-//! Tests of the contract of an engine: conformance cases, harnesses, and a differential test against the engine in
-//! memory.
+//! Tests for the contract that every backend must meet: conformance cases, harnesses, and a differential test against
+//! the in-memory backend.
 //!
-//! Depends on `agentcoord-core` only. The crate of an engine implements [`harness::Harness`] in its tests, expands
-//! [`conformance!`] and calls [`differential::run`]. This crate does not depend on how an engine stores data.
+//! This crate depends only on `agentcoord-core` and doesn't care how a backend stores its data. In its tests, a backend
+//! crate implements [`harness::Harness`], expands [`conformance!`] and calls [`differential::run`].
 
-// This crate runs only inside tests, which report failures by panics.
+// This crate only runs inside tests, which report failures by panicking.
 #![allow(clippy::missing_panics_doc)]
 
-// Redis has no server for Windows, so only the tests of the file engine run there.
+// There's no Redis server for Windows, so only the SQLite backend's tests run there.
 
-/// The time limit for an event that must happen. It is long, because a slow machine is not a failure of the program.
+/// How long to wait for something that must happen. It's generous, because a slow machine shouldn't fail a test.
 pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(300);
 
 pub mod actor;

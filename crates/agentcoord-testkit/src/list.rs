@@ -1,4 +1,5 @@
-//! The list of all conformance cases, and how one runs. The build script makes the list from the files in `cases/`.
+//! The list of conformance cases, and the code that runs them. The build script generates the list from the files in
+//! `cases/`.
 
 use std::pin::Pin;
 
@@ -24,7 +25,7 @@ macro_rules! boxed_cases {
 
 include!(concat!(env!("OUT_DIR"), "/conformance.rs"));
 
-/// The tests of one noun; see [`conformance!`].
+/// Expands to the tests for one noun; see [`conformance!`].
 #[doc(hidden)]
 #[macro_export]
 macro_rules! cases_of {

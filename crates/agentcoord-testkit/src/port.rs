@@ -20,7 +20,7 @@ impl Port {
         holder.set_reuseaddr(true)?;
         holder.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
         let number = holder.local_addr()?.port();
-        // On other systems they cannot, so another test may get the port while the server is down.
+        // On other systems they can't, so another test may take the port while the server is down.
         Ok(Self {
             number,
             _holder: cfg!(target_os = "linux").then_some(holder),

@@ -7,7 +7,7 @@ use agentcoord_core::ids::Id;
 pub struct Random(u64);
 
 impl Random {
-    /// Creates the sequence of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
@@ -32,7 +32,7 @@ impl Random {
         self.below(times) == 0
     }
 
-    /// Returns one of the values, or none when there are none.
+    /// Returns one of the values, or `None` if there aren't any.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
         if from.is_empty() {
             None
@@ -41,7 +41,8 @@ impl Random {
         }
     }
 
-    /// Returns an id. Sometimes its short form is one of a few, so that keys of more than eight digits occur.
+    /// Returns an ID. Its short form is sometimes drawn from a small set, so that collisions produce keys longer than
+    /// eight digits.
     pub fn id(&mut self) -> Id {
         let head = if self.one_in(8) {
             u64::from(self.below(3) as u32)
@@ -50,6 +51,6 @@ impl Random {
         };
         format!("{head:08x}{:08x}{:016x}", self.number() >> 32, self.number())
             .parse()
-            .expect("32 hex digits are an id")
+            .expect("32 hex digits are a valid ID")
     }
 }

@@ -13,12 +13,12 @@ use crate::PATIENCE;
 use crate::authority::Authority;
 use crate::port::Port;
 
-/// The environment variable with the server binaries for the tests, separated by commas.
+/// The environment variable that lists the server binaries to test against, separated by commas.
 pub const SERVERS: &str = "AGENTCOORD_TEST_SERVERS";
 
-/// The time limit for the start of a server, which loads its data first.
+/// How long to wait for a server to start, which includes loading its data.
 const LOADING: Duration = Duration::from_secs(120);
-/// Stands for the port of the server in its arguments.
+/// A placeholder for the server's port in its arguments.
 const PORT: &str = "{port}";
 /// The directory for the copy of the data.
 const COPY: &str = "copy";
@@ -29,7 +29,7 @@ pub struct RedisServer {
     binary: String,
     /// Stays reserved while the server is down.
     port: Port,
-    /// The second port of a node of a cluster. It stays reserved, too.
+    /// A cluster node's second port, which also stays reserved.
     bus: Option<Port>,
     args: Vec<String>,
     dir: TempDir,
@@ -37,7 +37,7 @@ pub struct RedisServer {
 }
 
 impl RedisServer {
-    /// Returns the binaries to test on: those in `AGENTCOORD_TEST_SERVERS`, else `redis-server`.
+    /// Returns the binaries to test against: those in `AGENTCOORD_TEST_SERVERS`, or `redis-server` by default.
     #[must_use]
     pub fn binaries() -> Vec<String> {
         let named = std::env::var(SERVERS).unwrap_or_default();
@@ -57,20 +57,20 @@ impl RedisServer {
     /// Starts the first of [`RedisServer::binaries`] with the settings for tests.
     ///
     /// # Panics
-    /// When the binary does not exist, because a test without its server proves nothing.
+    /// If the binary doesn't exist, because a test without its server proves nothing.
     #[must_use]
     pub fn start() -> Self {
         Self::start_with(&Self::binaries()[0], &[])
     }
 
-    /// Starts a server that only speaks TLS, with a certificate for a host, and only to clients with a certificate of
+    /// Starts a TLS-only server with a certificate for the given host. It only accepts clients with a certificate from
     /// the same authority.
     #[must_use]
     pub fn start_with_tls(authority: &Authority, host: &str) -> Self {
         Self::start_with_certificate(&authority.issue(host), &authority.certificate(), "yes")
     }
 
-    /// Starts a server that only speaks TLS, with the files of a certificate and its key, and to all clients.
+    /// Starts a TLS-only server with the given certificate and key files. It accepts all clients.
     #[must_use]
     pub fn start_with_own_certificate(files: &(String, String)) -> Self {
         Self::start_with_certificate(files, &files.0, "no")
@@ -89,7 +89,7 @@ impl RedisServer {
         Self::start_with(&Self::binaries()[0], &[&port[..], &files[..]].concat())
     }
 
-    /// Starts a node of a cluster. It has no slots and knows no other node.
+    /// Starts a cluster node that has no slots and doesn't know any other nodes.
     #[must_use]
     pub fn start_node() -> Self {
         let bus = Port::take().expect("a free port");
@@ -99,7 +99,7 @@ impl RedisServer {
         node
     }
 
-    /// Starts a sentinel that watches a primary under a name. It changes the primary only by command.
+    /// Starts a sentinel that monitors a primary under the given name. It only fails over when told to.
     #[must_use]
     pub fn start_sentinel(name: &str, primary: &Self) -> Self {
         let sentinel = Self::start_with(&Self::binaries()[0], &["--sentinel"]);
@@ -123,7 +123,7 @@ impl RedisServer {
     pub fn start_with(binary: &str, args: &[&str]) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the server");
         let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
-        // Another process may take the port before the server binds it. Then the next port is tried.
+        // Another process may take the port before the server binds it, in which case we try another one.
         for _ in 0..10 {
             let port = Port::take().expect("a free port");
             let mut child = spawn(binary, port.number(), &dir, &args);
@@ -140,10 +140,10 @@ impl RedisServer {
             reap(&mut child);
         }
         let log = std::fs::read_to_string(dir.path().join("server.log")).unwrap_or_default();
-        panic!("{binary} did not begin to answer; its log:\n{log}");
+        panic!("{binary} never started responding; its log:\n{log}");
     }
 
-    /// Starts a server with the data of a dump. It stores nothing of its own.
+    /// Starts a server from a dump file. The server doesn't persist anything itself.
     #[must_use]
     pub fn start_from_dump(dump: &Path) -> Self {
         let mut server = Self::start_with(&Self::binaries()[0], &["--appendonly", "no"]);
@@ -170,7 +170,7 @@ impl RedisServer {
         self.dir.path().join("redis.sock")
     }
 
-    /// Returns the process id.
+    /// Returns the process ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.child.id()
@@ -181,7 +181,7 @@ impl RedisServer {
         reap(&mut self.child);
     }
 
-    /// Restarts the server on the same port with the same directory. Kills it first if it runs.
+    /// Restarts the server on the same port with the same directory, killing it first if it's running.
     pub fn restart(&mut self) {
         self.kill9();
         self.child = spawn(&self.binary, self.port.number(), &self.dir, &self.args);
@@ -200,10 +200,10 @@ impl RedisServer {
         self.restart();
     }
 
-    /// Copies the data that are on disk now, as a backup would.
+    /// Copies the data that's currently on disk, as a backup would.
     pub fn keep_copy(&self) {
         let (from, to) = (self.data(), self.dir.path().join(COPY));
-        // Both directories may be absent. Then there is nothing to copy.
+        // Either directory may be missing. If the data directory is, there's nothing to copy.
         drop(std::fs::remove_dir_all(&to));
         std::fs::create_dir_all(&to).expect("a directory for the copy");
         for file in std::fs::read_dir(from).into_iter().flatten().flatten() {
@@ -232,12 +232,12 @@ impl RedisServer {
         drop(std::fs::remove_dir_all(self.data()));
     }
 
-    /// Stops the process of the server: connections stay open, and requests get no answer.
+    /// Suspends the server process. Connections stay open, but requests get no reply.
     pub fn pause(&self) {
         self.signal(Signal::STOP);
     }
 
-    /// Continues the process after [`RedisServer::pause`].
+    /// Resumes the process after [`RedisServer::pause`].
     pub fn resume(&self) {
         self.signal(Signal::CONT);
     }
@@ -246,9 +246,9 @@ impl RedisServer {
         kill_process(Pid::from_child(&self.child), signal).expect("the server can be signalled");
     }
 
-    /// Sends one command and returns the first line of the answer, for set-up and inspection.
+    /// Sends one command and returns the first line of the reply, for setup and inspection.
     pub fn command(&self, words: &[&str]) -> String {
-        ask(&self.socket(), words).expect("the server answers")
+        ask(&self.socket(), words).expect("the server replies")
     }
 }
 
@@ -259,7 +259,7 @@ impl Drop for RedisServer {
 }
 
 fn reap(child: &mut Child) {
-    // Both fail only when the process has already ended.
+    // These only fail if the process has already exited.
     drop(child.kill());
     drop(child.wait());
 }
@@ -288,8 +288,8 @@ fn spawn(binary: &str, port: u16, dir: &TempDir, args: &[String]) -> Child {
             "--logfile",
             &path("server.log"),
         ])
-        // With `everysec`, Redis holds writes back for up to two seconds while it waits for the disk, and answers all the same. A
-        // test that kills it then loses what was acknowledged.
+        // With `everysec`, Redis delays writes for up to two seconds while it waits for the disk, but still
+        // acknowledges them. A test that killed it at that point would lose acknowledged writes.
         .args([
             "--save",
             "",
@@ -306,14 +306,15 @@ fn spawn(binary: &str, port: u16, dir: &TempDir, args: &[String]) -> Child {
         .stderr(Stdio::null())
         .spawn()
         .unwrap_or_else(|e| {
-            panic!("cannot start `{binary}` ({e}); install Redis 7 or Valkey, or name binaries in {SERVERS}")
+            panic!("could not start `{binary}` ({e}); install Redis 7 or Valkey, or list binaries in {SERVERS}")
         })
 }
 
-/// Waits until the server answers PING, or asks for a password. Returns false when it ends instead.
+/// Waits until the server replies to PING or asks for a password. Returns false if it exits instead.
 fn answers(dir: &TempDir, child: &mut Child) -> bool {
-    // The socket belongs to this server only. On the port, a server of another test may answer that got the same port
-    // before this one failed to bind it. A server answers nowhere before it listens everywhere.
+    // Use the socket, which belongs to this server alone. On the port, the reply could come from another test's server
+    // that took it before this one could bind. A server doesn't reply on any address until it's listening on all of
+    // them.
     let ping = || ask(&dir.path().join("redis.sock"), &["PING"]);
     let deadline = Instant::now() + LOADING;
     while Instant::now() < deadline {

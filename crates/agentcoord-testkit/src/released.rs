@@ -1,4 +1,4 @@
-//! Lists of what programs of users rely on, in `compat/lists`. They can only grow.
+//! The lists in `compat/lists` of everything that users' programs rely on. They can only grow.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,10 +6,10 @@ use std::path::Path;
 
 use serde_json::Value;
 
-/// Compares a list with what the present version has. Writes new lines into the list.
+/// Compares a list with what the current version provides, and adds any new lines to the list.
 ///
 /// # Panics
-/// When a line is gone, and when the list has grown: you have to read and commit it.
+/// If a line has disappeared, or if the list has grown, in which case you need to review and commit it.
 pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../compat/lists")
@@ -31,15 +31,15 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
             &path,
             Vec::from_iter(found.iter().map(String::as_str)).join("\n") + "\n",
         )
-        .expect("it can be written");
+        .expect("the list can be written");
         panic!(
-            "compat/lists/{list}.txt has new lines: check their names, which stay, and commit it\n  {}",
+            "compat/lists/{list}.txt has new lines: review the names, which are permanent, and commit the file\n  {}",
             new.join("\n  ")
         );
     }
 }
 
-/// Returns the path of each value in a JSON text, such as `data.items[].id`.
+/// Returns the path of each value in a JSON document, such as `data.items[].id`.
 #[must_use]
 pub fn fields(value: &Value) -> Vec<String> {
     match value {

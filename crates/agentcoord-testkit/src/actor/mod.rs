@@ -1,4 +1,4 @@
-//! The actors of a test case, with short methods for their requests.
+//! The actors in a test case, with shorthand methods for their requests.
 
 mod outcomes;
 mod player;

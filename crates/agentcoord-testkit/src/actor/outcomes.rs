@@ -4,7 +4,7 @@ use agentcoord_core::ids::Ticket;
 use agentcoord_core::lock::{Acquire, Conflict, Grant};
 use agentcoord_core::task::{Claim, ClaimRef};
 
-/// Returns the lock of an acquire that must have succeeded.
+/// Returns the lock from an acquire that's expected to have succeeded.
 pub fn granted(outcome: Acquire) -> Grant {
     match outcome {
         Acquire::Granted(lock) => lock,
@@ -12,7 +12,7 @@ pub fn granted(outcome: Acquire) -> Grant {
     }
 }
 
-/// Returns the ticket of an acquire that must have queued.
+/// Returns the ticket from an acquire that's expected to have queued.
 pub fn queued(outcome: Acquire) -> Ticket {
     match outcome {
         Acquire::Queued { ticket, .. } => ticket,
@@ -20,7 +20,7 @@ pub fn queued(outcome: Acquire) -> Ticket {
     }
 }
 
-/// Returns the conflicts of an acquire that must have been refused.
+/// Returns the conflicts from an acquire that's expected to have been refused.
 pub fn contended(outcome: Acquire) -> Vec<Conflict> {
     match outcome {
         Acquire::Contended { conflicts } => conflicts,
@@ -28,7 +28,7 @@ pub fn contended(outcome: Acquire) -> Vec<Conflict> {
     }
 }
 
-/// Returns the reference of a claim that must have succeeded.
+/// Returns the reference from a claim that's expected to have succeeded.
 pub fn claimed(outcome: Claim) -> ClaimRef {
     match outcome {
         Claim::Claimed(claim) => claim,
@@ -36,15 +36,15 @@ pub fn claimed(outcome: Claim) -> ClaimRef {
     }
 }
 
-/// Returns the ticket of a claim that must wait.
+/// Returns the ticket from a claim that's expected to be waiting.
 pub fn waiting(outcome: Claim) -> Ticket {
     match outcome {
         Claim::Queued { ticket, .. } => ticket,
-        other => panic!("does not wait: {other:?}"),
+        other => panic!("not waiting: {other:?}"),
     }
 }
 
-/// Asserts that a result is an error of a certain shape.
+/// Asserts that a result is an error matching a pattern.
 #[macro_export]
 macro_rules! refused {
     ($result:expr, $shape:pat $(if $guard:expr)?) => {

@@ -1,4 +1,4 @@
-//! One client in a test case, with a short method for each request.
+//! A client in a test case, with a shorthand method for each request.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,7 +44,7 @@ impl Player {
         }
     }
 
-    /// Acts from now on as a registered session.
+    /// Makes this client act as a registered session from now on.
     pub fn become_session(&mut self, registered: &Registered) {
         self.actor = Actor::Session(registered.session.clone());
         self.name.clone_from(&registered.name);
@@ -57,13 +57,13 @@ impl Player {
         &self.name
     }
 
-    /// Returns the key of the agent.
+    /// Returns the agent's key.
     #[must_use]
     pub fn agent(&self) -> &str {
         &self.agent
     }
 
-    /// Returns the client id.
+    /// Returns the client ID.
     #[must_use]
     pub fn client(&self) -> &Id {
         &self.client
@@ -87,7 +87,7 @@ impl Player {
         }
     }
 
-    /// Returns the store of this client's connection.
+    /// Returns the `Store` for this client's connection.
     #[must_use]
     pub fn store(&self) -> &Store {
         &self.store
@@ -111,7 +111,7 @@ impl Player {
         }
     }
 
-    /// Sends an operation, for the first time or again.
+    /// Sends or resends an operation.
     pub async fn send<V: Verb>(&self, op: &Op<V>) -> Result<V::Reply> {
         self.store.run(op).await
     }
@@ -125,14 +125,14 @@ impl Player {
     pub async fn beat(&self) {
         self.ask(Heartbeat { progress: false })
             .await
-            .expect("a live session beats");
+            .expect("a live session can send a heartbeat");
     }
 
-    /// Ends the session. Returns how many items were settled.
+    /// Ends the session and returns how many items were cleaned up.
     pub async fn leave(&self) -> u64 {
         self.ask(Deregister { reason: None })
             .await
-            .expect("a live session ends")
+            .expect("a live session can be ended")
             .settled
     }
 
@@ -146,7 +146,7 @@ impl Player {
         .expect("the request is well-formed")
     }
 
-    /// Requests locks, and queues when paths are taken.
+    /// Requests locks, queueing if any path is taken.
     pub async fn lock(&self, paths: &[&str]) -> Acquire {
         self.ask(locking(paths)).await.expect("the request is well-formed")
     }
@@ -218,14 +218,14 @@ impl Player {
         self.ask(body).await.expect("a live session may claim")
     }
 
-    /// Claims a task, and waits when there is none.
+    /// Claims a task, waiting if none is available.
     pub async fn wait_claim(&self, tags: &[&str]) -> Claim {
         self.ask(ClaimTask::new(strings(tags)))
             .await
             .expect("a live session may claim")
     }
 
-    /// Claims a certain task.
+    /// Claims a specific task.
     pub async fn claim_id(&self, typed: &str) -> Result<Claim> {
         self.ask(ClaimTask {
             id: Some(typed.to_owned()),
@@ -283,7 +283,7 @@ impl Player {
         .await
     }
 
-    /// Redrives an ended task.
+    /// Retries a finished task.
     pub async fn redrive(&self, key: &str) -> Result<TaskChanged> {
         self.ask(RedriveTask { key: key.to_owned() }).await
     }
@@ -312,10 +312,10 @@ impl Player {
         self.ask(vote(approval, Verdict::Reject)).await
     }
 
-    /// Asks for the verdict on its own request.
+    /// Fetches the verdict on this client's own approval request.
     pub async fn consume(&self, approval: &str) -> Consumed {
         self.ask(verdict(approval, None))
             .await
-            .expect("the approval is its own")
+            .expect("this client requested the approval")
     }
 }

@@ -7,7 +7,7 @@ use agentcoord_core::limits;
 use agentcoord_core::lock::{AcquireLock, LockPath};
 use agentcoord_core::owner::Lane;
 
-/// Returns a registration with defaults for all but the name.
+/// Builds a registration with defaults for everything but the name.
 #[must_use]
 pub fn registration(name: &str) -> Register {
     Register {
@@ -41,7 +41,7 @@ pub fn vote(approval: &str, verdict: Verdict) -> CastVote {
     }
 }
 
-/// Returns the request for a verdict, with or without an idempotency key.
+/// Builds a request for a verdict, with or without an idempotency key.
 #[must_use]
 pub fn verdict(approval: &str, key: Option<&str>) -> ConsumeApproval {
     ConsumeApproval {
@@ -59,16 +59,16 @@ pub fn locking(paths: &[&str]) -> AcquireLock {
 /// Returns a named lane.
 #[must_use]
 pub fn lane(name: &str) -> Lane {
-    Lane::named(name).expect("a good name")
+    Lane::named(name).expect("a valid name")
 }
 
-/// Parses a path that can be locked.
+/// Parses a lockable path.
 #[must_use]
 pub fn lock_path(text: &str) -> LockPath {
-    LockPath::parse(text).expect("a path that can be locked")
+    LockPath::parse(text).expect("a valid lock path")
 }
 
-/// Parses an id.
+/// Parses an ID.
 #[must_use]
 pub fn id(typed: &str) -> IdPrefix {
     IdPrefix::parse("id", typed).expect("hex digits")

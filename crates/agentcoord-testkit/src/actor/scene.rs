@@ -1,4 +1,4 @@
-//! The scene of a test case: its store, its clock, and the actors that it connects.
+//! The scene for a test case: its backend, its clock, and the actors connected to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub struct Scene {
 }
 
 impl Scene {
-    /// Creates the scene of a harness.
+    /// Creates a scene from a harness.
     #[must_use]
     pub fn new(harness: impl Harness) -> Self {
         let store = Store::new(harness.engine());
@@ -34,7 +34,7 @@ impl Scene {
         }
     }
 
-    /// Returns a store without an actor, for reading.
+    /// Returns a `Store` with no actor, for reads.
     #[must_use]
     pub fn store(&self) -> &Store {
         &self.store
@@ -46,16 +46,16 @@ impl Scene {
         self.harness.clock()
     }
 
-    /// Advances the time.
+    /// Advances the clock.
     pub async fn pass(&self, ms: u64) {
         self.harness.advance(Duration::from_millis(ms)).await;
     }
 
-    /// Advances the time by that which sessions live without a heartbeat, while other processes use the store.
+    /// Advances the clock by a session's TTL, as if other processes were using the backend in the meantime.
     pub async fn outlive_sessions(&self) {
         for _ in 0..2 {
-            // In two parts: a session ends only after a step has found it silent, and half of its time to live has
-            // passed since.
+            // Advance in two stages, because a session only expires once a step has found it silent and another half of
+            // its TTL has passed.
             self.pass(limits::SESSION_TTL / 2).await;
             self.settle().await;
         }
@@ -115,7 +115,7 @@ impl Scene {
         self.events(after).await.into_iter().flat_map(|e| e.wakes).collect()
     }
 
-    /// Settles everything that is due.
+    /// Processes everything that's due.
     pub async fn settle(&self) {
         let system = self.system().await;
         for _ in 0..1_000 {
@@ -129,7 +129,7 @@ impl Scene {
                 return;
             }
         }
-        panic!("due items never came to an end");
+        panic!("the due items never ran out");
     }
 
     fn engine(&self) -> &Arc<dyn Engine> {
@@ -138,22 +138,22 @@ impl Scene {
 
     /// Returns a task by its key.
     pub async fn task(&self, key: &str) -> Task {
-        TaskQueue::find(&self.store, &id(key)).await.expect("the task is there")
+        TaskQueue::find(&self.store, &id(key)).await.expect("the task exists")
     }
 
     /// Returns a task with its details.
     pub async fn detail(&self, key: &str) -> TaskDetail {
-        TaskQueue::show(&self.store, &id(key)).await.expect("the task is there")
+        TaskQueue::show(&self.store, &id(key)).await.expect("the task exists")
     }
 
-    /// Returns the names of the holders of a path.
+    /// Returns the names of a path's holders.
     pub async fn holders(&self, path: &str) -> Vec<String> {
         let state = self
             .store
             .locks()
             .at(&lock_path(path))
             .await
-            .expect("a path can be looked at");
+            .expect("the path can be inspected");
         state
             .holders
             .into_iter()
@@ -162,18 +162,18 @@ impl Scene {
             .collect()
     }
 
-    /// Returns the names of the waiters for a path, oldest first.
+    /// Returns the names of a path's waiters, oldest first.
     pub async fn waiters(&self, path: &str) -> Vec<String> {
         let state = self
             .store
             .locks()
             .at(&lock_path(path))
             .await
-            .expect("a path can be looked at");
+            .expect("the path can be inspected");
         state.waiters.into_iter().map(|w| w.record.name).collect()
     }
 
-    /// Returns whether a token protects a path now.
+    /// Returns whether a token currently protects a path.
     pub async fn is_current(&self, path: &str, token: Token) -> bool {
         self.store
             .locks()

@@ -173,7 +173,7 @@ pub async fn a_child_session_ends_alone(scene: Scene) {
     refused!(ada.ask(orphan).await, Error::Stale { .. });
 }
 
-/// Checks that a session id can be used only once.
+/// Checks that a session ID can be used only once.
 pub async fn a_session_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = Register {
@@ -220,7 +220,7 @@ pub async fn nothing_offered_to_an_ended_session_is_lost(scene: Scene) {
     assert_eq!(scene.task(&task).await.crashes, 0);
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written.
+/// Checks that invalid input is refused before anything is written, with an error that names the field.
 pub async fn bad_registrations_write_nothing(scene: Scene) {
     let system = scene.system().await;
     let good = registration("ada");

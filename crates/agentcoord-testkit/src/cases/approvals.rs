@@ -495,7 +495,7 @@ pub async fn a_requester_is_shown_as_waiting(scene: Scene) {
     assert_eq!(waits().await, None);
 }
 
-/// Checks that an approval id can be used only once.
+/// Checks that an approval ID can be used only once.
 pub async fn an_approval_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = deployment();
@@ -507,7 +507,7 @@ pub async fn an_approval_id_is_used_once(scene: Scene) {
     refused!(ada.ask(again.seal()).await, Error::Refused { policy: "id_taken", .. });
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written.
+/// Checks that invalid input is refused before anything is written, with an error that names the field.
 pub async fn bad_approval_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;

@@ -428,7 +428,7 @@ pub async fn a_search_goes_on_inside_a_long_thread(scene: Scene) {
     assert_eq!((second.items.len(), second.cursor), (1, None));
 }
 
-/// Checks that a thread id can be used only once.
+/// Checks that a thread ID can be used only once.
 pub async fn a_thread_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("first", None);
@@ -440,7 +440,7 @@ pub async fn a_thread_id_is_used_once(scene: Scene) {
     refused!(ada.ask(again).await, Error::Refused { policy: "id_taken", .. });
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written.
+/// Checks that invalid input is refused before anything is written, with an error that names the field.
 pub async fn bad_posts_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;

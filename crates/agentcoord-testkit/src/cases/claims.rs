@@ -37,7 +37,7 @@ pub async fn claim_is_exclusive(scene: Scene) {
     assert_eq!(all.len(), 40, "no task was claimed twice");
 }
 
-/// Checks that when several agents claim the same task at once, one succeeds and the rest are told who owns it.
+/// Checks that when several agents claim the same task at once, one succeeds and the rest get the owner's name.
 pub async fn one_of_many_claims_of_one_task_succeeds(scene: Scene) {
     let key = scene.human("grace").await.create_titled("wanted").await;
     let mut running = Vec::new();

@@ -261,7 +261,10 @@ pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
     let released = scene.store().now().await.expect("readable").0.pending;
-    assert!((1..300).contains(&released), "{released} were unblocked in the same step");
+    assert!(
+        (1..300).contains(&released),
+        "{released} were unblocked in the same step"
+    );
     scene.settle().await;
     assert_bounded(&scene, before).await;
     let counts = scene.store().now().await.expect("readable").0;

@@ -257,7 +257,8 @@ pub async fn a_withdrawn_confirm_gives_its_task_back(scene: Scene) {
     assert_eq!(bob.claim().await.key, key);
 }
 
-/// Checks that only one of two sessions configured with the same name can claim a task. The other is told who owns it.
+/// Checks that only one of two sessions configured with the same name can claim a task. The other gets the owner's
+/// name.
 pub async fn two_sessions_of_one_name_never_both_win(scene: Scene) {
     let twins = [scene.agent("twin").await, scene.agent("twin").await];
     let key = scene.human("grace").await.create_titled("wanted").await;

@@ -46,7 +46,7 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
         .await
         .ask(evicting_all(ada.agent()))
         .await
-        .expect("a person may");
+        .expect("people are allowed to do this");
     assert_eq!(
         (evicted.agent.as_str(), evicted.sessions, evicted.settled),
         (ada.agent(), 2, 3)
@@ -77,7 +77,7 @@ pub async fn evicting_a_session_leaves_its_agents_others(scene: Scene) {
         .await
         .ask(evicting(child.session()))
         .await
-        .expect("the system may");
+        .expect("the system is allowed to do this");
     assert_eq!(scene.holders("a").await, ["ada"]);
     assert!(scene.holders("b").await.is_empty());
     ada.beat().await;
@@ -94,8 +94,14 @@ pub async fn the_end_of_a_session_is_told_to_its_client(scene: Scene) {
     let eve = scene.agent_as(shell).await;
     let topic = |player: &crate::actor::Player| format!("{}-{}", player.client(), player.session());
     let (system, before) = (scene.system().await, scene.csn().await);
-    system.ask(evicting(ada.session())).await.expect("the system may");
-    system.ask(evicting(eve.session())).await.expect("the system may");
+    system
+        .ask(evicting(ada.session()))
+        .await
+        .expect("the system is allowed to do this");
+    system
+        .ask(evicting(eve.session()))
+        .await
+        .expect("the system is allowed to do this");
     assert_eq!(scene.wakes(before).await, [topic(&ada)]);
     let before = scene.csn().await;
     scene.outlive_sessions().await;
@@ -131,11 +137,14 @@ pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
         .await
         .ask(evicting(ada.session()))
         .await
-        .expect("a person may");
+        .expect("people are allowed to do this");
     let system = scene.system().await;
     refused!(system.ask(evicting(ada.session())).await, Error::WrongState { actual, .. } if actual == "gone");
     refused!(system.ask(evicting_all(ada.agent())).await, Error::WrongState { actual, .. } if actual == "gone");
-    system.ask(evicting(bob.session())).await.expect("the system may");
+    system
+        .ask(evicting(bob.session()))
+        .await
+        .expect("the system is allowed to do this");
     let reason = async |name: &str| {
         scene
             .store()
@@ -175,7 +184,7 @@ pub async fn an_eviction_of_many_sessions_is_bounded(scene: Scene) {
         .await
         .ask(evicting_all(ada.agent()))
         .await
-        .expect("a person may");
+        .expect("people are allowed to do this");
     assert_eq!(evicted.sessions, 5);
     assert!(evicted.settled < 2 * limits::WORK_PER_STEP as u64, "{evicted:?}");
     for (token, path) in held {

@@ -36,14 +36,14 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
     .token;
     ada.ask_under(held, CreateTasks::new(vec![NewTask::titled("under the lock")]))
         .await
-        .expect("it is held");
+        .expect("the lock is held");
     let claim = ada.claim().await;
     let thread = ada
         .ask_under(held, OpenThread::new("news", None))
         .await
-        .expect("it is held")
+        .expect("the lock is held")
         .thread;
-    ada.ask_under(held, entry()).await.expect("it is held");
+    ada.ask_under(held, entry()).await.expect("the lock is held");
     scene.pass(1_000).await;
     bob.hold(&["a"]).await;
     let before = scene.csn().await;
@@ -85,7 +85,7 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
         reason: String::new(),
         audit: "{}".to_owned(),
     };
-    eve.ask(revoke).await.expect("a person may");
+    eve.ask(revoke).await.expect("people are allowed to do this");
     stale(&ada, revoked).await;
     let left = ada.hold(&["a"]).await.token;
     let ticket = queued(bob.lock(&["a"]).await);
@@ -93,7 +93,7 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
     stale(&bob, left).await;
     stale(&bob, Token(left.0 + 1)).await;
     let mine = granted(bob.confirm_lock(&ticket).await).token;
-    bob.ask_under(mine, entry()).await.expect("it is held");
+    bob.ask_under(mine, entry()).await.expect("the lock is held");
     scene.outlive_sessions().await;
     stale(&eve, mine).await;
 }
@@ -109,7 +109,7 @@ pub async fn a_fence_is_the_lock_of_any_session(scene: Scene) {
         })
         .await;
     let held = child.hold(&["a"]).await.token;
-    ada.ask_under(held, entry()).await.expect("it is held");
+    ada.ask_under(held, entry()).await.expect("the lock is held");
     child.leave().await;
     stale(&ada, held).await;
 }
@@ -120,7 +120,7 @@ pub async fn a_repeat_is_answered_after_its_lock(scene: Scene) {
     let held = ada.hold(&["a"]).await.token;
     let mut op = ada.op(entry());
     op.fence = Some(held);
-    let first = ada.send(&op).await.expect("it is held");
+    let first = ada.send(&op).await.expect("the lock is held");
     ada.release(held).await.expect("held");
     assert_eq!(ada.send(&op).await.expect("answered before"), first);
 }

@@ -174,8 +174,8 @@ pub async fn an_unknown_addressee_is_refused_and_nothing_is_written(scene: Scene
     assert_eq!(scene.csn().await, before);
 }
 
-/// Checks that a message to an agent that has left is kept, and that the sender is told. The next agent with that name
-/// receives it.
+/// Checks that a message to an agent that has left is kept, and that the sender is warned. The next agent with that
+/// name receives it.
 pub async fn a_message_to_an_absent_agent_is_reported_and_kept(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     bob.leave().await;

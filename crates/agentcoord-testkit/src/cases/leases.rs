@@ -71,7 +71,7 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
             reason,
             audit,
         };
-        eve.ask(evict).await.expect("a person may");
+        eve.ask(evict).await.expect("people are allowed to do this");
     }
     let detail = scene.detail(&key).await;
     assert_eq!(

@@ -8,7 +8,8 @@ use agentcoord_core::{Error, limits};
 use crate::actor::{Scene, granted, lock_path, locking, queued};
 use crate::refused;
 
-/// Checks that only the session holding a lock can renew it. Anyone else is told who holds it, and nothing is written.
+/// Checks that only the session holding a lock can renew it. Anyone else gets the holder's name, and nothing is
+/// written.
 pub async fn renew_checks_the_owner(scene: Scene) {
     let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
     let held = granted(
@@ -49,7 +50,8 @@ pub async fn release_never_frees_anothers_lock(scene: Scene) {
     assert_eq!(scene.holders("a").await, ["ada"]);
 }
 
-/// Checks that AgentCoord itself can release an agent's automatic lock, but not an explicit one, and that nobody else can.
+/// Checks that AgentCoord itself can release an agent's automatic lock but not an explicit one, and that nobody else
+/// can.
 pub async fn the_system_releases_only_automatic_locks(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;

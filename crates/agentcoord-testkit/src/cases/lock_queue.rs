@@ -190,7 +190,10 @@ pub async fn a_wait_that_times_out_delays_no_other_request(scene: Scene) {
     scene.pass(2_000).await;
     let before = scene.csn().await;
     scene.settle().await;
-    assert!(scene.wakes(before).await.contains(&short.to_string()), "the waiter is woken");
+    assert!(
+        scene.wakes(before).await.contains(&short.to_string()),
+        "the waiter is woken"
+    );
     assert!(matches!(bob.confirm_lock(&short).await, Acquire::Lapsed { .. }));
     granted(eve.confirm_lock(&behind).await);
     ada.release(held.number).await.expect("held");

@@ -266,7 +266,7 @@ pub async fn listings_show_holders_and_waiters(scene: Scene) {
     );
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written.
+/// Checks that invalid input is refused before anything is written, with an error that names the field.
 pub async fn bad_lock_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;

@@ -334,7 +334,7 @@ pub async fn a_revoked_lock_passes_on(scene: Scene) {
     let held = ada.hold(&["a"]).await;
     let ticket = queued(bob.lock(&["a"]).await);
     let before = scene.csn().await;
-    let revoked = eve.ask(revoking("a")).await.expect("a person may");
+    let revoked = eve.ask(revoking("a")).await.expect("people are allowed to do this");
     assert_eq!(revoked.grants.len(), 1);
     assert_eq!(
         (revoked.grants[0].token, revoked.grants[0].name.as_str()),
@@ -372,7 +372,7 @@ pub async fn a_shell_agent_finds_what_it_has_lost(scene: Scene) {
     ada.hold(&["a", "b"]).await;
     bob.hold(&["c"]).await;
     for path in ["a", "c"] {
-        eve.ask(revoking(path)).await.expect("a person may");
+        eve.ask(revoking(path)).await.expect("people are allowed to do this");
     }
     let body = AcquireLock {
         ttl: Some(1_000),
@@ -401,7 +401,7 @@ pub async fn a_shell_agent_finds_what_it_has_lost(scene: Scene) {
 pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.human("eve").await);
     let held = ada.hold(&["a", "b"]).await;
-    let revoked = eve.ask(revoking("a")).await.expect("a person may");
+    let revoked = eve.ask(revoking("a")).await.expect("people are allowed to do this");
     assert_eq!(revoked.grants[0].paths, [lock_path("a")]);
     assert!(!scene.is_current("a", held.token).await && scene.is_current("b", held.token).await);
     assert_eq!(ada.release(held.number).await.expect("held").paths, [lock_path("b")]);
@@ -424,7 +424,7 @@ pub async fn a_path_is_revoked_from_all_that_share_it(scene: Scene) {
         held.push(granted(ada.ask(body).await.expect("shared")));
     }
     let before = scene.csn().await;
-    eve.ask(revoking("a")).await.expect("a person may");
+    eve.ask(revoking("a")).await.expect("people are allowed to do this");
     let later = granted(share(&bob, &["a"]).await);
     scene.settle().await;
     assert_eq!(scene.holders("a").await, ["bob"]);
@@ -466,7 +466,7 @@ pub async fn an_offered_lock_is_revoked(scene: Scene) {
     let held = ada.hold(&["a"]).await;
     let ticket = queued(bob.lock(&["a"]).await);
     ada.release(held.number).await.expect("held");
-    eve.ask(revoking("a")).await.expect("a person may");
+    eve.ask(revoking("a")).await.expect("people are allowed to do this");
     assert!(matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }));
     ada.hold(&["a"]).await;
 }

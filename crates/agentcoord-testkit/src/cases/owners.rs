@@ -266,7 +266,7 @@ pub async fn an_agent_below_another_ends_with_it(scene: Scene) {
             .await
             .ask(eviction)
             .await
-            .expect("a person may")
+            .expect("people are allowed to do this")
             .sessions,
         3
     );

@@ -35,7 +35,11 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
     );
     refused!(grace.ask(give(Some(ada.session()))).await, Error::Held { .. });
     assert_eq!(
-        grace.ask(give(Some(bob.session()))).await.expect("a person may").status,
+        grace
+            .ask(give(Some(bob.session())))
+            .await
+            .expect("people are allowed to do this")
+            .status,
         TaskStatus::Claimed
     );
     let task = scene.task(&key).await;
@@ -52,7 +56,11 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
         [format!("human:grace has given you the task {key}: wanted")]
     );
     assert_eq!(
-        grace.ask(give(None)).await.expect("a person may").status,
+        grace
+            .ask(give(None))
+            .await
+            .expect("people are allowed to do this")
+            .status,
         TaskStatus::Pending
     );
     assert_eq!(scene.task(&key).await.attempt, 0);
@@ -62,7 +70,7 @@ pub async fn a_person_gives_a_task_to_another_agent_or_back(scene: Scene) {
         .expect("a pending task can also be assigned");
     // A task that returns to the queue goes to a waiting agent.
     let ticket = waiting(bob.wait_claim(&[]).await);
-    grace.ask(give(None)).await.expect("a person may");
+    grace.ask(give(None)).await.expect("people are allowed to do this");
     assert_eq!(claimed(bob.confirm_task(&ticket).await).key, key);
     bob.leave().await;
     refused!(grace.ask(give(Some(bob.session()))).await, Error::Stale { .. });
@@ -96,7 +104,12 @@ pub async fn an_agent_that_a_person_leaves_alone_is_not_stuck(scene: Scene) {
             ..
         }
     );
-    scene.human("grace").await.ask(leave()).await.expect("a person may");
+    scene
+        .human("grace")
+        .await
+        .ask(leave())
+        .await
+        .expect("people are allowed to do this");
     assert_eq!(pass().await, AgentState::Busy);
     assert_eq!(pass().await, AgentState::Stuck);
     ada.leave().await;
@@ -111,7 +124,7 @@ pub async fn a_leave_lasts_whatever_the_agent_does(scene: Scene) {
         time,
     };
     let busy_for = async || scene.store().agents().find("ada").await.expect("there").busy_for;
-    grace.ask(leave(600_000)).await.expect("a person may");
+    grace.ask(leave(600_000)).await.expect("people are allowed to do this");
 
     for (declared, expected) in [(1_000, 600_000), (900_000, 900_000), (0, 600_000)] {
         let update = UpdateAgent {
@@ -127,7 +140,7 @@ pub async fn a_leave_lasts_whatever_the_agent_does(scene: Scene) {
     let listed = scene.store().agents().list(false).await.expect("readable");
     assert_eq!(listed[0].busy_for, Some(600_000));
 
-    grace.ask(leave(1_000)).await.expect("a person may");
+    grace.ask(leave(1_000)).await.expect("people are allowed to do this");
     scene.pass(1_000).await;
     assert_eq!(busy_for().await, None);
 }

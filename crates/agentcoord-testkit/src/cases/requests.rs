@@ -307,7 +307,10 @@ pub async fn a_voided_request_never_happens(scene: Scene) {
         system.ask(void(&done)).await.expect("accepted").settled,
         "it already took effect"
     );
-    assert!(!system.ask(void(&late)).await.expect("accepted").settled, "it never took effect");
+    assert!(
+        !system.ask(void(&late)).await.expect("accepted").settled,
+        "it never took effect"
+    );
     let csn = scene.csn().await;
     assert!(
         matches!(ada.send(&late).await, Err(Error::TooOld { .. })),
@@ -339,7 +342,7 @@ pub async fn late_copy_of_a_request_refused_again_does_nothing(scene: Scene) {
     let csn = scene.csn().await;
     assert!(matches!(ada.send(&first).await, Err(Error::NotFound { .. })));
     assert_eq!(
-        scene.store().engine().step(again).await.expect("the same answer"),
+        scene.store().engine().step(again).await.expect("the same response"),
         heard
     );
     assert_eq!(scene.csn().await, csn, "the refusal was remembered once");

@@ -227,7 +227,10 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
         second.beat().await;
     }
     let again = second.claim().await;
-    assert_eq!(again.key, key, "the orphaned claim expires regardless of the second worker");
+    assert_eq!(
+        again.key, key,
+        "the orphaned claim expires regardless of the second worker"
+    );
     refused!(first.complete(&claim).await, Error::Stale { .. });
     second.complete(&again).await.expect("claimed");
 }

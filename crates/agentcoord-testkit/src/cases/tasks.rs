@@ -112,7 +112,7 @@ pub async fn a_task_is_named_by_any_longer_form_of_its_id(scene: Scene) {
     );
 }
 
-/// Checks that a task id can be used only once. A second create with it is refused and writes nothing.
+/// Checks that a task ID can be used only once. A second create with it is refused and writes nothing.
 pub async fn a_task_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let task = NewTask {
@@ -263,7 +263,7 @@ pub async fn counters_follow_the_tasks(scene: Scene) {
     );
 }
 
-/// Checks that invalid input is refused with the name of the field before anything is written.
+/// Checks that invalid input is refused before anything is written, with an error that names the field.
 pub async fn bad_task_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;

@@ -51,7 +51,7 @@ pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
 }
 
 /// Checks that a claim records a pass against the first task it skips, and that this task is taken after
-/// [`limits::PASSES`] passes. The count resets once the task is claimed.
+/// [`limits::PASSES`] passes. The count doesn't outlive the task's claim.
 pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
     let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
     eve.hold(&["a"]).await;

@@ -68,7 +68,7 @@ pub async fn a_turn_ends_and_claims_tasks_in_one_step(scene: Scene) {
     let come_along = |claim: &ClaimRef| claim.claimed_task.as_ref().map(|claimed| claimed.task.title.clone());
     let titles: Vec<Option<String>> = turned.claims.iter().map(come_along).collect();
     assert_eq!(titles, [Some("third".to_owned()), Some("fourth".to_owned())]);
-    assert_eq!(ada.send(&op).await.expect("the first answer"), turned);
+    assert_eq!(ada.send(&op).await.expect("the original response"), turned);
     for claim in &turned.claims {
         ada.complete(claim).await.expect("claimed");
     }

@@ -1,4 +1,4 @@
-//! Comparison of everything that two engines store.
+//! Compares everything that two backends store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -23,7 +23,7 @@ const PAGE: usize = 500;
 pub(super) struct Comparison {
     pub(super) oracle: MemoryEngine,
     pub(super) engine: Arc<dyn Engine>,
-    /// The keys of all records that ever existed, to find those that should have been removed.
+    /// The keys of every record that has ever existed, used to find records that should have been removed.
     keys: BTreeSet<(Table, String)>,
     /// The names of all blobs in any call, including refused ones.
     blobs: BTreeSet<String>,
@@ -41,7 +41,7 @@ impl Comparison {
         }
     }
 
-    /// Records the keys of what a call may leave behind.
+    /// Records the keys of anything a call might leave behind.
     pub(super) fn know(&mut self, call: &Call) {
         self.blobs.extend(call.blobs.iter().map(|b| b.name.clone()));
         if let agentcoord_core::op::Actor::Session(id) = &call.actor {
@@ -79,7 +79,9 @@ impl Comparison {
         if expected.entries != entries {
             let missing: Vec<_> = expected.entries.difference(&entries).take(5).collect();
             let extra: Vec<_> = entries.difference(&expected.entries).take(5).collect();
-            return Err(format!("index entries differ; missing {missing:?}, too many {extra:?}"));
+            return Err(format!(
+                "index entries differ; missing {missing:?}, unexpected {extra:?}"
+            ));
         }
         self.keys.extend(expected.records.keys().cloned());
         self.keys.extend(entries.iter().filter_map(named));
@@ -110,13 +112,13 @@ impl Comparison {
         self.blobs().await
     }
 
-    /// Checks that the index and the counters are what the records imply.
+    /// Checks that the index and counters are consistent with the records.
     async fn derived(&self, derived: &Derived, entries: &BTreeSet<Entry>) -> std::result::Result<(), String> {
         if derived.entries != *entries {
             let missing: Vec<_> = derived.entries.difference(entries).take(5).collect();
             let extra: Vec<_> = entries.difference(&derived.entries).take(5).collect();
             return Err(format!(
-                "the index is not what the records imply; missing {missing:?}, too many {extra:?}"
+                "the index does not match the records; missing {missing:?}, unexpected {extra:?}"
             ));
         }
         let (state, _) = told(self.engine.state().await)?;
@@ -176,7 +178,7 @@ impl Comparison {
     }
 }
 
-/// An event in readable form, independent of the order of the fields in its records.
+/// An event in readable form, regardless of the field order in its records.
 #[derive(Debug, PartialEq)]
 struct Told {
     csn: Csn,
@@ -257,15 +259,15 @@ fn unmatched(records: &BTreeMap<(Table, String), Vec<u8>>) -> std::result::Resul
         };
         if let Some((ticket, _)) = waiting.iter().find(|(_, w)| is_ready && w.is_in_line() && matches(w)) {
             return Err(format!(
-                "claim {ticket} waits, and task {key} is pending, which it would match"
+                "claim {ticket} is waiting even though it matches pending task {key}"
             ));
         }
     }
     Ok(())
 }
 
-/// Returns the keys just after the last message of each thread, the last audit entry and the last seal, where no record
-/// may exist.
+/// Returns the keys just past each thread's last message, the last audit entry and the last seal. No record should
+/// exist at any of them.
 fn beyond(state: &State, records: &BTreeMap<(Table, String), Vec<u8>>) -> Vec<(Table, String)> {
     let mut keys = vec![(Table::Audit, (state.audit + 1).to_string())];
     keys.push((Table::Seal, (state.sealed / SEAL_RUN + 2).to_string()));
@@ -286,6 +288,6 @@ fn same<T: PartialEq + Debug>(what: &str, expected: &T, actual: &T) -> std::resu
         return Ok(());
     }
     Err(format!(
-        "{what}: the machine has\n    {expected:?}\nthe engine\n    {actual:?}"
+        "{what}: the state machine has\n    {expected:?}\nbut the backend has\n    {actual:?}"
     ))
 }

@@ -18,7 +18,7 @@ impl Generator {
         self.ask(actor, body)
     }
 
-    /// Returns a prune by age or by number, mostly by AgentCoord itself.
+    /// Returns a prune by age or by count, usually sent by AgentCoord itself.
     pub(super) fn prune(&mut self) -> Asked {
         let actor = if self.random.one_in(8) {
             self.actor()

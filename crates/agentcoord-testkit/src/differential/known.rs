@@ -1,4 +1,4 @@
-//! What the generator remembers of earlier answers, so that later operations refer to existing records.
+//! What the generator remembers from earlier responses, so that later operations can refer to existing records.
 
 use agentcoord_core::agent::{Beat, Deregistered, Evicted, Registered, Ticked};
 use agentcoord_core::approval::{ApprovalRef, Consumed, RequestApproval};
@@ -34,12 +34,12 @@ impl<T: Clone> Recent<T> {
         self.0.push(item);
     }
 
-    /// Returns a random item, more likely a newer one.
+    /// Returns a random item, biased toward newer ones.
     pub(super) fn pick(&self, random: &mut Random) -> Option<T> {
         if self.0.is_empty() {
             return None;
         }
-        // The higher one of two random positions favours newer items.
+        // Taking the higher of two random positions favors newer items.
         let at = random.below(self.0.len()).max(random.below(self.0.len()));
         Some(self.0[at].clone())
     }
@@ -64,7 +64,7 @@ pub(super) struct Client {
     pub(super) next: u64,
 }
 
-/// A claim that was answered.
+/// A claim that got a response.
 #[derive(Clone, Debug)]
 pub(super) struct Claimed {
     pub(super) key: String,
@@ -91,7 +91,7 @@ pub(super) struct Known {
     pub(super) tasks: Recent<String>,
     /// Tasks with many dependents.
     pub(super) hubs: Recent<String>,
-    /// Complete ids of tasks, for ids longer than the key and for results.
+    /// Full task IDs, used for results and for IDs longer than the key.
     pub(super) task_ids: Recent<Id>,
     pub(super) claims: Recent<Claimed>,
     pub(super) threads: Recent<String>,
@@ -102,7 +102,7 @@ pub(super) struct Known {
     pub(super) sealed: u64,
 }
 
-/// A reply from which the generator learns.
+/// A reply that the generator learns from.
 pub(super) trait Teach {
     fn teach(self, call: &Call, known: &mut Known);
 }

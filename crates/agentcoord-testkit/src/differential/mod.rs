@@ -1,8 +1,9 @@
-//! The differential test: one seeded random sequence of operations on the engine in memory and on another engine.
+//! The differential test, which runs the same seeded random sequence of operations against the in-memory backend and
+//! another backend.
 //!
-//! After each operation it compares the answers, the shared state and the event. At intervals and at the end it
-//! compares every record, index entry and blob, and checks that derived data match the records. This makes it safe to
-//! have two implementations of the rules.
+//! After each operation, it compares the responses, the shared state and the event. Periodically, and again at the end,
+//! it compares every record, index entry and blob, and checks that derived data matches the records. This is what makes
+//! it safe to have two implementations of the rules.
 
 mod compare;
 mod history;
@@ -26,31 +27,31 @@ use crate::size;
 use compare::Comparison;
 use operations::{Asked, Generator, Next};
 
-/// How many operations are between two complete comparisons.
+/// The number of operations between full comparisons.
 const WHOLE: usize = 2_500;
-/// How many of the last steps a difference lists.
+/// The number of recent steps to include when reporting a difference.
 const TOLD: usize = 25;
 
-/// The environment variable with the number of operations for the test of an engine, in sequences of at most
-/// [`SEQUENCE`].
+/// The environment variable that sets how many operations to run against a backend. They're split into sequences of at
+/// most [`SEQUENCE`].
 pub const OPERATIONS: &str = "AGENTCOORD_DIFFERENTIAL_OPERATIONS";
-/// The environment variable with the seed of the first sequence.
+/// The environment variable that sets the first sequence's seed.
 pub const SEED: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
-/// The maximum number of operations in a sequence. A complete comparison takes longer the more records there are.
+/// The maximum number of operations in a sequence, since full comparisons get slower as records accumulate.
 pub const SEQUENCE: usize = 20_000;
 
-/// Returns the sequences for the test of an engine, as seed and number of operations: one from `seed`, whose length
-/// depends on the [`size`] of the tests, or what [`OPERATIONS`] and [`SEED`] define.
+/// Returns the sequences to run against a backend, as pairs of seed and operation count. By default there's one, which
+/// starts from `seed` and whose length depends on the test [`size`]. [`OPERATIONS`] and [`SEED`] override this.
 ///
 /// # Panics
-/// When either of them is not a number.
+/// If either variable isn't a number.
 #[must_use]
 pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
     let named = |name: &str| {
         let text = std::env::var(name).ok()?;
         Some(
             text.parse::<u64>()
-                .unwrap_or_else(|_| panic!("{name} is no number: {text}")),
+                .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
         )
     };
     let operations = named(OPERATIONS).map_or(size::pick(1_500, SEQUENCE), |n| {
@@ -64,14 +65,14 @@ pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
         .collect()
 }
 
-/// Counts of a run without a difference.
+/// Statistics from a run that found no difference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// Operations sent to both engines.
+    /// Operations sent to both backends.
     pub operations: usize,
-    /// Answers that were not refusals. A low share means that the sequence tested little.
+    /// Responses that weren't refusals. A low proportion means the sequence didn't test much.
     pub done: usize,
-    /// The number of these answers for each verb.
+    /// The number of these responses for each verb.
     pub verbs: BTreeMap<&'static str, usize>,
     /// The last commit sequence number.
     pub csn: u64,
@@ -79,12 +80,12 @@ pub struct Report {
     pub records: usize,
 }
 
-/// The first difference between the two engines.
+/// The first difference between the two backends.
 #[derive(Clone, Debug)]
 pub struct Difference {
-    /// The seed. A run with this seed and `operation` operations shows the difference again.
+    /// The seed. Running `operation` operations with this seed reproduces the difference.
     pub seed: u64,
-    /// The number of the operation, from 1.
+    /// The operation's number, starting at 1.
     pub operation: usize,
     /// The difference.
     pub what: String,
@@ -100,12 +101,12 @@ impl fmt::Display for Difference {
     }
 }
 
-/// Runs a sequence on `engine`, which must be empty and read `clock`, and on the engine in memory.
+/// Runs a sequence against both the in-memory backend and `engine`, which must be empty and use `clock`.
 ///
-/// `moved` is called after each change of the clock. It sets the wall clock of a store that has its own.
+/// `moved` is called whenever the clock changes, to update a backend that has its own wall clock.
 ///
 /// # Errors
-/// The first difference.
+/// Returns the first difference found.
 pub async fn run<F, Moved>(
     engine: Arc<dyn Engine>,
     clock: Arc<ManualClock>,
@@ -181,7 +182,7 @@ where
     })
 }
 
-/// Sends one operation to both engines and compares the answers. Returns whether it was not refused.
+/// Sends one operation to both backends and compares the responses. Returns whether it was accepted.
 async fn ask_both(comparison: &Comparison, asked: Asked, generator: &mut Generator) -> Result<bool, String> {
     let expected = comparison.oracle.step(asked.call.clone()).await;
     let actual = comparison.engine.step(asked.call.clone()).await;
@@ -190,12 +191,12 @@ async fn ask_both(comparison: &Comparison, asked: Asked, generator: &mut Generat
         Err(e) => failure(e),
     };
     let expected_told = told(&expected);
-    // Answers with different bytes can have the same content.
+    // Responses with different bytes can have the same content.
     if !matches!((&expected, &actual), (Ok(expected), Ok(actual)) if expected == actual) {
         let actual_told = told(&actual);
         if expected_told != actual_told {
             return Err(format!(
-                "the machine answers\n    {expected_told}\nthe engine\n    {actual_told}"
+                "the state machine responded\n    {expected_told}\nbut the backend responded\n    {actual_told}"
             ));
         }
     }
@@ -204,7 +205,7 @@ async fn ask_both(comparison: &Comparison, asked: Asked, generator: &mut Generat
     Ok(is_outcome)
 }
 
-/// Formats a failure. The cause of a permanent failure is omitted, because it depends on the engine.
+/// Formats a failure. The cause of a permanent failure is omitted because it varies by backend.
 fn failure(error: &Error) -> String {
     match error.disposition() {
         Disposition::Permanent => "a permanent failure".to_owned(),

@@ -1,4 +1,4 @@
-//! The generator of random operations, mostly sensible ones.
+//! Generates random operations, most of them sensible.
 
 mod agents;
 mod approvals;
@@ -36,13 +36,13 @@ pub(super) const TAGS: [&str; 5] = ["backend", "back", "frontend", "docs", "Ã¼nÃ
 pub(super) const CAPABILITIES: [&str; 4] = ["rust", "python", "gpu", "c++"];
 const PEOPLE: [&str; 4] = ["eve", "mallory", "trent", "ada"];
 
-/// An encoded operation that knows how to read its answer.
+/// An encoded operation that knows how to decode its response.
 #[derive(Clone)]
 pub(super) struct Asked {
     pub(super) call: Call,
     /// Formats the body.
     pub(super) words: fn(&Call) -> String,
-    /// Formats an answer, whatever the order of its fields.
+    /// Formats a response, regardless of its field order.
     pub(super) read: fn(&[u8]) -> String,
     pub(super) learn: fn(&[u8], &Call, &mut Known),
 }
@@ -69,18 +69,18 @@ fn read<V: Verb<Reply: Debug>>(bytes: &[u8]) -> String {
     match Answer::<V::Reply>::read(bytes, V::NAME) {
         Ok((answer, [])) => format!("{answer:?}"),
         Ok((answer, more)) => format!("{answer:?} along with {:?}", ClaimedTask::read(more)),
-        Err(e) => format!("an answer that cannot be read ({e:?}): {}", bytes.escape_ascii()),
+        Err(e) => format!("unreadable response ({e:?}): {}", bytes.escape_ascii()),
     }
 }
 
 fn words<V: Verb + Debug>(call: &Call) -> String {
     match decode::<V>(&call.body, V::NAME) {
         Ok(body) => format!("{body:?}"),
-        Err(e) => format!("a body that cannot be read ({e:?})"),
+        Err(e) => format!("unreadable body ({e:?})"),
     }
 }
 
-/// The next event of a run.
+/// The next event in a run.
 #[derive(Clone, Debug)]
 pub(super) enum Next {
     /// An operation.
@@ -89,7 +89,7 @@ pub(super) enum Next {
     Advance(u64),
     /// The wall clock is shifted by this many milliseconds.
     SetWall(i64),
-    /// The callers continue in another boot, at this time of its clock.
+    /// The callers reboot, and the new boot clock starts at this time.
     Reboot(String, u64),
 }
 
@@ -99,7 +99,7 @@ pub(super) struct Generator {
     epoch: Epoch,
     clients: Vec<Client>,
     asked: Vec<Asked>,
-    /// The time of the wall clock.
+    /// The wall-clock time.
     pub(super) wall: u64,
 }
 
@@ -122,7 +122,7 @@ impl Generator {
         }
     }
 
-    /// Returns the next event, at the time `wall` of the wall clock.
+    /// Returns the next event, given the wall-clock time `wall`.
     pub(super) fn next(&mut self, wall: u64) -> Next {
         self.wall = wall;
         match self.random.below(1_000) {
@@ -147,7 +147,7 @@ impl Generator {
         }
     }
 
-    /// Records a request and learns from its answer.
+    /// Records a request and learns from its response.
     pub(super) fn answered(&mut self, asked: Asked, answer: &[u8]) {
         (asked.learn)(answer, &asked.call, &mut self.known);
         if self.asked.len() == 400 {
@@ -156,9 +156,10 @@ impl Generator {
         self.asked.push(asked);
     }
 
-    /// Returns an earlier request: the same one, its number with another body, or a number far below the window.
+    /// Returns a variation on an earlier request: an exact repeat, the same number with a different body, or a number
+    /// far behind the window.
     fn again(&mut self) -> Option<Asked> {
-        // Mostly one of the last requests, as after a lost answer.
+        // Usually pick a recent request, as a client would after losing a response.
         let recent = if self.random.one_in(4) {
             0
         } else {
@@ -194,7 +195,7 @@ impl Generator {
                 next: 1,
             };
         }
-        // A jump takes earlier requests out of the window in which the store keeps their answers.
+        // A jump pushes earlier requests out of the window in which the backend keeps their responses.
         let step = if self.random.one_in(300) { REPLAY_WINDOW - 3 } else { 1 };
         let client = &mut self.clients[at];
         let number = client.next;
@@ -223,7 +224,7 @@ impl Generator {
             fence,
             body,
         };
-        let mut call = Call::encode(&op).expect("the generator makes requests that pass the client's checks");
+        let mut call = Call::encode(&op).expect("generated requests pass client-side validation");
         call.again = self.random.one_in(20);
         Asked {
             call,
@@ -251,7 +252,7 @@ impl Generator {
         Actor::Session(session.unwrap_or_else(|| self.random.id()))
     }
 
-    /// Returns mostly the owner of a record, sometimes another actor.
+    /// Usually returns the record's owner, and occasionally another actor.
     pub(super) fn owner(&mut self, session: Option<Id>) -> Actor {
         match session {
             Some(session) if !self.random.one_in(8) => Actor::Session(session),
@@ -283,7 +284,7 @@ impl Generator {
         }
     }
 
-    /// Returns an id as typed by a user: mostly the key of a record, sometimes an unknown id.
+    /// Returns an ID as a user might type it: usually a record's key, and occasionally an unknown ID.
     pub(super) fn typed(&mut self, known: Option<String>) -> String {
         match known {
             Some(key) if !self.random.one_in(15) => key,
@@ -353,7 +354,7 @@ impl Generator {
         }
     }
 
-    /// Voids a request, mostly one that has not been sent yet.
+    /// Voids a request, usually one that hasn't been sent yet.
     fn void(&mut self) -> Asked {
         let at = self.random.below(self.clients.len());
         let next = self.clients[at].next + 3;
@@ -370,9 +371,9 @@ impl Generator {
         self.ask(actor, body)
     }
 
-    /// Returns mostly the lane of the session itself, else a named lane or a guard.
+    /// Usually returns the session's own lane, and otherwise a named lane or a guard.
     fn lane(&mut self) -> Lane {
-        let named = Lane::named("second").expect("a good name");
+        let named = Lane::named("second").expect("a valid name");
         match self.random.below(8) {
             0 => named,
             1 => named.guard(1),
@@ -382,7 +383,7 @@ impl Generator {
         }
     }
 
-    /// Returns what to withdraw: an answered request, or one that has not been sent yet.
+    /// Returns a request to withdraw: either one that got a response, or one that hasn't been sent yet.
     pub(super) fn withdrawn(&mut self, asking: Option<Asking>) -> (Id, RequestNo, Option<RequestNo>) {
         match asking {
             Some(asking) if !self.random.one_in(5) => {

@@ -62,8 +62,8 @@ impl Generator {
         task
     }
 
-    /// Makes some tasks depend on others: on known tasks, on earlier ones of the same request, on a hub, or on missing
-    /// ones.
+    /// Gives some tasks dependencies: on known tasks, earlier tasks in the same request, a hub, or tasks that don't
+    /// exist.
     fn depend(&mut self, tasks: &mut [NewTask]) {
         let many = tasks.len() > 12;
         let hub = self.known.tasks.pick(&mut self.random).filter(|_| many);
@@ -85,7 +85,7 @@ impl Generator {
                     1 => self.known.task_ids.pick(&mut self.random).map(|id| id.to_string()),
                     _ => self.known.tasks.pick(&mut self.random),
                 };
-                // A known id may belong to a task that was refused.
+                // A known ID may belong to a task that was refused.
                 let missing = self.random.one_in(200);
                 task.depends_on.push(
                     known
@@ -96,7 +96,7 @@ impl Generator {
         }
     }
 
-    /// Returns a task to claim, cancel or redrive, often one with many dependents.
+    /// Returns a task to claim, cancel or retry, often one with many dependents.
     fn fated(&mut self) -> String {
         let hub = self.known.hubs.pick(&mut self.random).filter(|_| self.random.one_in(3));
         let known = hub.or_else(|| self.known.tasks.pick(&mut self.random));
@@ -152,7 +152,7 @@ impl Generator {
         )
     }
 
-    /// Returns a turn. Some of its ends are stale, unknown or repeated.
+    /// Returns a turn in which some outcomes are stale, unknown or duplicated.
     fn turn(&mut self) -> Asked {
         let mut actor = self.actor();
         let many = if self.random.one_in(10) {
@@ -189,7 +189,7 @@ impl Generator {
         self.ask(actor, TurnTasks { ends, claim })
     }
 
-    /// Returns a change of a task, sometimes with the id of another one.
+    /// Returns a change to a task, sometimes with another task's ID.
     fn update(&mut self) -> Asked {
         let actor = self.actor();
         let id = self

@@ -1,9 +1,9 @@
-//! Splits a stream of RESP2 or RESP3 into requests and replies, and reads the parts of them that faults depend on.
+//! Splits a RESP2 or RESP3 stream into requests and replies, and parses the parts that faults depend on.
 //!
-//! Knows neither connections nor faults. Data that are not RESP are passed on as one frame, so that the server reports
-//! the error.
+//! This module knows nothing about connections or faults. Data that isn't RESP is forwarded as a single frame, so that
+//! the server reports the error.
 
-/// Takes complete requests from a stream. The rest is the start of the next one.
+/// Takes the complete requests from a stream, leaving the start of the next one.
 pub(super) fn requests(stream: &mut Vec<u8>) -> Vec<Vec<u8>> {
     frames(stream, request_end)
 }
@@ -17,7 +17,7 @@ pub(super) fn replies(stream: &mut Vec<u8>) -> Vec<Vec<u8>> {
 enum Not {
     /// More bytes are needed.
     Yet,
-    /// It is not RESP.
+    /// The data isn't RESP.
     Resp,
 }
 
@@ -52,12 +52,12 @@ pub(super) fn words(request: &[u8]) -> Vec<&[u8]> {
     (0..count).map_while(|_| cursor.bulk()).collect()
 }
 
-/// Returns whether a frame from the server is a push message of RESP3.
+/// Returns whether a frame from the server is a RESP3 push message.
 pub(super) fn is_push(reply: &[u8]) -> bool {
     reply.first() == Some(&b'>')
 }
 
-/// Returns the first element of a push message or an array, which is the kind of the message.
+/// Returns the first element of a push message or array, which identifies the kind of message.
 pub(super) fn kind(reply: &[u8]) -> Option<&[u8]> {
     let mut cursor = Cursor { bytes: reply, at: 0 };
     match cursor.header() {
@@ -111,7 +111,7 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// Returns the rest of the line without its end.
+    /// Returns the rest of the line, without the line ending.
     fn line(&mut self) -> Result<&'a [u8], Not> {
         let rest = &self.bytes[self.at..];
         let end = rest.iter().position(|byte| *byte == b'\n').ok_or(Not::Yet)?;
@@ -124,14 +124,14 @@ impl<'a> Cursor<'a> {
         let line = self.line()?;
         let (kind, number) = line.split_first().ok_or(Not::Resp)?;
         let number = std::str::from_utf8(number).ok().and_then(|number| number.parse().ok());
-        // No server accepts more in one frame, and sums of such numbers do not overflow.
+        // No server accepts a larger frame, and the limit keeps sums of these numbers from overflowing.
         let number = number
             .filter(|number| (-1..=1 << 30).contains(number))
             .ok_or(Not::Resp)?;
         Ok((*kind, number))
     }
 
-    /// Reads the bytes of a bulk string and the end of its line.
+    /// Reads a bulk string's bytes and its line ending.
     fn skip(&mut self, length: i64) -> Result<&'a [u8], Not> {
         let length = usize::try_from(length).map_err(|_| Not::Resp)?;
         let content = self.bytes.get(self.at..self.at + length + 2).ok_or(Not::Yet)?;
@@ -151,7 +151,7 @@ impl<'a> Cursor<'a> {
 mod tests {
     use super::*;
 
-    /// Splits a stream at once and byte by byte, and checks that the results are equal.
+    /// Splits a stream both all at once and byte by byte, and checks that the results match.
     fn taken(stream: &[u8], take: fn(&mut Vec<u8>) -> Vec<Vec<u8>>) -> (Vec<Vec<u8>>, Vec<u8>) {
         let mut at_once = stream.to_vec();
         let frames = take(&mut at_once);
@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(
             (frames.len(), rest.len()),
             (0, 8),
-            "an array without its second element is not whole"
+            "an array without its second element is incomplete"
         );
     }
 

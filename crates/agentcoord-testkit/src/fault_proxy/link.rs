@@ -1,6 +1,6 @@
-//! A connection of a client, its counterpart to the server, and the data between them.
+//! A client's connection, the matching connection to the server, and the data in flight between them.
 //!
-//! Moves bytes and applies the faults of the plan. Never waits, and never decides which faults are set.
+//! This module moves bytes and applies the plan's faults. It never blocks, and never decides which faults are active.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
@@ -13,27 +13,28 @@ use rustix::net::connect_unspec;
 use super::frames;
 use super::plan::{Counts, Plan};
 
-/// The pause between slices, in which the reader can read each one alone. No event tells what the other end has read.
+/// The pause between slices, which lets the reader see each one separately. There's no event to signal that the other
+/// end has read something.
 const BETWEEN_SLICES: Duration = Duration::from_micros(200);
 
-/// The connections of a client and its server, with the data on the way.
+/// The client and server connections, and the data in flight between them.
 #[derive(Debug)]
 pub(super) struct Link {
-    /// None when it was reset while some of its requests are held.
+    /// `None` if the connection was reset while some of its requests were held.
     client: Option<TcpStream>,
     server: TcpStream,
     requests: Lane,
     replies: Lane,
     /// Complete requests that have not been sent yet.
     queue: VecDeque<Request>,
-    /// Requests that the server has not answered yet.
+    /// Requests that the server hasn't replied to yet.
     expected: VecDeque<Expected>,
-    /// Whether no further request is sent. The link closes as soon as everything in `expected` is answered.
+    /// Whether to stop sending requests. The link closes as soon as everything in `expected` has a reply.
     cut: bool,
     subscribed: bool,
-    /// Replies that wait until the whole round is answered.
+    /// Replies that are held back until the whole round is complete.
     round: Vec<u8>,
-    /// Whether the client waits for the answers of a round.
+    /// Whether the client is waiting for a round's replies.
     waits: bool,
 }
 
@@ -47,7 +48,7 @@ struct Request {
 
 #[derive(Debug)]
 struct Expected {
-    /// How many confirmations, which arrive as messages, a subscription still expects. 0 for all other requests.
+    /// How many confirmation messages a subscription is still expecting. This is 0 for all other requests.
     confirmations: usize,
     /// Whether the reply is dropped.
     cut: bool,
@@ -55,11 +56,11 @@ struct Expected {
 }
 
 impl Link {
-    /// Connects an accepted client with a server.
+    /// Connects an accepted client to a server.
     pub(super) fn new(client: TcpStream, server: TcpStream) -> io::Result<Self> {
         for stream in [&client, &server] {
             stream.set_nonblocking(true)?;
-            // Each write must be a packet of its own, or slices would be joined again.
+            // Each write must go out as its own packet, or the slices would be merged again.
             stream.set_nodelay(true)?;
         }
         Ok(Self {
@@ -76,7 +77,7 @@ impl Link {
         })
     }
 
-    /// Moves all data that can move now. Returns false when the link has ended and must be closed.
+    /// Moves all the data that's ready to move. Returns false if the link is finished and must be closed.
     pub(super) fn turn(&mut self, plan: &mut Plan, counts: &mut Counts) -> bool {
         if plan.half_open {
             return true;
@@ -101,7 +102,8 @@ impl Link {
         self.goes_on(counts)
     }
 
-    /// Splits the client's stream into requests. Drops an incomplete one at the end, which no server would run.
+    /// Splits the client's stream into requests. An incomplete request at the end is dropped, since no server would run
+    /// it.
     fn take_requests(&mut self, plan: &mut Plan, counts: &mut Counts) {
         for mut bytes in frames::requests(&mut self.requests.arrived) {
             plan.request_edits.apply(&mut bytes);
@@ -120,7 +122,7 @@ impl Link {
         }
     }
 
-    /// Sends the requests before the first that is held or cut.
+    /// Sends requests up to the first one that's held or cut.
     fn send_requests(&mut self, plan: &mut Plan) {
         while !self.cut && self.queue.front().is_some_and(|request| !request.held) {
             let Some(Request { bytes, late, .. }) = self.queue.pop_front() else {
@@ -140,7 +142,7 @@ impl Link {
                 });
                 self.requests.out.extend(bytes);
             } else {
-                // An empty line, which the server does not answer.
+                // The server doesn't reply to an empty line.
                 self.requests.out.extend(bytes);
             }
         }
@@ -151,7 +153,7 @@ impl Link {
         }
     }
 
-    /// Passes on the replies before the one that is cut.
+    /// Forwards replies up to the one that's cut.
     fn take_replies(&mut self, plan: &Plan, counts: &mut Counts) {
         for mut reply in frames::replies(&mut self.replies.arrived) {
             if self.cut && self.expected.is_empty() {
@@ -174,7 +176,7 @@ impl Link {
         }
     }
 
-    /// Returns the request that a frame from the server answers, or none for an unrequested message.
+    /// Returns the request that a server frame replies to, or `None` for an unsolicited message.
     fn answered(&mut self, reply: &[u8]) -> Option<Expected> {
         let kind = frames::kind(reply).unwrap_or_default();
         let confirmation = kind.ends_with(b"subscribe");
@@ -192,7 +194,7 @@ impl Link {
         self.expected.pop_front()
     }
 
-    /// Passes on the end of a connection once all data before it has arrived. Returns false when the link has ended.
+    /// Propagates a connection's EOF once all the data before it has arrived. Returns false if the link is finished.
     fn goes_on(&mut self, counts: &mut Counts) -> bool {
         let server_is_gone = self.replies.is_over();
         let told = self.replies.out.is_empty();
@@ -204,7 +206,8 @@ impl Link {
             return false;
         }
         let sent = self.queue.is_empty() && self.requests.out.is_empty();
-        // A late request is answered first, because a server may ignore a request that it reads together with the end.
+        // Wait for the reply to a late request first, because a server may ignore a request that it reads together with
+        // EOF.
         if self.requests.is_over() && sent && !self.expected.iter().any(|request| request.late) {
             self.requests.close(&self.server);
         }
@@ -218,8 +221,8 @@ impl Link {
         }
     }
 
-    /// Resets the connections. Held requests count as already in the network, so they stay, with their connection to
-    /// the server.
+    /// Resets the connections. Held requests are treated as already in flight, so they survive, along with their
+    /// connection to the server.
     pub(super) fn reset(mut self) -> Option<Self> {
         if let Some(client) = self.client.take() {
             abort(&client);
@@ -238,7 +241,7 @@ impl Link {
             let mut events = PollFlags::empty();
             events.set(PollFlags::IN, reads && !from.ended);
             events.set(PollFlags::OUT, to.may_write(now));
-            // A socket without interest is left out, because its hang-up would be reported again and again.
+            // Skip sockets with no events of interest, because their hangup would be reported over and over.
             if !events.is_empty() {
                 sockets.push(PollFd::new(stream, events));
             }
@@ -249,7 +252,7 @@ impl Link {
         add(&self.server, &self.replies, true, &self.requests);
     }
 
-    /// Returns when [`Link::turn`] can move data without a socket event.
+    /// Returns the next time at which [`Link::turn`] can move data without a socket event.
     pub(super) fn wakes_at(&self, now: Instant, delay: Duration) -> Option<Instant> {
         let lanes = [&self.requests, &self.replies];
         let arrivals = lanes
@@ -265,9 +268,8 @@ impl Link {
 }
 
 impl Drop for Link {
-    /// Shuts the connections down. Closing them is not enough while a process forked at this moment still has copies of
-    /// the sockets, which it keeps until it runs another program. A shutdown fails when the connection has already
-    /// ended.
+    /// Shuts the connections down. Closing them isn't enough, because a process that was just forked holds copies of
+    /// the sockets until it calls `exec`. A shutdown fails if the connection is already closed.
     fn drop(&mut self) {
         for stream in self.client.iter().chain([&self.server]) {
             drop(stream.shutdown(Shutdown::Both));
@@ -275,21 +277,21 @@ impl Drop for Link {
     }
 }
 
-/// Resets a connection even when another process has a copy of the socket, which `SO_LINGER` does not.
+/// Resets a connection. Unlike `SO_LINGER`, this works even if another process has a copy of the socket.
 pub(super) fn abort(stream: &TcpStream) {
-    connect_unspec(stream).expect("a connection can be dissolved, even one that has ended");
+    connect_unspec(stream).expect("a socket can be disconnected, even if its connection is closed");
 }
 
-/// The data on the way in one direction.
+/// The data in flight in one direction.
 #[derive(Debug, Default)]
 struct Lane {
-    /// Data that was read, with the time.
+    /// Data that has been read, with timestamps.
     travelling: VecDeque<(Instant, Vec<u8>)>,
     /// Whether the writer has closed the connection.
     ended: bool,
-    /// Data after its delay that is not a complete frame yet.
+    /// Data whose delay has passed, but that doesn't form a complete frame yet.
     arrived: Vec<u8>,
-    /// Data that may be written.
+    /// Data that's ready to be written.
     out: Vec<u8>,
     not_before: Option<Instant>,
     closed: bool,

@@ -1,9 +1,9 @@
-//! A network between a client and its server that fails on demand.
+//! A proxy between a client and its server that injects network faults on demand.
 //!
-//! Faults can be set and lifted at any time, and apply from the moment the method returns. Several faults can be set
-//! together; setting one again replaces it. The proxy counts faults, so that a test can wait for them. It parses RESP
-//! but does not interpret requests: it expects one reply to each, except for subscriptions, so `CLIENT REPLY OFF` would
-//! confuse it.
+//! Faults can be set and cleared at any time, and take effect by the time the method returns. Several faults can be
+//! active at once, and setting one again replaces it. The proxy counts faults so that a test can wait for them. It
+//! parses RESP but doesn't interpret requests: apart from subscriptions, it expects one reply per request, so `CLIENT
+//! REPLY OFF` would confuse it.
 
 mod frames;
 mod link;
@@ -20,7 +20,7 @@ pub use plan::Requests;
 use plan::{Counts, Plan};
 use relay::{Relay, Shared, State};
 
-/// A proxy with its own port and thread. Dropping it ends the thread and all connections.
+/// A proxy with its own port and thread. Dropping it stops the thread and closes all connections.
 #[derive(Debug)]
 pub struct FaultProxy {
     port: u16,
@@ -30,18 +30,18 @@ pub struct FaultProxy {
 }
 
 impl FaultProxy {
-    /// Listens on a free port of 127.0.0.1 and forwards to another port of the same address. While no server listens
-    /// there, connections are accepted and reset.
+    /// Listens on a free port on 127.0.0.1 and forwards to another port at the same address. If no server is listening
+    /// there, connections are accepted and then reset.
     ///
     /// # Panics
-    /// When the system has no free port, socket or thread.
+    /// If the system can't provide a port, socket or thread.
     #[must_use]
     pub fn start(target_port: u16) -> Self {
         let listening = Port::take().expect("a free port");
         let port = listening.number();
         let shared = Arc::new(Shared::default());
         let (waker, woken) = UnixStream::pair().expect("a pair of sockets");
-        waker.set_nonblocking(true).expect("a socket takes its options");
+        waker.set_nonblocking(true).expect("socket options can be set");
         let relay = Relay::new(target_port, listening, shared.clone(), woken).expect("the port can be listened on");
         let thread = std::thread::Builder::new()
             .name(format!("proxy-{port}"))
@@ -66,26 +66,26 @@ impl FaultProxy {
         format!("redis://127.0.0.1:{}/", self.port)
     }
 
-    /// Cuts the connection before a matching request, which never reaches the server. Earlier requests on the same
-    /// connection are answered first; if one of them blocks, the cut waits for it.
+    /// Cuts the connection before a matching request, so that it never reaches the server. Earlier requests on the same
+    /// connection get their replies first. If one of them blocks, the cut waits for it.
     pub fn cut_requests(&self, which: Requests) {
         self.plan(|plan| plan.cut_requests = Some(which));
     }
 
-    /// Cuts the connection before the reply to a matching request, which the server has executed. Earlier replies are
-    /// passed on. Later requests on the same connection do not reach the server.
+    /// Cuts the connection after the server has executed a matching request, but before its reply arrives. Earlier
+    /// replies are forwarded. Later requests on the same connection don't reach the server.
     pub fn cut_replies(&self, which: Requests) {
         self.plan(|plan| plan.cut_replies = Some(which));
     }
 
-    /// Holds matching requests in the network, and all later ones on their connections. They stay when their client
-    /// disconnects, or when [`FaultProxy::reset`] or [`FaultProxy::refuse`] closes its connection, until
-    /// [`FaultProxy::release_requests`] delivers them late.
+    /// Holds matching requests in flight, along with all later requests on the same connections. They're held until
+    /// [`FaultProxy::release_requests`] delivers them, even if the client disconnects, or [`FaultProxy::reset`] or
+    /// [`FaultProxy::refuse`] closes its connection.
     pub fn hold_requests(&self, which: Requests) {
         self.plan(|plan| plan.hold = Some(which));
     }
 
-    /// Delivers the held requests, and holds no further ones. See [`FaultProxy::wait_delivered`].
+    /// Delivers the held requests and stops holding new ones. See [`FaultProxy::wait_delivered`].
     pub fn release_requests(&self) {
         self.change(|state| {
             state.plan.hold = None;
@@ -93,45 +93,45 @@ impl FaultProxy {
         });
     }
 
-    /// Delays all data in both directions, including data that are already on the way.
+    /// Delays all data in both directions, including data that's already in flight.
     pub fn delay(&self, delay: Duration) {
         self.plan(|plan| plan.delay = delay);
     }
 
-    /// Passes on the replies of a connection together, once all its requests are answered. So a client sends what depends
-    /// on a reply in the next round, as with a distant server.
+    /// Forwards a connection's replies together, once all its requests have one. Anything that depends on a reply is
+    /// therefore sent in the next round, as it would be with a distant server.
     pub fn answer_in_rounds(&self) {
         self.plan(|plan| plan.in_rounds = true);
     }
 
-    /// Writes at most this many bytes at once, in both directions, with a pause in which the reader usually sees them
-    /// alone.
+    /// Writes at most this many bytes at a time in both directions, pausing between writes so that the reader usually
+    /// sees each slice separately.
     ///
     /// # Panics
-    /// When `most` is 0: use [`FaultProxy::half_open`] instead.
+    /// If `most` is 0. Use [`FaultProxy::half_open`] instead.
     pub fn slice_bytes(&self, most: usize) {
         assert!(most > 0, "slices of 0 bytes never arrive");
         self.plan(|plan| plan.slice = Some(most));
     }
 
-    /// Stops all traffic until [`FaultProxy::heal`]. Connections are accepted and stay open, but no data and no end of
-    /// a connection passes in either direction. Data sent meanwhile arrive afterwards, as after a partition.
+    /// Stops all traffic until [`FaultProxy::heal`]. Connections are accepted and stay open, but neither data nor EOF
+    /// gets through in either direction. Data sent in the meantime arrives afterward, as it would after a partition.
     pub fn half_open(&self) {
         self.plan(|plan| plan.half_open = true);
     }
 
-    /// Replaces a text in all replies, as a service does that hides facts about its servers.
+    /// Replaces a string in all replies, to mimic a service that hides details about its servers.
     ///
     /// # Panics
-    /// When the texts are equal or differ in length.
+    /// If the strings are equal or differ in length.
     pub fn edit_replies(&self, from: &str, to: &str) {
         self.plan(|plan| plan.reply_edits.add(from, to));
     }
 
-    /// Replaces a text in all requests, so that the server refuses what it would accept.
+    /// Replaces a string in all requests, so that the server refuses something it would otherwise accept.
     ///
     /// # Panics
-    /// As [`FaultProxy::edit_replies`].
+    /// See [`FaultProxy::edit_replies`].
     pub fn edit_requests(&self, from: &str, to: &str) {
         self.plan(|plan| plan.request_edits.add(from, to));
     }
@@ -149,7 +149,7 @@ impl FaultProxy {
         self.change(|state| state.reset = true);
     }
 
-    /// Lifts all faults. Forwards all data, including held and delayed data, and listens again on the same port.
+    /// Clears all faults, forwards any held or delayed data, and listens on the same port again.
     pub fn heal(&self) {
         self.change(|state| {
             state.plan = Plan::default();
@@ -171,7 +171,7 @@ impl FaultProxy {
         counts.accepted + counts.rounds
     }
 
-    /// Waits until this many connections were accepted since the start. Returns false after the time-out.
+    /// Waits until this many connections have been accepted in total. Returns false on timeout.
     #[must_use]
     pub fn wait_accepted(&self, count: usize, timeout: Duration) -> bool {
         self.wait(timeout, |counts| counts.accepted >= count)
@@ -183,7 +183,7 @@ impl FaultProxy {
         self.shared.counts().cuts
     }
 
-    /// Waits until this many connections were cut since the start. Returns false after the time-out.
+    /// Waits until this many connections have been cut in total. Returns false on timeout.
     #[must_use]
     pub fn wait_cuts(&self, count: usize, timeout: Duration) -> bool {
         self.wait(timeout, |counts| counts.cuts >= count)
@@ -196,19 +196,19 @@ impl FaultProxy {
         self.shared.counts().held
     }
 
-    /// Waits until this many requests were held since the start. Returns false after the time-out.
+    /// Waits until this many requests have been held in total. Returns false on timeout.
     #[must_use]
     pub fn wait_held(&self, count: usize, timeout: Duration) -> bool {
         self.wait(timeout, |counts| counts.held >= count)
     }
 
-    /// Returns how many held requests the server has answered after their release.
+    /// Returns how many held requests the server has replied to since their release.
     #[must_use]
     pub fn delivered(&self) -> usize {
         self.shared.counts().delivered
     }
 
-    /// Waits until the server has answered this many held requests. Returns false after the time-out.
+    /// Waits until the server has replied to this many held requests. Returns false on timeout.
     #[must_use]
     pub fn wait_delivered(&self, count: usize, timeout: Duration) -> bool {
         self.wait(timeout, |counts| counts.delivered >= count)
@@ -232,7 +232,7 @@ impl Drop for FaultProxy {
         self.change(|state| state.stop = true);
         let ended = self.thread.take().map(JoinHandle::join);
         if !std::thread::panicking() {
-            assert!(matches!(ended, Some(Ok(()))), "the thread of the proxy has panicked");
+            assert!(matches!(ended, Some(Ok(()))), "the proxy thread panicked");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The set faults, the requests they apply to, and how often they have happened.
+//! The active faults, the requests they apply to, and how often they've fired.
 //!
 //! This module only decides; the links apply the faults.
 
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::frames;
 
-/// The requests that a fault applies to, and how many of them. Requests are matched in their form on the wire.
+/// Which requests a fault applies to, and how many. Requests are matched in their wire format.
 #[derive(Clone, Debug)]
 pub struct Requests {
     text: Text,
@@ -30,15 +30,15 @@ impl Requests {
         }
     }
 
-    /// Matches requests that contain these bytes anywhere. A library that is loaded contains the names of all its
-    /// functions; see [`Requests::naming`].
+    /// Matches requests that contain these bytes anywhere. Note that a request to load a library contains the names of
+    /// all its functions; see [`Requests::naming`].
     ///
     /// # Panics
-    /// When `bytes` is empty, because every request would match.
+    /// If `bytes` is empty, because every request would match.
     #[must_use]
     pub fn containing(bytes: impl AsRef<[u8]>) -> Self {
         let bytes = bytes.as_ref().to_vec();
-        assert!(!bytes.is_empty(), "say which bytes, or Requests::all()");
+        assert!(!bytes.is_empty(), "specify the bytes to match, or use Requests::all()");
         Self {
             text: Text::Containing(bytes),
             left: None,
@@ -96,13 +96,16 @@ pub(super) struct Plan {
     pub(super) reply_edits: Edits,
 }
 
-/// Texts that are replaced by others of the same length.
+/// Strings to replace with others of the same length.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Edits(Vec<(Vec<u8>, Vec<u8>)>);
 
 impl Edits {
     pub(super) fn add(&mut self, from: &str, to: &str) {
-        assert!(from.len() == to.len() && from != to, "a frame keeps its length");
+        assert!(
+            from.len() == to.len() && from != to,
+            "the replacement must be a different string of the same length"
+        );
         self.0.push((from.into(), to.into()));
     }
 
@@ -131,7 +134,7 @@ impl Plan {
     }
 }
 
-/// Counts since the start of the proxy.
+/// Counts since the proxy started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     pub(super) accepted: usize,

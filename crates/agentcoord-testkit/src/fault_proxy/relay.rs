@@ -1,4 +1,4 @@
-//! The thread of the proxy: one loop over all its sockets, controlled by the test through a lock.
+//! The proxy's thread: a single loop over all its sockets, which the test controls through a lock.
 //!
 //! Data moves only under the lock, so that a fault applies to everything that moves after it was set.
 
@@ -15,7 +15,7 @@ use super::link::{Link, abort};
 use super::plan::{Counts, Plan};
 use crate::port::Port;
 
-/// The time limit for a connection to the server. The kernel accepts it, even while the server is paused.
+/// The timeout for connecting to the server. The kernel accepts the connection even while the server is paused.
 const CONNECT: Duration = Duration::from_secs(1);
 
 /// The state that the test and the thread share.
@@ -31,7 +31,7 @@ pub(super) struct State {
     pub(super) reset: bool,
     pub(super) release: bool,
     pub(super) stop: bool,
-    /// Whether the thread has ended.
+    /// Whether the thread has exited.
     over: bool,
     counts: Counts,
     asked: u64,
@@ -39,13 +39,13 @@ pub(super) struct State {
 }
 
 impl Shared {
-    /// Changes the instructions of the thread, and waits until it follows them.
+    /// Changes the thread's instructions and waits until it has applied them.
     pub(super) fn change(&self, waker: &UnixStream, change: impl FnOnce(&mut State)) {
         let mut state = self.lock();
         change(&mut state);
         state.asked += 1;
         let asked = state.asked;
-        // A full socket needs no further byte to wake the thread.
+        // If the socket is full, the thread will wake up without another byte.
         drop((&*waker).write(&[1]));
         let waited = self
             .changed
@@ -57,7 +57,7 @@ impl Shared {
         self.lock().counts
     }
 
-    /// Waits until the counts satisfy a condition. Returns false after the time-out.
+    /// Waits until the counts satisfy a condition. Returns false on timeout.
     pub(super) fn wait(&self, timeout: Duration, come: impl Fn(Counts) -> bool) -> bool {
         let waited = self
             .changed
@@ -66,7 +66,7 @@ impl Shared {
         come(state.counts)
     }
 
-    /// Locks the state, even after a panic of the thread. Dropping the proxy joins the thread and reports the panic.
+    /// Locks the state, even if the thread has panicked. Dropping the proxy joins the thread and reports the panic.
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -90,12 +90,12 @@ impl Drop for Listener {
     }
 }
 
-/// The state of the thread.
+/// The thread's state.
 #[derive(Debug)]
 pub(super) struct Relay {
     target: SocketAddr,
     port: Port,
-    /// None while connections are refused.
+    /// `None` while connections are being refused.
     listener: Option<Listener>,
     links: Vec<Link>,
     shared: Arc<Shared>,
@@ -103,7 +103,7 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    /// Starts to listen. `woken` is the other end of the socket that [`Shared::change`] writes to.
+    /// Starts listening. `woken` is the other end of the socket that [`Shared::change`] writes to.
     pub(super) fn new(target: u16, port: Port, shared: Arc<Shared>, woken: UnixStream) -> std::io::Result<Self> {
         woken.set_nonblocking(true)?;
         let target = SocketAddr::from((Ipv4Addr::LOCALHOST, target));
@@ -150,8 +150,8 @@ impl Relay {
                     match TcpStream::connect_timeout(&self.target, CONNECT) {
                         Ok(server) => self
                             .links
-                            .push(Link::new(client, server).expect("sockets take their options")),
-                        // A reset is the nearest to a refusal that is possible after the connection was accepted.
+                            .push(Link::new(client, server).expect("socket options can be set")),
+                        // Once a connection has been accepted, a reset is the closest we can get to refusing it.
                         Err(_) => abort(&client),
                     }
                 }
@@ -162,7 +162,7 @@ impl Relay {
         }
     }
 
-    /// Follows the instructions that have changed since the last turn.
+    /// Applies any instructions that have changed since the last iteration.
     fn obey(&mut self, state: &mut State) {
         if std::mem::take(&mut state.release) {
             self.links.iter_mut().for_each(Link::release);
@@ -202,7 +202,7 @@ impl Relay {
     }
 }
 
-/// Wakes the waiting test when the thread ends, even by a panic.
+/// Wakes the waiting test when the thread exits, even if it panics.
 struct Over<'a>(&'a Shared);
 
 impl Drop for Over<'_> {

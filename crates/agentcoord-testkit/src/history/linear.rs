@@ -1,11 +1,11 @@
-//! Checks whether one order of steps explains a history. The search is that of `todc-utils` (Wing and Gong, with Lowe's
-//! memory of what was tried). This module adds steps that never returned.
+//! Checks whether a history is linearizable. The search comes from `todc-utils` (Wing and Gong's algorithm, with Lowe's
+//! memoization). This module adds support for steps that never returned.
 
 use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History};
 use todc_utils::specifications::Specification;
 
-/// A step that took effect at one moment within its time. Without an end, it may not have taken effect.
+/// A step that took effect at some instant within its interval. If it has no end, it may not have taken effect at all.
 #[derive(Clone, Debug)]
 pub(super) struct Span<T> {
     pub(super) from: u64,
@@ -13,10 +13,10 @@ pub(super) struct Span<T> {
     pub(super) step: T,
 }
 
-/// Returns whether there is an order of the steps, each within its time, in which the specification allows every step.
+/// Returns whether the steps can be ordered, each within its interval, so that the specification allows every step.
 ///
-/// A step without an end counts as one that ends after all others. Its specification must always allow it, because a
-/// step at the end of the order had no observed effect.
+/// A step with no end is treated as ending after all the others. The specification must always allow it, because a step
+/// at the end of the order had no observable effect.
 pub(super) fn is_linearizable<S>(spans: &[Span<S::Operation>]) -> bool
 where
     S: Specification,
@@ -34,7 +34,7 @@ where
     moments.sort_unstable();
     let action = |(_, ends, at): (u64, bool, usize)| {
         let step = spans[at].step.clone();
-        // Every step is a process of its own, so that only the times order them.
+        // Treat every step as its own process, so that only the timestamps constrain the order.
         (
             at,
             if ends {

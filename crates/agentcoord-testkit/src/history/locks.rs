@@ -1,7 +1,7 @@
-//! Checks of lock histories: invariants that always hold, and whether a queue of locks explains the outcomes.
+//! Checks lock histories: that the invariants hold, and that a lock queue can explain the outcomes.
 //!
-//! Paths with the same first part, such as `a/x` and `a/`, form one object. Each object is judged on its own, and a
-//! request stays within one object.
+//! Paths with the same first component, such as `a/x` and `a/`, form one object. Each object is checked separately, and
+//! a request never spans objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,16 +13,16 @@ use todc_utils::specifications::Specification;
 use super::linear::{Span, is_linearizable};
 use super::told;
 
-/// A call of a process.
+/// A call made by a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Call {
     /// Requests one lock on some paths.
     Acquire {
-        /// The paths, of one first part.
+        /// The paths, which all have the same first component.
         paths: Vec<LockPath>,
         /// Exclusive or shared.
         mode: LockMode,
-        /// The path of the owner within the process. An owner does not conflict with the owners above it.
+        /// The owner's path within the process. An owner doesn't conflict with its ancestors.
         owner: String,
     },
     /// Releases a lock, or drops its guard, which releases it later.
@@ -32,9 +32,9 @@ pub enum Call {
         /// Its token.
         token: Token,
     },
-    /// Drops the future of an acquire. What the acquire was granted is released some time later.
+    /// Drops an acquire's future. Anything it was granted is released some time later.
     Withdraw {
-        /// The number of the acquire.
+        /// The acquire's call number.
         acquire: u64,
     },
     /// Asks whether a token protects a path.
@@ -44,12 +44,12 @@ pub enum Call {
         /// The token.
         token: Token,
     },
-    /// Adds one to the number in the file of an object, which an exclusive lock protects.
+    /// Increments the number in an object's file, which is protected by an exclusive lock.
     Count {
         /// The file's name.
         file: String,
     },
-    /// Ends the session of a process, by itself or by a kill.
+    /// Ends a process's session, either voluntarily or because the process is killed.
     End {
         /// The process.
         process: u32,
@@ -63,13 +63,13 @@ pub enum Outcome {
     Granted(Token),
     /// The path was taken, and the request did not wait.
     Contended,
-    /// The wait reached its time limit.
+    /// The wait timed out.
     TimedOut,
     /// Refused by a rule: a deadlock or an upgrade.
     Refused,
     /// The lock was released.
     Released,
-    /// The lock had already ended.
+    /// The lock was already gone.
     Stale,
     /// Whether the token protects the path.
     Current(bool),
@@ -82,10 +82,10 @@ pub enum Outcome {
 /// A call with its outcome.
 pub type Operation = super::Operation<Call, Outcome>;
 
-/// Counts of a checked history.
+/// Statistics from a checked history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Calls of all processes.
+    /// Calls across all processes.
     pub calls: usize,
     /// Calls without a known outcome.
     pub unknown: usize,
@@ -93,20 +93,20 @@ pub struct Report {
     pub granted: usize,
     /// Requests that did not wait and found the path taken.
     pub contended: usize,
-    /// Requests that waited until their time limit.
+    /// Requests that timed out.
     pub timed_out: usize,
     /// Requests refused because of a deadlock or an upgrade.
     pub refused: usize,
-    /// Objects, each with a history of its own.
+    /// Objects, each with its own history.
     pub objects: usize,
-    /// Calls on the object with the most calls.
+    /// The number of calls on the busiest object.
     pub longest: usize,
 }
 
 /// Checks a history.
 ///
 /// # Errors
-/// A violation, with the calls that show it.
+/// Returns a violation, with the calls that demonstrate it.
 pub fn check(history: &[Operation]) -> Result<Report, String> {
     let mut report = Report {
         calls: history.len(),
@@ -133,8 +133,8 @@ pub fn check(history: &[Operation]) -> Result<Report, String> {
     Ok(report)
 }
 
-/// Groups the calls by object. An end belongs to every object that its process has used, a withdrawal to the object of
-/// its acquire.
+/// Groups the calls by object. A session end belongs to every object that its process used, and a withdrawal belongs to
+/// the same object as its acquire.
 fn objects(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
     let mut of_process: BTreeMap<u32, BTreeSet<String>> = BTreeMap::new();
     let mut of_acquire: BTreeMap<(u32, u64), String> = BTreeMap::new();
@@ -177,13 +177,13 @@ fn overlap(one: &LockPath, other: &LockPath) -> bool {
     one == other || below(one.as_str(), other.as_str()) || below(other.as_str(), one.as_str())
 }
 
-/// Checks that tokens are unique, and that a grant requested after another was answered has the higher token.
+/// Checks that tokens are unique, and that a lock requested after another was granted has a higher token.
 fn tokens_increase(history: &[Operation]) -> Result<(), String> {
     let mut first: BTreeMap<Token, &Operation> = BTreeMap::new();
     for operation in history {
         if let Some((_, Outcome::Granted(token))) = operation.returned {
             match first.get(&token) {
-                // The same lock again, for the same process.
+                // The same process acquired the same lock again.
                 Some(known) if known.process == operation.process => {}
                 Some(known) => return Err(format!("one token, two grants:\n{}", told(&[known, operation]))),
                 None => drop(first.insert(token, operation)),
@@ -195,7 +195,7 @@ fn tokens_increase(history: &[Operation]) -> Result<(), String> {
         .iter()
         .filter_map(|(token, o)| Some((o.returned?.0, *token, *o)))
         .collect();
-    // Both lists are in the order of time, so that one pass compares each lock with all before it.
+    // Both lists are in chronological order, so a single pass compares each lock with all earlier ones.
     asked.sort_by_key(|(_, o)| o.invoked);
     there.sort_by_key(|(at, ..)| *at);
     let (mut there, mut highest) = (there.into_iter().peekable(), None::<(Token, &Operation)>);
@@ -212,7 +212,7 @@ fn tokens_increase(history: &[Operation]) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that every number was written once, and that each missing number can belong to a call without an outcome.
+/// Checks that every number was written once, and that each missing number can be attributed to a call with no outcome.
 fn counters_are_exact(history: &[Operation]) -> Result<(), String> {
     let mut files: BTreeMap<&str, (BTreeSet<u64>, u64)> = BTreeMap::new();
     for operation in history {
@@ -239,7 +239,7 @@ fn counters_are_exact(history: &[Operation]) -> Result<(), String> {
     Ok(())
 }
 
-/// A held lock, from the answer to its acquire until the start of its release.
+/// A held lock, from when its acquire returns until its release begins.
 struct Held<'a> {
     grant: &'a Operation,
     from: u64,
@@ -327,7 +327,7 @@ fn conflict(call: &Call, process: u32, other: &Held<'_>) -> bool {
     !(is_below || shared) && paths.iter().any(|p| theirs.iter().any(|t| overlap(p, t)))
 }
 
-/// Checks that one order of all calls explains every outcome.
+/// Checks that some ordering of the calls explains every outcome.
 fn has_an_order(history: &[&Operation]) -> Result<(), String> {
     let fits = |until| is_linearizable::<Queue>(&spans(history, until));
     if fits(u64::MAX) {
@@ -353,11 +353,11 @@ fn has_an_order(history: &[&Operation]) -> Result<(), String> {
 /// How many calls before the impossible outcome an error message shows.
 const TOLD: usize = 30;
 
-/// Returns the steps of a history as it was known at a time.
+/// Returns a history's steps as they were known at a given time.
 ///
-/// A call without an outcome is not a step that can happen at any time: there would be too many orders to try. Instead,
-/// a lock that may be released from now on is marked, and is removed when another step needs it to be gone. A request
-/// that may have been granted can explain a contended outcome.
+/// A call with no outcome isn't modeled as a step that can happen at any time, because there would be too many
+/// orderings to try. Instead, a lock that could be released from now on is marked, and then removed when another step
+/// needs it to be gone. A request that may have been granted can explain a contended outcome.
 fn spans(history: &[&Operation], until: u64) -> Vec<Span<Step>> {
     let mut spans = Vec::new();
     for operation in history.iter().filter(|o| o.invoked <= until) {
@@ -438,7 +438,7 @@ enum Step {
     Grant(Hold),
     /// A conflicting lock exists.
     Contend,
-    /// A request that may have been granted without a known answer.
+    /// A request that may have been granted, but whose response is unknown.
     Ask(Hold),
     /// From now on the lock may be released, if it is or will be held.
     MayGo(u32, By),
@@ -446,20 +446,20 @@ enum Step {
     /// The lock is not held.
     Gone(u32, By),
     Verify(LockPath, Token, bool),
-    /// From now on all locks of the process may be released.
+    /// From now on, any of the process's locks may be released.
     MayEnd(u32),
-    /// All locks of the process have been released.
+    /// All of the process's locks have been released.
     Ended(u32),
 }
 
-/// The specification of the locks of one object.
+/// The specification for one object's locks.
 struct Queue;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Locks {
     newest: Option<Token>,
     holds: BTreeSet<Hold>,
-    /// Requests that may have been granted without a known answer.
+    /// Requests that may have been granted, but whose responses are unknown.
     asked: BTreeSet<Hold>,
     ending: BTreeSet<u32>,
     ended: BTreeSet<u32>,
@@ -479,8 +479,8 @@ impl Hold {
 }
 
 impl Locks {
-    /// Grants the lock if no conflicting hold remains once those that may be released are gone. Returns whether that is
-    /// possible.
+    /// Grants the lock if no conflicting hold remains after dropping the releasable ones. Returns whether it was
+    /// granted.
     fn grant(&mut self, hold: &Hold) -> bool {
         let known = self.holds.iter().any(|h| {
             Hold {
@@ -502,8 +502,8 @@ impl Locks {
         true
     }
 
-    /// Returns whether a conflicting lock can exist. If only one unanswered request can explain it, that request counts
-    /// as granted.
+    /// Returns whether a conflicting lock could exist. If only one request with an unknown outcome can explain it, that
+    /// request is treated as granted.
     fn contend(&mut self) -> bool {
         if self.holds.is_empty() && self.asked.len() == 1 && self.asked.iter().all(|hold| !hold.goes) {
             self.holds = std::mem::take(&mut self.asked);
@@ -524,7 +524,7 @@ impl Locks {
         }
     }
 
-    /// Returns whether a lock is not held, after dropping it if it may be released.
+    /// Drops a lock if it's releasable, and returns whether it's no longer held.
     fn is_gone(&mut self, process: u32, by: By) -> bool {
         self.holds.retain(|hold| !(hold.goes && hold.is(process, by)));
         self.asked.retain(|hold| !hold.is(process, by));

@@ -1,8 +1,8 @@
-//! Histories of concurrent processes: recorded while they run, and checked afterwards.
+//! Histories of concurrent processes, recorded while they run and checked afterward.
 //!
-//! Every process writes its own file: each call before it is made and each outcome after it has arrived, with the time
-//! of a clock that all processes of the host share. A file survives the kill of its process. A call without an outcome
-//! may or may not have taken effect. [`locks`] and [`tasks`] define what the calls mean.
+//! Each process writes its own file, recording every call before it's made and every outcome after it arrives.
+//! Timestamps come from a clock shared by all processes on the host. The file survives if its process is killed. A call
+//! with no outcome may or may not have taken effect. [`locks`] and [`tasks`] define what the calls mean.
 
 mod linear;
 pub mod locks;
@@ -17,31 +17,31 @@ use agentcoord_system::machine::boot_clock;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Returns the nanoseconds of a monotonic clock that all processes of the host share.
+/// Returns the time in nanoseconds on a monotonic clock shared by all processes on the host.
 #[must_use]
 pub fn now() -> u64 {
     u64::try_from(boot_clock().as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// A line of a history file.
+/// A line in a history file.
 #[derive(Serialize, Deserialize)]
 enum Line<C, O> {
     Invoked { at: u64, number: u64, call: C },
     Returned { at: u64, number: u64, outcome: O },
 }
 
-/// A call of a process with its outcome.
+/// A call made by a process, and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<C, O> {
     /// The process that made the call.
     pub process: u32,
-    /// The number of the call within the process, from 0.
+    /// The call's number within the process, starting at 0.
     pub number: u64,
     /// The time just before the call.
     pub invoked: u64,
     /// The call.
     pub call: C,
-    /// The time after the outcome arrived, and the outcome. None when it is unknown.
+    /// The time just after the outcome arrived, and the outcome itself. `None` if the outcome is unknown.
     pub returned: Option<(u64, O)>,
 }
 
@@ -53,10 +53,10 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Creates the file of a process. Its number must be new in this directory.
+    /// Creates a process's history file. The process number must be unique within the directory.
     ///
     /// # Panics
-    /// When the file cannot be created. The other methods panic when it cannot be written.
+    /// If the file can't be created. The other methods panic if it can't be written.
     #[must_use]
     pub fn create(directory: &Path, process: u32) -> Self {
         let file = File::create_new(directory.join(process.to_string())).expect("a new file for the history");
@@ -84,7 +84,7 @@ impl Recorder {
         });
     }
 
-    /// Writes a line at once and without a buffer, so that a kill loses nothing that was recorded.
+    /// Writes a line in a single unbuffered write, so that nothing recorded is lost if the process is killed.
     fn write<C: Serialize, O: Serialize>(&mut self, line: &Line<C, O>) {
         let mut bytes = serde_json::to_vec(line).expect("a line is JSON");
         bytes.push(b'\n');
@@ -92,20 +92,20 @@ impl Recorder {
     }
 }
 
-/// Reads the files of all processes, in the order of the calls.
+/// Reads every process's file and returns the calls in order.
 ///
 /// # Panics
-/// When a file was not written by a [`Recorder`].
+/// If a file wasn't written by a [`Recorder`].
 #[must_use]
 pub fn read<C: DeserializeOwned, O: DeserializeOwned>(directory: &Path) -> Vec<Operation<C, O>> {
     let mut all = Vec::new();
-    for entry in fs::read_dir(directory).expect("the directory of the histories") {
-        let entry = entry.expect("an entry of the directory");
+    for entry in fs::read_dir(directory).expect("the history directory is readable") {
+        let entry = entry.expect("a directory entry");
         let process = entry.file_name().to_string_lossy().parse().expect("a process' number");
         let text = fs::read_to_string(entry.path()).expect("a history is text");
         let mut operations = BTreeMap::new();
         for line in text.lines() {
-            match serde_json::from_str(line).expect("a line of a history") {
+            match serde_json::from_str(line).expect("a valid history line") {
                 Line::Invoked { at, number, call } => {
                     operations.insert(
                         number,
@@ -129,7 +129,7 @@ pub fn read<C: DeserializeOwned, O: DeserializeOwned>(directory: &Path) -> Vec<O
     all
 }
 
-/// Formats the calls of a history for an error message, one per line, with milliseconds since the first call.
+/// Formats a history's calls for an error message, one per line, with milliseconds since the first call.
 fn told<C: std::fmt::Debug, O: std::fmt::Debug>(history: &[&Operation<C, O>]) -> String {
     let begun = history.first().map_or(0, |first| first.invoked);
     let millis = |at: u64| (at.saturating_sub(begun)) as f64 / 1e6;

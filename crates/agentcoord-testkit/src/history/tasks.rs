@@ -1,7 +1,7 @@
-//! Checks of task histories: one claimer per attempt, one completion per task, and no change after a lost claim.
+//! Checks task histories: one owner per attempt, one completion per task, and no changes after a claim is lost.
 //!
-//! Every task is an object of its own. A claim without a known outcome has no place in the order: its task is released
-//! when its future is dropped or its session ends, and no other call observes it until then.
+//! Each task is a separate object. A claim with an unknown outcome is left out of the ordering, because its task is
+//! released when its future is dropped or its session ends, and no other call observes it before then.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use todc_utils::specifications::Specification;
 use super::linear::{Span, is_linearizable};
 use super::told;
 
-/// A call of a process.
+/// A call made by a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Call {
     /// Claims any task, for as long as the session lasts or for a lease that may run out.
@@ -29,7 +29,7 @@ pub enum Call {
     Release(String, Token),
     /// Reads a task.
     Read(String),
-    /// Ends the session of a process, by itself or by a kill.
+    /// Ends a process's session, either voluntarily or because the process is killed.
     End(u32),
 }
 
@@ -51,10 +51,10 @@ pub enum Outcome {
 /// A call with its outcome.
 pub type Operation = super::Operation<Call, Outcome>;
 
-/// Counts of a checked history.
+/// Statistics from a checked history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Calls of all processes.
+    /// Calls across all processes.
     pub calls: usize,
     /// Calls without a known outcome.
     pub unknown: usize,
@@ -64,16 +64,16 @@ pub struct Report {
     pub claimed: usize,
     /// Completions that were acknowledged.
     pub completed: usize,
-    /// Calls with a claim that had been lost.
+    /// Calls made with a claim that had been lost.
     pub stale: usize,
-    /// Calls on the task with the most calls.
+    /// The number of calls on the busiest task.
     pub longest: usize,
 }
 
 /// Checks a history.
 ///
 /// # Errors
-/// A violation, with the calls that show it.
+/// Returns a violation, with the calls that demonstrate it.
 pub fn check(history: &[Operation]) -> Result<Report, String> {
     let mut report = Report {
         calls: history.len(),
@@ -98,7 +98,7 @@ pub fn check(history: &[Operation]) -> Result<Report, String> {
     Ok(report)
 }
 
-/// Groups the calls by task. An end belongs to every task that its process has claimed.
+/// Groups the calls by task. A session end belongs to every task that its process claimed.
 fn tasks(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
     let mut tasks: BTreeMap<String, Vec<&Operation>> = BTreeMap::new();
     let mut claimed: BTreeMap<u32, BTreeSet<&str>> = BTreeMap::new();
@@ -140,7 +140,7 @@ fn completed_once(history: &[&Operation]) -> Result<(), String> {
     }
 }
 
-/// Checks that one order of all calls explains every outcome.
+/// Checks that some ordering of the calls explains every outcome.
 fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
     let mut spans = Vec::new();
     for operation in history {
@@ -190,11 +190,11 @@ fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
 #[derive(Clone, Debug)]
 enum Step {
     Claim(u32, Token),
-    /// The claim ends, and the task changes to this state.
+    /// The claim is released, and the task changes to this state.
     Finish(u32, Token, TaskStatus),
-    /// Like `Finish` if the claim still exists, else nothing.
+    /// Like `Finish` if the claim still exists, and otherwise a no-op.
     MayFinish(u32, Token, TaskStatus),
-    /// The claim has ended.
+    /// The claim is gone.
     Gone(u32, Token),
     Read(TaskStatus),
     End(u32),
@@ -205,7 +205,7 @@ struct Task;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
-    /// As a word, because it is part of the states that the search remembers.
+    /// Stored as a string, because it's part of the states that the search memoizes.
     status: &'static str,
     claim: Option<(u32, Token)>,
     newest: Option<Token>,
@@ -239,7 +239,7 @@ impl Specification for Task {
     fn apply(step: &Step, state: &State) -> (bool, State) {
         let mut next = state.clone();
         let pending = TaskStatus::Pending.word();
-        // The pause of a scheduled task ends by itself.
+        // A scheduled task's delay runs out on its own.
         let waits = state.status == pending || state.status == TaskStatus::Scheduled.word();
         let allowed = match step {
             Step::Claim(process, token) => {
@@ -254,7 +254,7 @@ impl Specification for Task {
                 true
             }
             Step::Gone(process, token) => state.claim != Some((*process, *token)),
-            // Workers without a known outcome can have lost the task until it was dead.
+            // Workers with unknown outcomes may have lost the task often enough for it to be marked dead.
             Step::Read(TaskStatus::Dead) => waits || state.status == TaskStatus::Dead.word(),
             Step::Read(status) => state.status == status.word(),
             Step::End(process) => {

@@ -27,7 +27,7 @@ fn are_apart(one: Option<&Id>, other: Option<&Id>) -> bool {
     one.is_some() && other.is_some() && one != other
 }
 
-/// Returns whether no two locks conflict, except when the owner of one is above that of the other.
+/// Returns whether all locks are free of conflicts, ignoring those between an owner and its ancestors.
 pub(super) fn one_holder(locks: &[LockRecord]) -> bool {
     locks.iter().enumerate().all(|(at, lock)| {
         locks[at + 1..].iter().all(|other| {
@@ -38,7 +38,7 @@ pub(super) fn one_holder(locks: &[LockRecord]) -> bool {
     })
 }
 
-/// Returns whether a request would upgrade a shared lock of its owner, or of an owner above it, to an exclusive one.
+/// Returns whether a request would upgrade a shared lock held by its owner, or by an ancestor, to an exclusive one.
 pub(super) fn is_upgrade(asked: &LockTicketRecord, locks: &[LockRecord]) -> bool {
     let takes = asked.look.is_none() && asked.mode == LockMode::Exclusive;
     let has_it = |lock: &LockRecord| {
@@ -70,7 +70,7 @@ pub(super) fn blockers<'a>(
         .map(|lock| &*lock.owner);
     let older = waiters.iter().filter(|waiter| {
         let comes_first = waiter.seq < asked.seq && waiter.offered.is_none() && waiter.look.is_none();
-        // A waiter that waits for the requester, or for an owner above it, does not block it.
+        // A waiter doesn't block the requester if it's waiting for the requester or one of its ancestors.
         let waits_for_asker = || locks.iter().any(|lock| passes(&lock.owner) && blocks(lock, waiter));
         let conflicts = conflict(of_waiter(waiter), of_waiter(asked));
         comes_first && conflicts && !passes(&waiter.owner) && !waits_for_asker()
@@ -78,8 +78,8 @@ pub(super) fn blockers<'a>(
     holders.chain(older.map(|waiter| &*waiter.owner)).collect()
 }
 
-/// Returns whether a request waits for itself: one of its blockers waits, directly or through an owner below it, for
-/// the requester or for an owner above it.
+/// Returns whether a request is waiting for itself, meaning that one of its blockers is waiting, directly or through a
+/// descendant, for the requester or one of its ancestors.
 pub(super) fn waits_for_itself(asked: &LockTicketRecord, locks: &[LockRecord], waiters: &[LockTicketRecord]) -> bool {
     let mut reached = blockers(asked, locks, waiters);
     let mut at = 0;

@@ -1,4 +1,4 @@
-//! Parts of the lock rules that can be removed, by hiding rows from the rules or by changing what clients do.
+//! Parts of the lock rules that can be disabled, by hiding rows from the rules or by changing what clients do.
 
 use agentcoord_core::Result;
 use agentcoord_core::machine::rows::Rows;
@@ -12,15 +12,15 @@ use super::{DEADLOCKS_ARE_TOLD, GRANTED_IN_TURN, PLAIN, Scenario};
 /// A part of the lock rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guard {
-    /// Owners can be below other owners.
+    /// Owners can be nested.
     Tree,
     /// A waiter that waits for the requester does not block it.
     WaitersForTheAsker,
-    /// An owner waits for what the owners below it wait for.
+    /// An owner waits for whatever its descendants wait for.
     WaitsBelow,
     /// Older waiters take precedence.
     Queue,
-    /// Deadlocks are searched for.
+    /// Deadlocks are detected.
     Search,
     /// Waiters ask again, even when nothing was offered to them.
     Looks,
@@ -64,7 +64,7 @@ impl Guard {
     }
 }
 
-/// Rows of which the rules see only some.
+/// A filtered view of the rows, which hides some of them from the rules.
 pub(super) struct Shown<'a> {
     pub(super) rows: &'a mut MemoryRows,
     pub(super) without: Option<Guard>,
@@ -73,7 +73,7 @@ pub(super) struct Shown<'a> {
 impl Shown<'_> {
     fn hides(&self, range: &Range, entry: &Entry) -> bool {
         let parts = entry.parts();
-        // The ranges for an owner with its guards, and for all owners below it, end like this.
+        // The range for an owner and its guards, and the range for all its descendants, end like this.
         let is_wide = range.to.ends_with(b"0");
         match (self.without, parts[0]) {
             (Some(Guard::WaitersForTheAsker), "held") => !is_wide,

@@ -1,8 +1,8 @@
-//! A model of the lock rules: a few owners in a tree, a few overlapping paths, and every order of requests, looks,
-//! releases, ends and time-outs.
+//! A model of the lock rules: a few owners in a tree, a few overlapping paths, and every ordering of requests, polls,
+//! releases, session ends and timeouts.
 //!
-//! Each step of the model is a call of the real rules ([`agentcoord_core::machine`]). `expected.rs` defines the
-//! expected results a second time, as plainly as possible: without indexes, bounds or an order of search.
+//! Each step in the model calls the real rules ([`agentcoord_core::machine`]). `expected.rs` defines the expected
+//! results independently and as plainly as possible, with no indexes, bounds or search order.
 
 mod expected;
 mod guard;
@@ -16,29 +16,29 @@ use stateright::{Checker, HasDiscoveries, Model, Path, Property};
 pub use guard::Guard;
 pub use world::{Sent, World};
 
-/// Conflicting locks never have two owners, unless one is above the other.
+/// Two owners never hold conflicting locks, unless one is the other's ancestor.
 pub const ONE_HOLDER: &str = "locks have one holder";
-/// A request is granted when nothing blocks it, and only then.
+/// A request is granted if and only if nothing blocks it.
 pub const GRANTED_IN_TURN: &str = "requests are granted in turn";
-/// A request is refused as a deadlock only when it is one.
+/// A request is refused as a deadlock only if it really is one.
 pub const TRUE_CYCLES: &str = "told deadlocks are deadlocks";
-/// When no owner can continue, the next look of a waiter reports the deadlock.
+/// When no owner can proceed, a waiter's next poll reports the deadlock.
 pub const DEADLOCKS_ARE_TOLD: &str = "deadlocks are told";
 
-/// The parameters of a run of the model.
+/// The parameters for a model run.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// The owners. Each is a session, below the owner with this number or at the root.
+    /// The owners. Each is a session, either nested under the owner with this index or at the root.
     pub owners: &'static [Option<usize>],
     /// The requests that an owner may make.
     pub wishes: &'static [Wish],
     /// How many locks an owner may hold or wait for.
     pub held: usize,
-    /// How many requests of an owner may be waiting.
+    /// How many waiting requests an owner may have.
     pub asked: usize,
     /// How many owners may end.
     pub ends: usize,
-    /// A part of the rules that is removed, to check that the properties detect its absence.
+    /// A part of the rules to disable, to check that the properties detect its absence.
     pub without: Option<Guard>,
 }
 
@@ -79,13 +79,13 @@ pub const PLAIN: Scenario = Scenario {
 /// A step of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// An owner makes a request, by the numbers of both.
+    /// An owner makes a request. Both are identified by index.
     Ask(usize, usize),
-    /// The client of a waiting request looks again. Requests are numbered in the order of the queue.
+    /// A waiting request's client polls again. Requests are numbered in queue order.
     Look(usize),
     /// An owner releases a lock. Locks are numbered in the order in which they were granted.
     Release(usize),
-    /// The session of an owner ends.
+    /// An owner's session ends.
     End(usize),
     /// Time passes, so that unconfirmed offers lapse.
     Pass,
@@ -131,8 +131,8 @@ impl Scenario {
         checker.discovery(broken).map(Path::into_actions)
     }
 
-    /// Returns whether no owner can continue: each owner with a lock waits, directly or through an owner below it, and
-    /// no look of a waiter changes anything.
+    /// Returns whether no owner can proceed: every owner with a lock is waiting, directly or through a descendant, and
+    /// no waiter's poll changes anything.
     fn is_stuck(&self, world: &World) -> bool {
         let (locks, waiters) = (world.locks(), world.waiters());
         let is_blocked = |owner: &str| waiters.iter().any(|waiter| waiter.owner.starts_with(owner));
@@ -180,7 +180,7 @@ impl Model for Scenario {
     }
 }
 
-/// Returns the ticket of a request.
+/// Returns a request's ticket.
 fn ticket(client: &agentcoord_core::ids::Id, request: u64) -> Ticket {
     Ticket::of(client, RequestNo(request))
 }

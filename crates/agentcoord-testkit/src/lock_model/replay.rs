@@ -1,4 +1,4 @@
-//! Runs of the model on a real engine, with every answer compared.
+//! Replays model runs against a real backend and compares every response.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::random::Random;
 /// The length of a random run.
 const STEPS: usize = 60;
 
-/// Replays the counterexample of each guard under the complete rules, and then some random runs.
+/// Replays each guard's counterexample with all the rules enabled, followed by some random runs.
 pub async fn run<H: Harness>(runs: u64) {
     for variant in H::variants() {
         for guard in Guard::ALL {
@@ -55,7 +55,7 @@ async fn replay(harness: &impl Harness, scenario: &Scenario, mut choose: impl Fn
     let engine = harness.engine();
     let (mut world, mut taken) = (scenario.begin(), Vec::new());
     for (call, _) in World::beginning(scenario).calls {
-        engine.step(call).await.expect("a registration is answered");
+        engine.step(call).await.expect("the backend responds to a registration");
     }
     loop {
         let possible = scenario.steps(&world);
@@ -68,9 +68,12 @@ async fn replay(harness: &impl Harness, scenario: &Scenario, mut choose: impl Fn
             harness.advance(Duration::from_millis(limits::OFFER)).await;
         }
         for (call, expected) in world.take(scenario, action).calls {
-            let (verb, answer) = (call.verb, engine.step(call).await.expect("a step is answered"));
+            let (verb, answer) = (
+                call.verb,
+                engine.step(call).await.expect("the backend responds to a step"),
+            );
             let read = |bytes: &[u8]| decode::<Value>(bytes, verb).expect("an answer");
-            // The model forgets clients, but the answer of a tick depends on their expiry.
+            // The model doesn't track clients, but a tick's response depends on when they expire.
             assert!(
                 verb == "agent/tick" || read(&answer) == read(&expected),
                 "{verb} after {taken:?}: {}",

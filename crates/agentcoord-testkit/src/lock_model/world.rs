@@ -1,4 +1,5 @@
-//! A state of the model: the rows of the real rules, distinguished only by locks, waiters and sessions.
+//! A model state: the rows stored by the real rules. Only locks, waiters and sessions distinguish one state from
+//! another.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use super::{Action, GRANTED_IN_TURN, Guard, Scenario, TRUE_CYCLES, expected, tic
 use crate::actor::registration;
 use crate::clock::ManualClock;
 
-/// The constant data of an owner.
+/// An owner's fixed data.
 #[derive(Clone, Debug)]
 struct Seat {
     client: Id,
@@ -37,14 +38,14 @@ pub struct World {
     seats: Arc<Vec<Seat>>,
     /// Sorted by number.
     locks: Vec<LockRecord>,
-    /// In the order of the queue.
+    /// In queue order.
     waiters: Vec<LockTicketRecord>,
     live: Vec<bool>,
     fault: Option<&'static str>,
     summary: Summary,
 }
 
-/// The data that distinguish states. Of numbers and times, only their order counts.
+/// The data that distinguishes states. For numbers and times, only the relative order matters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Summary {
     locks: Vec<Held>,
@@ -60,20 +61,20 @@ type Held = (String, Vec<LockPath>, LockMode, bool, Option<Id>);
 /// lock that it is offered.
 type Waiting = (String, Vec<LockPath>, LockMode, Option<bool>, Option<usize>);
 
-/// The calls for an action, and their answers.
+/// The calls for an action, and their responses.
 #[derive(Clone, Debug, Default)]
 pub struct Sent {
-    /// The calls with their encoded answers.
+    /// The calls with their encoded responses.
     pub calls: Vec<(Call, Vec<u8>)>,
-    /// The answer to a request or a look.
+    /// The response to a request or poll.
     pub answer: Option<Acquire>,
 }
 
-/// Returns an id for a number, the same in each run.
+/// Returns a deterministic ID for a number.
 fn id(number: usize) -> Id {
     format!("{number:08x}{:024x}", 0)
         .parse()
-        .expect("32 hex digits are an id")
+        .expect("32 hex digits are a valid ID")
 }
 
 /// Returns the records of a table.
@@ -115,7 +116,7 @@ impl World {
         world
     }
 
-    /// Returns the calls that bring another engine into the first state.
+    /// Returns the calls that put another backend into the initial state.
     #[must_use]
     pub fn beginning(scenario: &Scenario) -> Sent {
         let mut world = Self {
@@ -143,7 +144,7 @@ impl World {
         self.send(scenario, owner, Actor::System, body, sent);
     }
 
-    /// Returns how many locks an owner holds, and how many of its requests wait.
+    /// Returns how many locks an owner holds, and how many of its requests are waiting.
     pub(super) fn busy(&self, owner: usize) -> (usize, usize) {
         let session = &self.seats[owner].session;
         let held = self
@@ -156,7 +157,7 @@ impl World {
         )
     }
 
-    /// Returns whether the session of an owner is alive.
+    /// Returns whether an owner's session is alive.
     #[must_use]
     pub fn lives(&self, owner: usize) -> bool {
         self.live[owner]
@@ -300,7 +301,7 @@ impl World {
         }
     }
 
-    /// Compares the answer to a request or a look with the expected one. The state is still that before the call.
+    /// Compares the response to a request or poll with the expected one. The state is still as it was before the call.
     fn judge(&mut self, asked: &LockTicketRecord, answer: Option<&Acquire>) {
         let is_blocked = !expected::blockers(asked, &self.locks, &self.waiters).is_empty();
         let is_granted = matches!(answer, Some(Acquire::Granted(_) | Acquire::Free));
@@ -350,9 +351,9 @@ impl World {
             without: scenario.without,
         };
         let answer = machine::run(&mut shown, &call, &self.reading)
-            .expect("rows in memory do not fail")
+            .expect("in-memory rows never fail")
             .answer;
-        // Each request is new, so the records for repeats make no difference.
+        // Every request is new, so the replay records make no difference.
         let is_kept_for_repeats = |table| matches!(table, Table::Ring | Table::Client);
         self.rows.records.retain(|(table, _), _| !is_kept_for_repeats(*table));
         self.rows
@@ -366,7 +367,7 @@ impl World {
         reply
     }
 
-    /// Reads the data that distinguish this state from others.
+    /// Reads the data that distinguishes this state from others.
     fn look(&mut self) {
         self.locks = all::<LockRecord>(&self.rows);
         self.locks.sort_by_key(|lock| lock.number);

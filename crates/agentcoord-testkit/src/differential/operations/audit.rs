@@ -1,4 +1,4 @@
-//! Operations on the audit log: entries, and seals that mostly continue the last ones.
+//! Random operations on the audit log: entries, and seals that usually follow on from the previous ones.
 
 use agentcoord_core::audit::chain::HASH_DIGITS;
 use agentcoord_core::audit::label::LABEL_DIGITS;

@@ -66,7 +66,7 @@ impl Generator {
         }
     }
 
-    /// Returns mostly no addressees, because an unknown one makes the engine refuse the whole message.
+    /// Usually returns no recipients, because an unknown one makes the backend refuse the whole message.
     fn addressees(&mut self) -> Vec<String> {
         if self.random.one_in(3) {
             self.some(&ADDRESSES, 2)

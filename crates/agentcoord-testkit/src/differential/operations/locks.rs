@@ -22,7 +22,7 @@ impl Generator {
                 } else {
                     self.human()
                 };
-                let path = LockPath::parse(&self.one(&PATHS)).expect("a path that can be locked");
+                let path = LockPath::parse(&self.one(&PATHS)).expect("a valid lock path");
                 self.ask(
                     actor,
                     RevokeLock {
