@@ -1,13 +1,13 @@
--- blockers: what blocks a lock request, the same as src/machine/lock/blockers.rs.
+-- blockers: what blocks a lock request. Mirrors src/machine/lock/blockers.rs.
 
--- An owner and the owners above it, with what they hold.
+-- Queries about the locks held by an owner and its ancestors.
 local above = {}
 
 function above.of(path)
     return {owner = path}
 end
 
--- The owners that hold anything, from the root on, and whether any of it may be shared; read at the first use.
+-- Returns the owners that hold anything, root first, and whether any of their locks may be shared. Loaded on first use.
 function above.holding(owners)
     if not owners.held then
         owners.held = {}
@@ -25,7 +25,7 @@ function above.holding(owners)
     return owners.held
 end
 
--- Returns whether an owner itself holds something of these kinds that overlaps with these paths.
+-- Returns whether the owner itself holds anything of these kinds that overlaps these paths.
 function lock.holds(path, paths, kinds)
     local found = false
     lock.walk('held\0' .. path, 2, paths, kinds, 0, function()
@@ -35,7 +35,7 @@ function lock.holds(path, paths, kinds)
     return found
 end
 
--- Returns whether a lock of these owners blocks a waiter.
+-- Returns whether these owners hold a lock that blocks a waiter.
 function above.block(owners, waiter)
     for _, held in ipairs(above.holding(owners)) do
         if not owner.is_above(held.owner, waiter.owner)
@@ -46,7 +46,7 @@ function above.block(owners, waiter)
     return false
 end
 
--- Returns whether a request would turn a lock that these owners share into an exclusive one.
+-- Returns whether a request would upgrade one of these owners' shared locks to an exclusive one.
 function above.forbid(owners, asked)
     for _, held in ipairs(above.holding(owners)) do
         if held.shares and asked.mode == 'exclusive' and lock.holds(held.owner, asked.paths, {hs = true}) then
@@ -56,7 +56,7 @@ function above.forbid(owners, asked)
     return false
 end
 
--- Returns the newest confirmed lock of the owner itself with exactly these paths in this mode and for the same checkout.
+-- Returns the owner's own newest confirmed lock with exactly the same paths, mode and checkout.
 function above.same_lock(owners, asked)
     local held = above.holding(owners)
     if #held == 0 or held[#held].owner ~= owners.owner then
@@ -71,7 +71,7 @@ function above.same_lock(owners, asked)
     end
 end
 
--- Returns whether a lock covers a path: by the path itself, or by a subtree that the path lies in.
+-- Returns whether a lock covers a path, either directly or through a subtree that contains it.
 function lock.covers(record, path)
     if contains(record.paths, path) then
         return true
@@ -90,8 +90,7 @@ function lock.covers(record, path)
     return false
 end
 
--- Returns the token that a lock on some paths shares with a lock of these owners: the highest of those that cover all
--- paths.
+-- Returns the token that a lock on these paths inherits: the highest among these owners' locks that cover every path.
 function above.token(owners, paths)
     local token
     for _, held in ipairs(above.holding(owners)) do
@@ -111,11 +110,11 @@ function above.token(owners, paths)
     return token
 end
 
--- Returns what an index entry stands for, if that blocks a request, as {path, holds, record}. `owners` are the owners
--- above it.
+-- Returns the blocker behind an index entry as {path, holds, record}, if it blocks the request. `owners` are the
+-- requester and its ancestors.
 function lock.blocker(asked, path, holds, key, owners)
     local record = get(holds and 'lock' or 'lock_ticket', key)
-    -- Automatic locks of different checkouts protect different files.
+    -- Automatic locks in different checkouts protect different files.
     if record and record.checkout and asked.checkout and record.checkout ~= asked.checkout then
         return nil
     end
@@ -124,7 +123,7 @@ function lock.blocker(asked, path, holds, key, owners)
     end
 end
 
--- Returns at most `most` blockers of a request. The second value is true when there are none.
+-- Returns up to `most` of a request's blockers. The second value is true if there are none.
 function lock.blockers(asked, kinds, most)
     local found, owners = {}, above.of(asked.owner)
     local all = lock.walk('path', 1, asked.paths, kinds, asked.seq, function(path, holds, key)
@@ -134,8 +133,8 @@ function lock.blockers(asked, kinds, most)
     return found, #found == 0 and all
 end
 
--- Returns whether a lock on any of these paths would wait for the lock of another owner. Of very many locks it looks at
--- some, which is enough for a guess.
+-- Returns whether locking any of these paths would mean waiting for another owner. If there are very many locks, it
+-- only checks some of them, which is good enough for a heuristic.
 function lock.is_held_by_others(path, paths, most)
     local found = false
     lock.walk('path', 1, paths, lock.HOLDERS.exclusive, 0, function(_, _, key)

@@ -1,20 +1,20 @@
--- board: rules of the board that several verbs share, the same as src/machine/board.rs.
+-- board: the board rules that several verbs share. Mirrors src/machine/board.rs.
 
 local board = {}
 
--- Returns whether a principal has an inbox. Agents and people have one, AgentCoord itself has none.
+-- Returns whether a principal has an inbox. Agents and people do, but AgentCoord itself doesn't.
 function board.takes_part(principal)
     return principal ~= 'system'
 end
 
--- Returns whether an address reaches a live session. People always count as reached.
+-- Returns whether an address reaches a live session. People always count as reachable.
 function board.is_here(address)
     return string.sub(address, 1, 6) == 'human:' or scan_under(1, 'here', address)[1] ~= nil
 end
 
 local KINDS = {agent = true, role = true, human = true}
 
--- Returns the address of a typed name: a known agent, a role that a live session has, or a person.
+-- Resolves a name to an address: a known agent, a live session's role, or a person.
 function board.find(typed)
     local kind, name = string.match(typed, '^(%l+):(.*)$')
     if not KINDS[kind] then
@@ -38,7 +38,7 @@ function board.add(list, address, most)
     end
 end
 
--- Returns the addresses that a message names: all of `to`, and the mentions that are known.
+-- Returns a message's addressees: everyone in `to`, plus any mentions that can be resolved.
 function board.addressed(to, mentions)
     local named = {}
     for _, typed in ipairs(to) do
@@ -75,7 +75,7 @@ function board.find_replaced_author(key, thread)
     end
 end
 
--- Appends a message to a thread that is put later. Returns the addressees that are away.
+-- Appends a message to a thread, which the caller must put afterwards. Returns the addressees that are away.
 function board.append(key, thread, id, author, named)
     local audience, to, away = {}, {}, {}
     local departed = board.find_replaced_author(key, thread)
@@ -123,7 +123,7 @@ function board.put(key, thread, away)
     return {thread = key, messages = thread.count, duplicate = false, away = away}
 end
 
--- Returns what was posted under a repeated idempotency key.
+-- Returns what was already posted under an idempotency key.
 function board.posted_before(idempotency, digest)
     local known = known_under(idempotency, digest)
     if not known then

@@ -1,14 +1,14 @@
--- choice: which ready tasks a claim takes, the same as src/machine/task/choice.rs.
+-- choice: which ready tasks a claim takes. Mirrors src/machine/task/choice.rs.
 
--- Ready tasks that a claim looks at, claimed tasks that it compares them with, and most index entries of locks that it
--- compares each of them with.
+-- How many ready tasks a claim considers, how many claimed tasks it compares them with, and the maximum number of lock
+-- index entries that it compares each one with.
 local TASKS_COMPARED = 16
 local CLAIMS_COMPARED = 64
 local LOCKS_COMPARED = 256
--- How often a claim passes over the first ready task.
+-- How many times claims may skip the first ready task.
 local PASSES = 16
 
--- Returns the place of the first word that is not among the capabilities, if any.
+-- Returns the position of the first required word that isn't among the capabilities, if any.
 function task.lacking(capabilities, words_required)
     for at, word in ipairs(words_required) do
         if not contains(capabilities, word) then
@@ -21,7 +21,7 @@ function task.covers(capabilities, required)
     return task.lacking(capabilities, required) == nil
 end
 
--- Skips the combinations that need the missing word at `at`. Returns where the next one that could fit begins, if any.
+-- Skips the combinations that need the missing word at `at`. Returns the start of the next possible match, if any.
 function task.leap(list, at, capabilities)
     for last = at, 1, -1 do
         for _, capability in ipairs(capabilities) do
@@ -33,8 +33,8 @@ function task.leap(list, at, capabilities)
     end
 end
 
--- Returns the keys of the first `most` ready tasks, in order, by their index entries. A task with several of the tags
--- comes once.
+-- Returns the keys of the first `most` ready tasks among these index entries, in order. A task that has several of the
+-- tags appears only once.
 function task.first_of(entries, most)
     table.sort(entries, function(a, b)
         return before(a[4], b[4]) or (a[4] == b[4] and before(a[5], b[5]))
@@ -48,7 +48,7 @@ function task.first_of(entries, most)
     return keys
 end
 
--- Returns an index entry of a ready task and those after it that require the same, at most `most`.
+-- Returns a ready task's index entry and the following entries with the same requirements, up to `most` in total.
 function task.alike(tag, entry, most)
     if most == 1 then
         return {entry}
@@ -57,12 +57,12 @@ function task.alike(tag, entry, most)
     return scan(table.concat(entry, '\0'), to, most)
 end
 
--- Returns the keys of the first `most` ready tasks that carry any of the tags and require nothing but the capabilities,
--- in order. Returns nothing when that would be too complex.
+-- Returns the keys of the first `most` ready tasks that have any of the tags and need only these capabilities, in
+-- order. Returns nil if the search would be too complex.
 --
--- Takes one seek a tag when no pending task requires anything. Otherwise takes one more for each combination of these
--- capabilities that is required, or begins one that is. Other capabilities cost nothing. For more than one task, the rest
--- of each combination is read with one scan, and each entry counts as a seek.
+-- This costs one seek per tag if no pending task has requirements. Otherwise it costs one more for each combination of
+-- these capabilities that a task requires, or that's a prefix of one. Other capabilities cost nothing. When more than
+-- one task is wanted, the rest of each combination is read in one scan, and each entry counts as a seek.
 function task.best(tags, capabilities, most)
     local found, left = {}, SEEKS_PER_STEP
     for _, tag in ipairs(#tags > 0 and tags or {''}) do
@@ -99,7 +99,7 @@ function task.best(tags, capabilities, most)
     return task.first_of(found, most)
 end
 
--- Returns the paths that cover a path when they are locked: the subtrees that it lies in, and itself.
+-- Returns the paths whose locks would cover this path: its enclosing subtrees and the path itself.
 function task.covering(path)
     if string.sub(path, 1, 1) == '@' then
         return {path}
@@ -112,7 +112,7 @@ function task.covering(path)
     return covering
 end
 
--- Adds paths to others. `named` has these, and `covering` those that cover them, so that no pairs are compared.
+-- Adds paths to a set. `named` holds the paths and `covering` those that cover them, which avoids pairwise comparisons.
 function task.add_paths(others, paths)
     for _, path in ipairs(paths) do
         others.named[path] = true
@@ -136,8 +136,8 @@ function task.overlap(others, paths)
     return false
 end
 
--- Returns the paths of claimed tasks. A shell agent does one thing at a time, so its own tasks do not count; a process
--- may work on all of its tasks at once.
+-- Returns the paths of claimed tasks. A shell agent does one thing at a time, so its own tasks don't count, whereas a
+-- process may work on all of its tasks at once.
 function task.claimed_by_others(actor)
     local others, left = {named = {}, covering = {}}, CLAIMS_COMPARED
     for _, status in ipairs({'claimed', 'in_progress'}) do
@@ -154,8 +154,8 @@ function task.claimed_by_others(actor)
     return others
 end
 
--- Takes the files that a task touches for this claim, unless others work on them: they have locked them, or claimed tasks
--- that touch them. Returns whether it did. `taken` are the paths of these tasks.
+-- Reserves a task's files for this claim, unless others have locked them or claimed tasks that touch them. Returns
+-- whether it succeeded. `taken` holds the paths of those tasks.
 function task.take_files(actor, record, taken)
     if (record.passed_over or 0) < PASSES then
         local path = owner.path(actor.id, actor.session)
@@ -167,15 +167,15 @@ function task.take_files(actor, record, taken)
     return true
 end
 
--- Counts that a claim has preferred a younger task.
+-- Records that a claim skipped this task in favor of a newer one.
 function task.pass_over(key)
     local record = edit('task', key)
     record.passed_over = (record.passed_over or 0) + 1
     put('task', key, record)
 end
 
--- Returns the keys of the ready tasks that a claim takes, at most `most`. They carry any of the tags and require nothing
--- but the capabilities. Returns nothing when the search would be too complex.
+-- Returns the keys of up to `most` ready tasks for a claim to take. Each has one of the tags and needs only these
+-- capabilities. Returns nil if the search would be too complex.
 function task.choose(actor, tags, capabilities, most)
     local keys = task.best(tags, capabilities, most)
     if not keys then

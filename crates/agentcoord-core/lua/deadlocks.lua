@@ -1,10 +1,10 @@
--- deadlocks: detects requests that wait for themselves, the same as src/machine/lock/deadlock.rs.
+-- deadlocks: detects requests that wait for themselves. Mirrors src/machine/lock/deadlock.rs.
 
--- Other waits of one owner that are looked at to see whether anything waits for them.
+-- How many of an owner's other waits are checked for requests that wait behind them.
 lock.WAITING = 8
 
--- Returns whether anything waits for what the requester, or an owner above it, holds or waits for itself. Returns true
--- when they hold too much to tell.
+-- Returns whether any request is waiting for something that the requester or its ancestors hold or are waiting for.
+-- Also returns true if they hold too much to check.
 function lock.is_waited_for(ticket, asked)
     local paths, seen = {}, {}
     local function add(path)
@@ -49,8 +49,8 @@ function lock.is_waited_for(ticket, asked)
     return found
 end
 
--- Returns what a lane and the owners below it wait for, and how many entries were read. A session that has ended waits
--- for nothing.
+-- Returns what a lane and its descendants are waiting for, and how many entries were read. A session that has ended
+-- isn't waiting for anything.
 function lock.waits_below(lane, most)
     local from, to = owner.below('waits', lane)
     local waits, entries = {}, scan(from, to, most)
@@ -63,8 +63,8 @@ function lock.waits_below(lane, most)
     return waits, #entries
 end
 
--- Returns the cycle that a wait closes, beginning with the requester; or nil, and whether there was too much to look
--- at.
+-- Returns the cycle that a wait would complete, starting with the requester. Otherwise returns nil, and whether the
+-- search was too large to finish.
 function lock.find_cycle(ticket, asked)
     if not lock.is_waited_for(ticket, asked) then
         return nil, false
@@ -147,7 +147,7 @@ function lock.find_cycle(ticket, asked)
         end
     end
 
-    -- The newest waiter comes first: the older ones that it finds need not be looked for again.
+    -- Start with the newest waiter, so that the older ones it finds don't have to be searched for again.
     local next_node, to_waiters = 1, {}
     while not closed and not too_complex do
         if next_node <= #nodes then

@@ -1,9 +1,9 @@
--- dependencies: a task waits until all that it depends on is completed, the same as src/machine/task/dependency.rs.
+-- dependencies: makes a task wait until its dependencies are completed. Mirrors src/machine/task/dependency.rs.
 
--- From src/limits.rs; a test compares them.
+-- This is defined in src/limits.rs; a test compares them.
 local DEPENDENCIES = 256
 
--- Returns the state of the dependencies on a task in this state.
+-- Maps a task's status to the state of the dependencies on it.
 function task.dependency_state(status)
     if status == 'completed' then
         return 'done'
@@ -11,7 +11,7 @@ function task.dependency_state(status)
     return FINAL[status] and 'lost' or 'open'
 end
 
--- Adds a dependency to the counters of a task (1), or takes it out of them (-1). A number that is zero is absent.
+-- Adds a dependency to a task's counters (1) or removes it (-1). A counter that reaches zero is omitted.
 local function count_dependency(record, how, by)
     local function adjust(field)
         local moved = (record[field] or 0) + by
@@ -25,12 +25,12 @@ local function count_dependency(record, how, by)
     end
 end
 
--- Links a new task to the tasks that it depends on. Changes its record, but does not put it.
+-- Links a new task to its dependencies. Changes its record, but doesn't put it.
 function task.link(key, record, ids)
     for _, id in ipairs(ids) do
         local dependency, found = resolve('task', id)
         local edge, how = dependency .. '/' .. key, task.dependency_state(found.status)
-        -- The list may name a task by ids of several lengths.
+        -- The list may name the same task twice, using ID prefixes of different lengths.
         if not noted('dependency', edge) then
             insert('dependency', edge, {dependency = dependency, dependent = key, state = how})
             count_dependency(record, how, 1)
@@ -52,7 +52,7 @@ function task.drop_deleted_dependencies(key, record)
     return dropped
 end
 
--- Changes the state of a dependency, and updates its dependent.
+-- Changes a dependency's state and updates the dependent task.
 local function change_dependency(edge, to)
     local dependency = edit('dependency', edge)
     if not dependency then
@@ -74,16 +74,16 @@ local function change_dependency(edge, to)
     end
 end
 
--- Updates the dependencies on a task to its present state, and releases the dependents that wait for nothing any more.
+-- Propagates a task's current state to its dependents, and unblocks those that have nothing left to wait for.
 --
--- A task can have any number of dependents. When one step cannot update all of them, the task is due again at once.
+-- A task can have any number of dependents. If one step can't update them all, the task is due again immediately.
 function task.update_dependents(key)
     local record = get('task', key)
     if not record or (state.counts.dependencies == 0 and not record.dependents_due) then
         return
     end
     local to, due = task.dependency_state(record.status), nil
-    -- A completed task is never redriven, so nothing leaves `done`.
+    -- A completed task is never retried, so no dependency ever leaves `done`.
     for _, how in ipairs({'open', 'lost'}) do
         for _, entry in ipairs(how ~= to and scan_under(WORK_PER_STEP + 1, 'dep', key, how) or {}) do
             if is_full() then

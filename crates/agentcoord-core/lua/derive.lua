@@ -1,4 +1,4 @@
--- derive: the index entries and counts that records imply, the same as src/<noun>/record.rs.
+-- derive: the index entries and counts that are derived from records. Mirrors src/<noun>/record.rs.
 
 derive.agent = {
     entries = function(key, record, enter)
@@ -8,7 +8,7 @@ derive.agent = {
     end,
 }
 
--- Counts a record as open or as final.
+-- Counts a record as either open or finished.
 local function count_final(counts, going, final, is_final, sign)
     local counter = is_final and final or going
     counts[counter] = (counts[counter] or 0) + sign
@@ -35,10 +35,10 @@ derive.session = {
     end,
 }
 
--- The kinds of index entries of holders and waiters.
+-- The index entry kinds for holders and waiters.
 local HOLDING = {exclusive = 'h', shared = 'hs'}
 local WAITING = {exclusive = 'w', shared = 'ws'}
--- The kind of requests that wait and take nothing. It sorts before the others.
+-- The entry kind for requests that wait without taking a lock. It sorts before the others.
 local ONLOOKING = 'f'
 
 local function subtrees(paths)
@@ -99,8 +99,8 @@ derive.handover = {
     end,
 }
 
--- Joins sorted words into one index part. Words have no control characters, so the separator is safe, and a list sorts
--- before the lists that it begins.
+-- Joins sorted words into one index part. Words contain no control characters, so the separator is safe, and a list
+-- sorts before any list that it's a prefix of.
 local function words(list)
     return table.concat(list, '\31')
 end
@@ -113,7 +113,7 @@ local function unwords(text_of_words)
     return list
 end
 
--- The final states of a task.
+-- A task's terminal states.
 local FINAL = {completed = true, failed = true, cancelled = true, dead = true}
 
 derive.task = {
@@ -198,7 +198,7 @@ derive.dependency = {
 }
 
 local URGENCY = {high = 0, normal = 1, low = 2}
--- Beyond every sequence number, so that newer threads come first.
+-- Larger than any sequence number, and used to sort newer threads first.
 local NEWEST_FIRST = 1125899906842624
 
 derive.thread = {
@@ -281,7 +281,7 @@ derive.client = {
 
 local FINALS = {thread = 'resolved', approval = 'decided', session = 'ended'}
 
--- Returns the number of final records of a table.
+-- Returns the number of finished records in a table.
 local function finals(kind, counts)
     local count = kind == 'task' and counts.completed + counts.failed + counts.cancelled + counts.dead
     return math.max(0, count or counts[FINALS[kind]] or 0)

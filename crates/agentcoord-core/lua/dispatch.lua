@@ -1,10 +1,10 @@
--- dispatch: matches tasks and claims, the same as src/machine/task/dispatch.rs.
+-- dispatch: matches tasks and claims. Mirrors src/machine/task/dispatch.rs.
 
--- Waiting claims look for due items in turn, so many milliseconds apart. The more claims wait, the more seldom each
--- does.
+-- Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the less
+-- often each one checks.
 task.CHECKS_APART = 10
 
--- Assigns a task to a session. Changes the record, but does not put it.
+-- Assigns a task to a session. Changes the record, but doesn't put it.
 function task.take(record, session, agent, name, ticket)
     record.status = 'claimed'
     record.attempt = record.attempt + 1
@@ -20,7 +20,7 @@ function task.take(record, session, agent, name, ticket)
     record.passed_over = nil
 end
 
--- Stores a claimed task and returns its claim. The task comes along with the answer.
+-- Stores a claimed task and returns its claim. The task is included in the reply.
 function task.claimed(key, record, wish)
     local lease = wish.lease or record.lease or wish.fallback
     record.deadline = lease and now + lease
@@ -29,7 +29,7 @@ function task.claimed(key, record, wish)
     return {key = key, attempt = record.attempt, token = record.token or 0}
 end
 
--- Returns the answer to a claim that waits. An overdue claim may free a task that matches.
+-- Returns the reply to a waiting claim. An overdue claim may free up a matching task.
 function task.queued(ticket, waiter)
     local at = math.max(state.next_due, now + state.counts.task_waiters * task.CHECKS_APART)
     at = math.min(at, waiter.deadline or NEVER)
@@ -42,16 +42,16 @@ function task.assign(actor, key, record, wish)
     return task.claimed(key, record, wish)
 end
 
--- Returns the parts of the lines with claims that match a task, each {seq, ticket, from, to} with the first claim in
--- it; and where to go on when this step cannot look at all of them. A part has the claims of agents with the same
--- capabilities.
+-- Returns the partitions of the waiting lines whose claims match a task, each as {seq, ticket, from, to} with its first
+-- claim. Also returns where to resume if this step can't check them all. A partition holds the claims of agents with
+-- the same capabilities.
 function task.parts_of_lines(record, start)
     local found = {}
     local function parts_of(tag)
         if empty_lines[tag] then
             return
         end
-        -- Every claim in a line stands in the part without capabilities, too.
+        -- Every claim in a line is also listed in the partition for no capabilities.
         local all_claims, to = under('want', tag, '')
         local from = all_claims
         if #record.requires > 0 then
@@ -85,7 +85,7 @@ function task.parts_of_lines(record, start)
     return found, reached
 end
 
--- Removes the part with the longest-waiting claim from the list, and returns it.
+-- Removes and returns the partition with the longest-waiting claim.
 function task.oldest_of(found)
     local best
     for at, part in ipairs(found) do
@@ -97,7 +97,7 @@ function task.oldest_of(found)
     return best and table.remove(found, best)
 end
 
--- Offers a task to the longest-waiting claim that matches. Returns where to go on when this step cannot look at all.
+-- Offers a task to the longest-waiting matching claim. Returns where to resume if this step can't check them all.
 function task.offer(key, record, start)
     local found, reached = task.parts_of_lines(record, start)
     local part = task.oldest_of(found)
@@ -126,7 +126,7 @@ function task.offer(key, record, start)
     return reached
 end
 
--- Hands a pending task over, from where an earlier step has stopped.
+-- Continues handing over a pending task from where an earlier step left off.
 function task.hand_over(key, record)
     local start = record.search or ''
     record.search = nil
@@ -136,15 +136,15 @@ function task.hand_over(key, record)
     put('task', key, record)
 end
 
--- Makes a task ready. The longest-waiting claim that matches gets it at once, else it waits in its queues.
+-- Makes a task ready. It goes straight to the longest-waiting matching claim, or waits in its queues if there is none.
 function task.ready(key, record)
     record.status = 'pending'
     record.search = nil
     task.hand_over(key, record)
 end
 
--- Takes a claim that has not confirmed its task in time out of its lines. It joins them at the end when it asks again:
--- a waiter that sleeps keeps no task from others.
+-- Removes a claim from its lines because it didn't confirm its task in time. It rejoins at the back when it asks again,
+-- so a sleeping waiter can't keep tasks from others.
 function task.miss(ticket)
     local waiter = edit('task_ticket', ticket)
     if waiter then
@@ -160,14 +160,14 @@ function task.drop_ticket(key)
     delete('task_ticket', key)
 end
 
--- Ends the wait of a claim that has reached its deadline.
+-- Times out a waiting claim that has reached its deadline.
 function task.give_up(key)
     wake(key)
     task.drop_ticket(key)
 end
 
--- Tells a claim that a person or another agent has taken its task. A claim that was only offered the task asks again, and
--- keeps its place in the line.
+-- Notifies a claim that a person or another agent has taken its task. If the task had only been offered, the claim asks
+-- again and keeps its place in line.
 function task.tell(ticket, is_offer)
     if not ticket then
         return

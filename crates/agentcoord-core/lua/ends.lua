@@ -1,9 +1,9 @@
--- ends: how claimed tasks end, one or several in a step, the same as src/machine/task/ends.rs.
+-- ends: finishes claimed tasks, one or several per step. Mirrors src/machine/task/ends.rs.
 
--- Completes a claimed task. Returns the answer, or nothing and a refusal: nothing has changed then.
+-- Completes a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
 function task.complete(actor, op)
     local key, record, refusal = task.owned_by(actor, op.key, op.token)
-    -- The result is stored under the id.
+    -- The result is stored under the ID.
     if key and record.id ~= op.id then
         refusal = {not_found = {noun = 'task', id = op.id}}
     end
@@ -15,7 +15,7 @@ function task.complete(actor, op)
     return {key = key, status = 'completed'}
 end
 
--- Records that an attempt failed. Returns the answer, or nothing and a refusal: nothing has changed then.
+-- Records a failed attempt. Returns the reply, or nil and a refusal, in which case nothing has changed.
 function task.fail(actor, op)
     local key, record, refusal = task.owned_by(actor, op.key, op.token)
     if refusal then

@@ -1,23 +1,23 @@
--- frame: the frame of every step, the same as src/machine/step.rs: fence, replay, reaping, verb, commit.
+-- frame: what every step goes through: fence, replay, reaping, verb and commit. Mirrors src/machine/step.rs.
 --
--- Everything is written at the end, so a refusal or an error before the commit writes nothing. Redis does not roll a
--- script back: whatever can fail is tried before the first write.
+-- All writes happen at the end, so a refusal or an error before the commit writes nothing. Redis doesn't roll scripts
+-- back, so anything that can fail is tried before the first write.
 
 local frame = {}
 
--- The part of the log that the answer brings along, and the number of the event before it; nil when it is not
--- requested.
+-- The log tail to include in the reply, and the number of the event before it. Nil unless the tail was requested.
 local tail, tail_after
--- The last event that was sent over a link, by link; at most so many links. Answers over one link arrive in order, so
--- nothing is sent twice there. It outlives a call. Without it more is sent than necessary.
+-- The last event sent over each link, for a limited number of links. Replies on a link arrive in order, so no event has
+-- to be sent twice. This cache outlives the call, and losing it only means sending more than necessary.
 local sent_up_to, links_left = {}, 0
 frame.LINKS = 4096
--- The first byte of an answer with tasks, which is an array of three: the answer, the lease time, and the tasks.
+-- The first byte of a reply that includes tasks. It's a three-element array: the reply, the lease time and the tasks.
 local WITH_TASKS = '\147'
 
--- Compares the log with what the caller's host knows, before anything is executed. Returns an answer when the host knows
--- more: this server has lost data. For a caller with a link, fetches the events that its host does not know, because it
--- must have all that the answer may have seen. Returns an answer when these are too many.
+-- Compares the log with what the caller's host has seen, before anything runs. Returns an early reply if the host has
+-- seen more, which means that this server has lost data. If the caller has a link, also fetches the events that its
+-- host is missing, because the host needs every event that the reply may depend on. Returns an early reply if there are
+-- too many.
 function frame.compare_log()
     tail = nil
     if KNOWN == '' then
@@ -47,7 +47,7 @@ function frame.compare_log()
     end
 end
 
--- Returns the answer with the part of the log that belongs to it.
+-- Returns the reply with its log tail attached.
 function frame.with_tail(answer)
     if not tail then
         return answer
@@ -67,7 +67,7 @@ function frame.with_tail(answer)
     return reply
 end
 
--- Checks the fence and reads what almost every step needs. Returns the answer when the caller is fenced out.
+-- Checks the fence and reads what almost every step needs. Returns an early reply if the caller is fenced out.
 function frame.begin()
     tail = nil
     local epoch, instance, closed, frozen =
@@ -102,7 +102,7 @@ function frame.begin()
     return frame.compare_log()
 end
 
--- Returns the stored answer when this request was made before.
+-- Returns the stored reply if this request is a repeat.
 function frame.replay()
     local slot = get('ring', ring)
     if not slot or slot.request < request then
@@ -117,7 +117,7 @@ function frame.replay()
     return slot.answer
 end
 
--- Stores the answer in the request's replay slot, and keeps the slots of the client alive.
+-- Stores the reply in the request's replay slot, and keeps the client's slots alive.
 function frame.remember(answer)
     put('ring', ring, {request = request, digest = DIGEST, answer = answer})
     local client = get('client', CLIENT)
@@ -126,7 +126,7 @@ function frame.remember(answer)
     end
 end
 
--- Returns the time of the first entry of an index of times.
+-- Returns the time of the first entry in a time index.
 function frame.first_time(index)
     local first = scan_under(1, index)[1]
     return first and tonumber(first[2]) or NEVER
@@ -159,7 +159,7 @@ function frame.has_changed()
     return false
 end
 
--- Calls a command that takes any number of arguments, in bounded portions; pairs stay together, because CHUNK is even.
+-- Calls a variadic command in bounded chunks. CHUNK is even, so pairs stay together.
 function frame.call_many(command, key, arguments)
     for from = 1, #arguments, CHUNK do
         local to = math.min(from + CHUNK - 1, #arguments)
@@ -171,7 +171,7 @@ function frame.call_many(command, key, arguments)
     end
 end
 
--- Appends the event, together with the state after it: a replica that applies the event then has the state, too.
+-- Appends the event along with the resulting state, so a replica that applies the event also gets the state.
 function frame.append_event(images, texts, packed_state)
     local actor = ACTOR
     if ACTOR ~= 'system' then
@@ -187,12 +187,12 @@ function frame.append_event(images, texts, packed_state)
     end
 end
 
--- Publishes the wake-ups. They are a hint and may be forbidden to this user, so a failure never fails the step.
+-- Publishes the wake-ups. They're only hints, and this user may not be allowed to publish, so errors are ignored.
 function frame.publish()
     for _, topic in ipairs(wakes) do
         local dash = string.find(topic, '-', 1, true)
         local channel = topic
-        -- A ticket begins with its client, which listens to one channel for all its tickets.
+        -- A ticket starts with its client's ID, and the client listens on one channel for all of its tickets.
         if dash and not string.find(topic, '/', 1, true) then
             channel = string.sub(topic, 1, dash - 1)
         end
@@ -200,12 +200,12 @@ function frame.publish()
     end
 end
 
--- Returns the beginning of a packed array of at most 255 packed values.
+-- Returns the header for a packed array of up to 255 values.
 function frame.array_head(count)
     return count < 16 and string.char(144 + count) or string.char(220, 0, count)
 end
 
--- Returns the answer with the tasks that this step has assigned to its caller.
+-- Returns the reply with the tasks that this step assigned to its caller attached.
 function frame.with_tasks(answer)
     local along = {WITH_TASKS, answer, cmsgpack.pack(now), frame.array_head(#claimed_tasks)}
     for _, key in ipairs(claimed_tasks) do
@@ -214,9 +214,9 @@ function frame.with_tasks(answer)
     return table.concat(along)
 end
 
--- Writes everything and returns the packed answer: the reply, or the refusal of a repeated request. Claimed tasks come
--- along with the reply, but are not kept in the replay slot. Appends an event when a record other than a pulse has
--- changed, or the request is a repeat.
+-- Writes everything and returns the packed response: either the reply or a repeated request's refusal. Claimed tasks
+-- are included in the reply, but aren't kept in the replay slot. Appends an event if any record other than a pulse has
+-- changed, or if the request is a repeat.
 function frame.commit(reply, refusal)
     local changed = AGAIN == '1' or frame.has_changed()
     if changed then
@@ -258,7 +258,7 @@ function frame.commit(reply, refusal)
             end
         end
     end
-    -- A key of another type would stop the step after its first writes. A read finds that out before them.
+    -- A key of the wrong type would abort the step partway through its writes, so catch that with a read first.
     if not index_is_sound and #entered + #removed > 0 then
         ask('ZCARD', INDEX)
     end
@@ -271,7 +271,7 @@ function frame.commit(reply, refusal)
                 cold[#cold + 1] = ARGUMENTS[at + 1]
             end
         end
-        -- From here on everything is written. The event comes first: it is the only write that can still be refused.
+        -- The writes start here. The event goes first, because it's the only write that can still be refused.
         frame.append_event(images, texts, packed_state)
     end
     for _, name in ipairs(gone_blobs) do
@@ -287,13 +287,13 @@ function frame.commit(reply, refusal)
     return #claimed_tasks > 0 and frame.with_tasks(answer) or answer
 end
 
--- Makes a refusal final: an earlier copy of the request that arrives later gets it too.
+-- Makes a refusal permanent, so that a delayed earlier copy of the request is refused too.
 function frame.settle_refusal(refusal)
     reset()
     return frame.begin() or frame.commit(nil, refusal)
 end
 
--- Runs a verb as one step. A refusal is an answer too, and then nothing that the verb did is written.
+-- Runs a verb as one step. A refusal is returned as a normal response, and discards all of the verb's changes.
 local function step(verb)
     reset()
     local ok, result = pcall(function()
@@ -318,7 +318,7 @@ local function step(verb)
         return frame.with_tail(result)
     end
     local message = type(result) == 'table' and result.failure or result
-    -- An error reply of Redis begins with its code, which must stay first; an error of Lua gets one.
+    -- A Redis error starts with its code, which has to stay first. A Lua error has no code, so add one.
     if string.find(message, '^%u+ ') then
         error({err = message})
     end

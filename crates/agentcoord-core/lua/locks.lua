@@ -1,10 +1,10 @@
--- locks: rules of file locks, the same as src/machine/lock/mod.rs and handover.rs.
+-- locks: the rules for file locks. Mirrors src/machine/lock/mod.rs and handover.rs.
 
--- Most freed paths that one step handles.
+-- Maximum freed paths handled per step.
 lock.PATHS_PER_STEP = 4 * WORK_PER_STEP
--- Most news that are kept for the next call of a shell agent.
+-- Maximum notices kept for a shell agent's next call.
 lock.NEWS = 8
--- The extra cost of an offer: it writes as much as three checks read.
+-- The extra cost of an offer, which writes as much as three checks read.
 lock.OFFER_COST = 2
 
 -- Returns the earlier of two times, either of which may be missing.
@@ -15,7 +15,7 @@ function lock.earlier(at, other)
     return at or other
 end
 
--- Returns the path of a session's lane. The lane of a claim is refused once the claim has ended.
+-- Returns the path of a session's lane. A claim's lane is refused once the claim has ended.
 function lock.owner(id, session, lane)
     local key, token = string.match(lane, '^(%x+):(%d+)/')
     if key then
@@ -32,7 +32,7 @@ function lock.owner(id, session, lane)
     return path
 end
 
--- Returns a lock in the form of an answer.
+-- Converts a lock to a reply.
 function lock.granted(record, reacquired)
     return {
         number = record.number, token = record.token, paths = record.paths, mode = record.mode, ticket = record.ticket,
@@ -40,7 +40,7 @@ function lock.granted(record, reacquired)
     }
 end
 
--- Returns the answer to a request that waits, with the earliest deadline of the request and its blockers.
+-- Returns the reply to a waiting request, with the earliest deadline among the request and its blockers.
 function lock.queued(ticket, asked, in_the_way)
     local tick_at = asked.deadline
     for _, blocker in ipairs(in_the_way) do
@@ -64,7 +64,7 @@ check_fence = function()
     end
 end
 
--- Returns a lock by its id, if the acting session holds it.
+-- Looks up a lock by ID, provided that the acting session holds it.
 function lock.owned(actor, id)
     local record = edit('lock', text(id))
     if not record or record.session ~= actor.id then
@@ -73,21 +73,21 @@ function lock.owned(actor, id)
     return record
 end
 
--- Passing on
+-- Handover
 
--- Notes paths that a holder or a waiter has left.
+-- Records paths that a holder or a waiter has freed.
 function lock.free(paths)
     for _, path in ipairs(paths) do
         freed[#freed + 1] = {path = path, from = ''}
     end
 end
 
--- Returns whether a waiter still waits for its turn.
+-- Returns whether a waiter is still waiting its turn.
 function lock.waits(waiter)
     return not waiter.offered and waiter.look ~= 'free'
 end
 
--- Stores the lock of a request. With `offer` the lock must be confirmed before that time.
+-- Stores the lock for a request. If `offer` is set, the lock must be confirmed before that time.
 function lock.grant(ticket, asked, owners, offer)
     local id = next_token()
     local record = {
@@ -100,10 +100,10 @@ function lock.grant(ticket, asked, owners, offer)
     return record
 end
 
--- Offers the lock to a waiter that nothing blocks. Removes the waiter when its session has ended.
+-- Offers the lock to a waiter if nothing blocks it. Removes the waiter if its session has ended.
 --
--- With `chase`, the waits of the holders that block it are checked as well: this waiter does not block them, since it
--- waits for them. A waiter that is passed over here is found when it asks again.
+-- With `chase`, also checks the waits of the holders that block it. This waiter doesn't block them, since it's waiting
+-- for them. A waiter that's skipped here will be found when it asks again.
 function lock.pass_to(key, chase)
     checks_left = math.max(0, checks_left - 1)
     local waiter = edit('lock_ticket', key)
@@ -134,7 +134,7 @@ function lock.pass_to(key, chase)
     end
     local owners = above.of(waiter.owner)
     if above.same_lock(owners, waiter) or above.forbid(owners, waiter) then
-        -- The owners have got locks by other requests meanwhile. The waiter is answered when it asks again.
+        -- The owners have since acquired locks through other requests. The waiter gets its reply when it asks again.
         return
     end
     checks_left = math.max(0, checks_left - lock.OFFER_COST)
@@ -142,7 +142,7 @@ function lock.pass_to(key, chase)
     put('lock_ticket', key, waiter)
 end
 
--- Checks the waiters of a range in order. Returns where it stopped when the step has done enough.
+-- Checks the waiters in a range, in order. Returns where it stopped if the step runs out of budget.
 function lock.pass_to_all(at, to)
     while before(at, to) do
         local entry = scan(at, to, 1)[1]
@@ -158,8 +158,8 @@ function lock.pass_to_all(at, to)
     end
 end
 
--- Checks the waiters that may be first at one path: those that take nothing, the oldest exclusive waiter, and the
--- shared ones before it. Returns where it stopped when the step has done enough.
+-- Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
+-- shared waiters ahead of it. Returns where it stopped if the step runs out of budget.
 function lock.pass_to_first(path, from)
     local onlookers, taking = under('path', path, ONLOOKING)
     local reached = lock.pass_to_all(before(onlookers, from) and from or onlookers, taking)
@@ -182,7 +182,7 @@ function lock.pass_to_first(path, from)
     return lock.pass_to_all(at, 'path\0' .. path .. '\0ws\0' .. bound)
 end
 
--- Checks the waiters that a freed path may let through. Returns where it stopped when the step has done enough.
+-- Checks the waiters that a freed path may unblock. Returns where it stopped if the step runs out of budget.
 function lock.pass_on(path, from)
     for _, spot in ipairs(lock.spots(path)) do
         local at, to = lock.range('path', spot)
@@ -209,8 +209,8 @@ function lock.pass_on(path, from)
     end
 end
 
--- Grants the freed paths to every waiter that nothing blocks any more. What is too much for one step is kept in a
--- record that is due at once.
+-- Grants the freed paths to every waiter that's no longer blocked. Work that doesn't fit in this step is saved in a
+-- record that's due immediately.
 hand_over = function()
     if state.counts.lock_waiters == 0 then
         freed = {}
@@ -241,8 +241,8 @@ hand_over = function()
     end
 end
 
--- Takes a path from at most a step's worth of the locks on it, up to the number `last`; later steps go on with the rest.
--- An offer ends as a whole: its waiter does not know of a part.
+-- Revokes a path from the locks on it, up to lock number `last`. Whatever doesn't fit in this step is left to later
+-- ones. An offer is revoked entirely, because its waiter wouldn't know that part of it was missing.
 function lock.take_path(path, last, news)
     local revoked = {}
     for _, mode in ipairs({'exclusive', 'shared'}) do
@@ -256,7 +256,7 @@ function lock.take_path(path, last, news)
                 else
                     lock.notify(record.session, news)
                 end
-                -- The holder is notified under the ticket of its lock.
+                -- The holder is notified under its lock's ticket.
                 wake(record.ticket)
                 revoked[#revoked + 1] = {
                     token = record.token, agent = record.agent, name = record.name,
@@ -273,7 +273,7 @@ function lock.take_path(path, last, news)
     return revoked
 end
 
--- Continues what an earlier step has left.
+-- Resumes work left over from an earlier step.
 function lock.resume(key)
     local record = get('handover', key)
     if not record then
@@ -290,7 +290,7 @@ function lock.resume(key)
     end
 end
 
--- Removes some paths from a lock and returns them. The lock ends with its last path.
+-- Removes some paths from a lock and returns them. Removing the last path releases the lock.
 function lock.take_away(key, record, is_taken)
     local taken, kept = {}, {}
     for _, path in ipairs(record.paths) do
@@ -307,7 +307,7 @@ function lock.take_away(key, record, is_taken)
     return taken
 end
 
--- Ends a lock. The step passes its paths on before it commits.
+-- Releases a lock. The step hands its paths over before it commits.
 function lock.drop_lock(key)
     local record = get('lock', key)
     if record then
@@ -316,14 +316,14 @@ function lock.drop_lock(key)
     end
 end
 
--- Frees the paths of a removed waiter for the waiters behind it.
+-- Frees a removed waiter's paths for the waiters behind it.
 function lock.leave(waiter)
     if not waiter.offered and not waiter.look then
         lock.free(waiter.paths)
     end
 end
 
--- Removes a waiter. The waiters behind it are let through by the end of the step.
+-- Removes a waiter. The waiters behind it are unblocked by the end of the step.
 function lock.drop_ticket(key)
     local waiter = get('lock_ticket', key)
     if waiter then
@@ -332,7 +332,7 @@ function lock.drop_ticket(key)
     end
 end
 
--- Keeps a notice for the next call of a shell agent. A process gets wake-ups instead.
+-- Saves a notice for a shell agent's next call. A process gets wake-ups instead.
 function lock.notify(id, news)
     local session = edit('session', id)
     if not session or session.kind == 'process' or session.ended_at then
@@ -350,7 +350,7 @@ function lock.notify(id, news)
     put('session', id, session)
 end
 
--- Ends a lock after its deadline, or an offer that was not confirmed in time.
+-- Expires a lock that's past its deadline, or an offer that wasn't confirmed in time.
 function lock.overdue(key)
     local record = edit('lock', key)
     if not record then
@@ -369,19 +369,19 @@ function lock.overdue(key)
     if not waiter then
         return
     end
-    -- The waiter did not confirm in time. It goes to the end of the queue, so that others come first.
+    -- The waiter didn't confirm in time, so move it to the back of the queue and let others go first.
     waiter.offered = nil
     waiter.seq = next_seq()
     put('lock_ticket', record.ticket, waiter)
 end
 
--- Ends a wait that has reached its deadline.
+-- Times out a wait that has reached its deadline.
 function lock.give_up(key)
     wake(key)
     lock.drop_ticket(key)
 end
 
--- Ends at most a step's worth of what an owner holds and waits for; later steps go on with the rest.
+-- Drops an owner's locks and waits. Whatever doesn't fit in this step is left to later ones.
 function lock.end_owner(path)
     local from, to = owner.within('waits', path)
     local waits = scan(from, to, WORK_PER_STEP)
@@ -398,7 +398,7 @@ function lock.end_owner(path)
     end
 end
 
--- Ends what the owner of a claim holds and waits for. The sessions below it keep their locks.
+-- Drops the locks and waits of a claim's owner. Its descendant sessions keep their locks.
 function lock.end_claim(id, key, token)
     if state.counts.locks + state.counts.lock_waiters == 0 then
         return
@@ -411,7 +411,7 @@ end
 
 -- Requests
 
--- Grants a request when nothing blocks it. Otherwise returns nil, and some of its blockers.
+-- Grants a request if nothing blocks it. Otherwise returns nil and some of its blockers.
 function lock.try_lock(ticket, asked)
     local owners, held = above.of(asked.owner), nil
     if not asked.look then
@@ -438,7 +438,7 @@ function lock.try_lock(ticket, asked)
     return {granted = lock.granted(held, true)}
 end
 
--- Returns a blocker in the form of an answer.
+-- Converts a blocker to the form used in replies.
 function lock.conflict(blocker)
     local record = blocker.record
     return {
@@ -448,7 +448,7 @@ function lock.conflict(blocker)
     }
 end
 
--- Grants a new request, queues it, or returns its blockers when it does not wait.
+-- Grants or queues a new request. If it's blocked and doesn't want to wait, returns its blockers.
 function lock.take_or_wait(op, look)
     local actor = acting()
     local asked = {

@@ -1,6 +1,6 @@
--- order: the order of strings by their bytes, which is that of the index.
+-- order: bytewise string comparison, which is how the index is sorted.
 
--- Returns whether a sorts before b by bytes, whatever the server's locale.
+-- Returns whether a sorts before b bytewise, regardless of the server's locale.
 local function before_by_bytes(a, b)
     for i = 1, math.min(#a, #b) do
         local x, y = string.byte(a, i), string.byte(b, i)
@@ -15,8 +15,8 @@ local function before_by_locale(a, b)
     return a < b
 end
 
--- Returns whether the order of the server's locale is that of the bytes, as in C and POSIX. Lua compares in that order,
--- and fast.
+-- Returns whether the server's locale sorts bytewise, as C and POSIX do. Lua's built-in comparison is fast, but it
+-- follows the locale.
 local function locale_is_bytewise()
     for byte = 1, 254 do
         local one, next_one = string.char(byte), string.char(byte + 1)
@@ -27,5 +27,5 @@ local function locale_is_bytewise()
     return 'aB' < 'aa' and 'B' < 'a'
 end
 
--- Returns whether a sorts before b by bytes. Set by the first call.
+-- Returns whether a sorts before b bytewise. Set on the first call.
 local before

@@ -1,26 +1,26 @@
--- overlaps: overlapping paths, found by range lookup over the index, the same as src/machine/lock/overlap.rs.
+-- overlaps: finds overlapping paths with range lookups in the index. Mirrors src/machine/lock/overlap.rs.
 
 local lock = {}
 
--- The kinds of index entries of waiters.
+-- The index entry kinds for waiters.
 lock.ANY_WAITER = {[ONLOOKING] = true, w = true, ws = true}
--- The kinds of index entries that conflict with a mode.
+-- The index entry kinds that conflict with each mode.
 lock.HOLDERS = {exclusive = {h = true, hs = true}, shared = {h = true}}
 lock.WAITERS = {exclusive = {w = true, ws = true}, shared = {w = true}}
 lock.EVERYTHING = {exclusive = {h = true, hs = true, w = true, ws = true}, shared = {h = true, w = true}}
--- Most conflicts that an answer names, and blockers of a waiter that are looked at.
+-- Maximum conflicts listed in a reply, and maximum blockers examined per waiter.
 lock.CONFLICTS = 8
--- Entries read at once.
+-- Entries read per page.
 lock.PAGE = 16
 
--- Returns the places that overlap with a path, in the order of the index: one path, or (below) all paths that begin so.
+-- Returns the spots that overlap a path, in index order. Each is a single path or, with `below`, a path prefix.
 function lock.spots(path)
     if string.sub(path, 1, 1) == '@' then
         return {{path = path}}
     end
     local subtree = string.sub(path, -1) == '/'
     if not subtree and state.counts.subtrees == 0 then
-        return {{path = path}} -- There are none above it.
+        return {{path = path}} -- It has no ancestors.
     end
     local file = subtree and string.sub(path, 1, -2) or path
     local spots = {}
@@ -32,7 +32,7 @@ function lock.spots(path)
     return spots
 end
 
--- Returns the range of the entries of a place, in an index with entries that begin with `prefix` and then name a path.
+-- Returns a spot's range in an index whose entries consist of `prefix` followed by a path.
 function lock.range(prefix, spot)
     if spot.below then
         -- The slash, and the byte after it.
@@ -41,9 +41,9 @@ function lock.range(prefix, spot)
     return under(prefix, spot.path)
 end
 
--- Walks over the entries that overlap with some paths. `prefix` has `parts_before` parts. Calls visit(path, holds, key)
--- for each entry of a kind that counts, until that returns true. Skips waiters from `seq` on. Returns false when the
--- walk was too long to be finished: it ends after `most` entries.
+-- Walks the entries that overlap these paths. `prefix` has `parts_before` parts. Calls visit(path, holds, key) for each
+-- entry of a matching kind, until it returns true. Skips waiters numbered `seq` or higher. Returns false if it had to
+-- give up after `most` entries.
 function lock.walk(prefix, parts_before, paths, kinds, seq, visit, most)
     local left, seen = most or LOCK_ENTRIES, {}
     local bound = pad(seq)
@@ -65,7 +65,7 @@ function lock.walk(prefix, parts_before, paths, kinds, seq, visit, most)
                             return 'stop'
                         end
                     else
-                        -- Nothing of this kind counts any more at this path: on to the next.
+                        -- No more entries of this kind matter at this path, so skip ahead.
                         beyond = prefix .. '\0' .. path .. '\0' .. kind .. '\1'
                     end
                 end

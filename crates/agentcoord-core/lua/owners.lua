@@ -1,4 +1,4 @@
--- owners: paths of owners, the same as src/owner.rs. An owner above another one is a prefix of it.
+-- owners: owner paths, in which an ancestor's path is a prefix of its descendants' paths. Mirrors src/owner.rs.
 
 local owner = {}
 
@@ -7,7 +7,7 @@ function owner.path(id, session)
     return (session.parent or '') .. id .. '/'
 end
 
--- Returns the owners above a path, from the root on; the path itself is the last.
+-- Returns a path's ancestors, root first, followed by the path itself.
 function owner.lineage(path)
     local above = {}
     for at in string.gmatch(path, '()/') do
@@ -16,23 +16,23 @@ function owner.lineage(path)
     return above
 end
 
--- Returns the session, claim or lane of a path: the path without its guards.
+-- Strips the guards from a path, leaving its session, claim or lane.
 function owner.lane(path)
     local at = string.find(path, '/#', 1, true)
     return at and string.sub(path, 1, at) or path
 end
 
--- Returns whether an owner is another one, or above it.
+-- Returns whether one owner is the same as another, or is its ancestor.
 function owner.is_above(above, path)
     return string.sub(path, 1, #above) == above
 end
 
--- Returns the range of an index: an owner with its guards and lanes, without the claims and sessions below it.
+-- Returns the index range for an owner and its guards and lanes, excluding the claims and sessions below it.
 function owner.within(index, path)
     return index .. '\0' .. path, index .. '\0' .. path .. '0'
 end
 
--- Returns the range of an index: an owner with everything below it.
+-- Returns the index range for an owner and all of its descendants.
 function owner.below(index, path)
     return index .. '\0' .. path, index .. '\0' .. string.sub(path, 1, -2) .. '0'
 end

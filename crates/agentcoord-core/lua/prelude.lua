@@ -1,15 +1,15 @@
--- prelude: what a step can do with records, index entries, clocks and numbers, the same as src/machine/step.rs.
+-- prelude: a step's primitives for records, index entries, clocks and numbers. Mirrors src/machine/step.rs.
 --
 -- Records are read once and changed in memory; frame.lua writes them at the end.
 
--- The keys and the arguments of a call. From FIRST_BLOB on the arguments are names and bytes of blobs.
+-- The call's keys and arguments. From FIRST_BLOB onward, the arguments are blob names and contents.
 local META, HOT, INDEX, EVENTS, ROOT
 local EPOCH, INSTANCE, CLIENT, REQUEST, DIGEST, ACTOR, ACTOR_NAME, BOOT_ID, BOOT_MS, OWN_WALL, WAKE_PREFIX, VERB, AGAIN
 local BODY, FENCE, KNOWN, LINK
 local ARGUMENTS
 local FIRST_BLOB = 18
 
--- The numbers of src/limits.rs; a test compares them.
+-- These are defined in src/limits.rs; a test compares them.
 local OFFER = 2000
 local RECONNECT = 10000
 local MAX_CRASHES = 3
@@ -33,15 +33,15 @@ local WALL_STEP_LIMIT = 15000
 local WALL_GAP_LIMIT = 86400000
 local NEVER = 9007199254740991
 
--- Arguments that one redis.call may get from unpack.
+-- Maximum arguments unpacked into one redis.call.
 local CHUNK = 1000
 -- How often the event log is trimmed, in csn.
 local TRIM_EVERY = 256
--- Hex digits of a hash in the chain over the audit log.
+-- Hex digits per hash in the audit log's chain.
 local HASH_DIGITS = 64
--- Most missing events that an answer brings along for a host. With more missing, the host has to catch up first.
+-- Maximum missing events included in a reply. A host that's further behind has to catch up first.
 local TAIL_MOST = 256
--- Fencing tokens: an epoch begins at epoch * 2^23, and all are below 2^53. They rise with time; see src/numbers.rs.
+-- Fencing tokens start at epoch * 2^23, increase over time, and stay below 2^53. See src/numbers.rs.
 local TOKENS_OF_EPOCH = 8388608
 local TOKEN_LIMIT = 9007199254740992
 local TOKENS_OF_MS = 8192
@@ -50,47 +50,47 @@ local TOKENS_OF_TIME = 8998403161718784
 
 -- The tables that live in the hot hash.
 local HOT_TABLES = {pulse = true, client = true, ring = true}
--- How records are read, copied and packed, by table. Filled by a text that is made from the records' own fields.
+-- How each table's records are read, copied and packed. Filled in by code generated from the records' fields.
 local shapes = {}
--- More values than any record has fields.
+-- More than the number of fields in any record.
 local ANY_FIELDS = 1000
 
--- Of this call: its request as a number, and the key of its replay slot.
+-- This call's request number, and the key of its replay slot.
 local request, ring
 local state, now, wall
--- Records that were read, by table and key; and those that were put or deleted, in order.
+-- The records that were read, by table and key, and the records that were put or deleted, in order.
 local touched, dirty
--- Names of blobs of records that this step deletes.
+-- The names of the blobs whose records this step deletes.
 local gone_blobs
--- Index entries by their first part, with how often they were added less how often they were removed.
+-- Index entries, grouped by their first part, each with its net count of additions minus removals.
 local delta
 local wakes, settled
 local index_is_sound
--- Freed lock paths with waiters that are still to be checked; how many waiters this step may still check; and how
--- many seeks it may still make for tasks that have become ready.
+-- Freed lock paths whose waiters haven't been checked yet, how many more waiters this step may check, and how many more
+-- seeks it may spend on tasks that have become ready.
 local freed, checks_left, seeks_left
--- The tasks that this step has assigned to its caller. They come along with the answer.
+-- The tasks that this step has assigned to its caller. They're included in the reply.
 local claimed_tasks
--- By place: the blobs of this call that are not stored, because they belong to parts of it that were refused.
+-- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs
--- Tags without waiting claims. No claim joins their lines before the step is about to end.
+-- Tags that have no waiting claims. No claim can join their lines until the very end of the step.
 local empty_lines
 
--- Unpacked sessions by their bytes, at most so many: every step of a session reads it. They outlive a call, because the
--- library lives as long as the server. The bytes say that they still hold.
+-- A bounded cache of unpacked sessions, since every step reads its session. It outlives the call, because the library
+-- lives as long as the server. It's keyed by the packed bytes, so it can't go stale.
 local sessions, sessions_left = {}, 0
 local SESSIONS = 256
 
--- What a table's records derive: entries(key, record, enter) and count(record, counts, sign). Filled by the rules.
+-- What each table's records derive: entries(key, record, enter) and count(record, counts, sign). Set by the rules.
 local derive = {}
--- Settles at most so many due items. Set by the rules.
+-- Processes a limited number of due items. Set by the rules.
 local reap
--- Refuses a call under a lock that has ended. Set by the rules.
+-- Refuses a call that's made under a lock that's no longer held. Set by the rules.
 local check_fence
--- Passes on the freed lock paths. Set by the rules.
+-- Hands over the freed lock paths. Set by the rules.
 local hand_over
 
--- Forgets what this call has read and changed so far.
+-- Discards everything that this call has read and changed so far.
 local function reset()
     state, now, wall = nil, nil, nil
     touched, dirty, gone_blobs, delta, wakes, settled = {}, {}, {}, {}, {}, 0
@@ -99,15 +99,15 @@ local function reset()
     index_is_sound = false
 end
 
--- Returns a number as text. Lua itself prints 14 digits only.
+-- Formats a number. Lua's own conversion only keeps 14 digits.
 local function text(number)
     return string.format('%d', number)
 end
 
--- Digits of a number as an index part.
+-- The width of a number in an index entry.
 local PADDED = 16
 
--- Returns a number as an index part: byte order is number order.
+-- Pads a number for the index, so that byte order matches numeric order.
 local function pad(number)
     return string.format('%016d', number)
 end
@@ -117,7 +117,7 @@ local function ring_key(client, number)
     return client .. '/' .. text(number % REPLAY_WINDOW)
 end
 
--- Begins a call. The library lives as long as the server: nothing of the call before may be left.
+-- Starts a call. The library lives as long as the server, so nothing may be left over from the previous call.
 local function enter(keys, arguments)
     META, HOT, INDEX, EVENTS, ROOT = unpack(keys)
     EPOCH, INSTANCE, CLIENT, REQUEST, DIGEST, ACTOR, ACTOR_NAME, BOOT_ID, BOOT_MS, OWN_WALL, WAKE_PREFIX, VERB, AGAIN,
@@ -132,7 +132,7 @@ local function copy(kind, record)
     return record and shapes[kind].copy(record)
 end
 
--- Returns whether two values are equal in all their parts.
+-- Returns whether two values are deeply equal.
 local function same(a, b)
     if type(a) ~= 'table' or type(b) ~= 'table' then
         return a == b
@@ -159,22 +159,22 @@ local function contains(list, value)
     return false
 end
 
--- Ends the step without writing.
+-- Aborts the step without writing anything.
 local function refuse(refusal)
     error({refusal = refusal})
 end
 
--- Ends the step because of a rule; `about` is what broke it, where the caller would have to guess.
+-- Aborts the step because it violates a policy. `about` names the cause, in cases where it isn't obvious.
 local function forbid(policy, about)
     refuse({policy = {policy = policy, about = about}})
 end
 
--- Ends the step with an error reply; nothing may have been written.
+-- Aborts the step with an error reply. Must only be called before the first write.
 local function fail(message, key)
     error({failure = message .. ' [' .. key .. ']'})
 end
 
--- Calls Redis; a failure names the key.
+-- Calls Redis, and names the key in any error.
 local function ask(command, key, ...)
     local answer = redis.pcall(command, key, ...)
     if type(answer) == 'table' and answer.err then
@@ -191,7 +191,7 @@ local function unreadable(name)
     fail('CORRUPT a stored record is unreadable', name)
 end
 
--- Unpacks a table; `name` is what an error names.
+-- Unpacks a table. `name` identifies it in errors.
 local function unpack_table(bytes, name)
     local ok, unpacked = pcall(cmsgpack.unpack, bytes)
     if not ok or type(unpacked) ~= 'table' then
@@ -204,7 +204,7 @@ local function read_fields(read, bytes, from)
     return read(cmsgpack.unpack_limit(bytes, ANY_FIELDS, from))
 end
 
--- Unpacks a record, which is an array of its fields. Another version may have stored more or fewer.
+-- Unpacks a record from an array of its fields. Another version may have stored more or fewer fields.
 local function unpack_record(kind, bytes, name)
     local head, high, low = string.byte(bytes, 1, 3)
     local count, from = nil, 1
@@ -236,7 +236,7 @@ local function unpack_session(bytes, name)
     return session
 end
 
--- Notes a stored record under a name. `bytes` false: there is none.
+-- Caches a stored record under a name. `bytes` is false if the record doesn't exist.
 local function note(kind, key, bytes, name)
     local record = nil
     if bytes then
@@ -269,17 +269,17 @@ local function touch(kind, key)
     return note(kind, key, ask('GET', name), name)
 end
 
--- Returns a record as it stands with the changes of this step, to be read only.
+-- Returns a record, including this step's changes. The caller must not modify it.
 local function get(kind, key)
     return touch(kind, key).after
 end
 
--- Returns a copy of a record, to be changed and put. Once put it is read only.
+-- Returns a copy of a record to modify and put. It must not be modified after that.
 local function edit(kind, key)
     return copy(kind, touch(kind, key).after)
 end
 
--- Returns an index entry of two to seven parts, spelled out: a list of any length would cost twice the time.
+-- Joins two to seven parts into an index entry. The cases are spelled out because a variadic version is twice as slow.
 local function join(a, b, c, d, e, f, g)
     if g then
         return a .. '\0' .. b .. '\0' .. c .. '\0' .. d .. '\0' .. e .. '\0' .. f .. '\0' .. g
@@ -295,7 +295,7 @@ local function join(a, b, c, d, e, f, g)
     return a .. '\0' .. b
 end
 
--- Returns what this step has changed of one index.
+-- Returns this step's changes to one index.
 local function changes(index)
     local of_index = delta[index]
     if not of_index then
@@ -343,7 +343,7 @@ local function put(kind, key, record)
     change(touch(kind, key), record)
 end
 
--- Puts a record with a key that was made in this step, so that the store need not be read.
+-- Puts a record whose key was created in this step, which saves a read.
 local function insert(kind, key, record)
     change(noted(kind, key) or note(kind, key, false), record)
 end
@@ -352,24 +352,24 @@ local function delete(kind, key)
     change(touch(kind, key), nil)
 end
 
--- Returns whether this step has put or deleted as many records as it may before it leaves work to later steps.
+-- Returns whether this step has put or deleted so many records that it should leave remaining work to later steps.
 local function is_full()
     return #dirty >= WORK_PER_STEP
 end
 
--- Deletes a blob with its record.
+-- Deletes a blob along with its record.
 local function delete_blob(noun, id, field)
     gone_blobs[#gone_blobs + 1] = noun .. '/' .. id .. '/' .. field
 end
 
--- Returns the range of all entries that begin with these parts and have at least one part more.
+-- Returns the range of entries that start with these parts and have at least one more.
 local function under(...)
     local prefix = select('#', ...) == 1 and ... or join(...)
     return prefix .. '\0', prefix .. '\1'
 end
 
 local function parts(entry)
-    -- Entries of five parts, which claims and completions read, in one match.
+    -- Fast path: split five-part entries, which claims and completions read, with a single match.
     local a, b, c, d, e = string.match(entry, '^(%Z*)%z(%Z*)%z(%Z*)%z(%Z*)%z(%Z*)$')
     if e then
         return {a, b, c, d, e}
@@ -384,13 +384,13 @@ local function parts(entry)
     return list
 end
 
--- Returns index entries from `from` on and before `to`, in order, with the changes of this step; each as its parts.
+-- Returns the index entries in [from, to), in order and split into parts, including this step's changes.
 local function scan(from, to, limit)
     if limit <= 0 then
         return {}
     end
     local changed, added, removed = changes(string.match(from, '^%Z*')), {}, 0
-    -- What all of the range begins with, as far as that is easy to tell.
+    -- A prefix that the whole range shares, in cases where that's easy to determine.
     local stem = string.sub(from, 1, -2)
     if string.sub(to, 1, -2) ~= stem then
         stem = ''
@@ -423,13 +423,13 @@ local function scan(from, to, limit)
     return list
 end
 
--- Returns at most `limit` entries that begin with these parts and have at least one part more, in order.
+-- Returns up to `limit` entries that start with these parts and have at least one more, in order.
 local function scan_under(limit, ...)
     local from, to = under(...)
     return scan(from, to, limit)
 end
 
--- Returns at most `limit` entries of an index of times, up to a time.
+-- Returns up to `limit` entries from a time index, stopping at the given time.
 local function scan_until(index, at, limit)
     return scan(index .. '\0', index .. '\0' .. pad(at + 1), limit)
 end
@@ -438,7 +438,7 @@ local function digits(typed)
     return string.lower((string.gsub(typed, '[-# ]', '')))
 end
 
--- Returns key and record, to be changed, of an id that begins with the typed digits, at least a short id long.
+-- Returns the key and an editable record for an ID prefix, which must be at least as long as a short ID.
 local function find(kind, typed)
     typed = digits(typed)
     for length = SHORT_ID, math.min(#typed, 2 * SHORT_ID) do
@@ -450,7 +450,7 @@ local function find(kind, typed)
     end
 end
 
--- As find, but refuses when there is none.
+-- Like find, but refuses if there's no match.
 local function resolve(kind, typed)
     local key, record = find(kind, typed)
     if not key then
@@ -468,14 +468,14 @@ local function free_key(kind, id)
             return key
         end
         if record.id == id then
-            break -- An id names one record: its blobs are stored under it.
+            break -- An ID must identify one record, because its blobs are stored under it.
         end
     end
     forbid('id_taken')
 end
 
--- Returns what a repeated idempotency key named the first time, or nothing. With other content the key is refused. An
--- expired key is free, even while its record is still stored.
+-- Returns what an idempotency key was first used for, or nil. Refuses if the key is reused with different content. An
+-- expired key is free, even if its record is still stored.
 local function known_under(idempotency, digest)
     local known = idempotency and get('key', idempotency)
     if not known or known.expires <= now then
@@ -487,7 +487,7 @@ local function known_under(idempotency, digest)
     return known
 end
 
--- Stores what an idempotency key names.
+-- Stores what an idempotency key refers to.
 local function remember_key(idempotency, key, digest, ttl)
     if idempotency then
         put('key', idempotency, {key = key, digest = digest, expires = now + ttl})
@@ -507,7 +507,7 @@ local function next_token()
     return state.token
 end
 
--- Notes a topic, such as a ticket or an approval, that waiters must look at again.
+-- Queues a wake-up for the waiters on a topic, such as a ticket or an approval.
 local function wake(topic)
     if wakes[#wakes] ~= topic then
         wakes[#wakes + 1] = topic
@@ -518,7 +518,7 @@ local function ticket_of(number)
     return CLIENT .. '-' .. text(number)
 end
 
--- Returns the wall time at which a lease time will be reached, if clocks run evenly; for display only.
+-- Converts a lease time to wall time, assuming that the clocks run steadily. For display only.
 local function wall_at(lease)
     return math.max(0, state.clock.wall + lease - state.clock.now)
 end

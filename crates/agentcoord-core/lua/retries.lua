@@ -1,8 +1,8 @@
--- retries: failed and lost attempts, the same as src/machine/task/retry.rs.
+-- retries: failed and lost attempts. Mirrors src/machine/task/retry.rs.
 
 task.BACKOFF = {first = BACKOFF_FIRST, most = BACKOFF_MOST, jitter = BACKOFF_JITTER}
 
--- Returns the pause after a failed attempt. `chance` places it in its random range, 0 to 1,000.
+-- Returns the backoff after a failed attempt. `chance`, from 0 to 1,000, selects the jitter.
 function task.pause(backoff, attempt, chance)
     local doubled = backoff.first * 2 ^ math.min(math.max(0, attempt - 1), 40)
     local pause = math.min(doubled, backoff.most)
@@ -10,7 +10,7 @@ function task.pause(backoff, attempt, chance)
     return pause - spread + math.floor(2 * spread * chance / 1000)
 end
 
--- Records why an attempt failed. Changes the task's record, but does not put it.
+-- Records why an attempt failed. Changes the task's record, but doesn't put it.
 function task.record_failure(key, record, reason, crashed)
     record.failed_attempts = (record.failed_attempts or 0) + 1
     insert('failed_attempt', key .. '/' .. text(record.failed_attempts), {
@@ -19,9 +19,8 @@ function task.record_failure(key, record, reason, crashed)
     })
 end
 
--- Handles a task that has lost its worker: it returns to its place in the queue at once, or is dead when that happened
--- too often. An offered task that was not confirmed has lost no worker, so this does not count as a crash. Neither does an
--- eviction by a person.
+-- Handles a task that has lost its worker. It returns to its place in the queue immediately, or is dead if this has
+-- happened too often. An unconfirmed offer doesn't count as a crash, and neither does an eviction by a person.
 function task.crash(key, why, evicted)
     local record = edit('task', key)
     if not record then

@@ -1,4 +1,4 @@
--- rules: what several verbs and the reaping share, the same as src/machine/*.rs.
+-- rules: code shared by several verbs and by reaping. Mirrors src/machine/*.rs.
 
 -- Agents, as in src/machine/agent.rs
 
@@ -11,7 +11,7 @@ local PASS_ON = {
     task_ticket = task.drop_ticket,
 }
 
--- Passes on at most a step's worth of an ended session's holdings.
+-- Hands over as much of what an ended session held as fits in one step.
 function agent.settle(key)
     local session = edit('session', key)
     local holdings = scan_under(WORK_PER_STEP, 'own', key)
@@ -41,7 +41,7 @@ function agent.finish(key, reason, evicted)
     end
 end
 
--- Ends a session. From here on everything that names it is void. Its holdings are passed on in bounded steps.
+-- Ends a session, which voids everything that refers to it. What it held is handed over a bounded amount per step.
 function agent.close(key, reason)
     agent.finish(key, reason)
     return agent.settle(key)
@@ -49,8 +49,8 @@ end
 
 local WHY_EXPIRED = {process = 'no heartbeat', shell = 'no call within its time to live'}
 
--- Handles a session that is due: moves its deadline after a sign of life, ends it when it has expired, or goes on
--- settling it.
+-- Handles a session that's due: extends its deadline after a heartbeat, ends it if it has expired, or continues handing
+-- over what it held.
 function agent.recheck(key)
     local session = edit('session', key)
     if not session then
@@ -71,7 +71,7 @@ end
 
 local audit = {}
 
--- Appends an entry in the step of another verb.
+-- Appends an entry as part of another verb's step.
 function audit.record(entry)
     state.audit = state.audit + 1
     put('audit', text(state.audit), {entry = entry, at = wall})
@@ -86,7 +86,7 @@ function approval.answer(key, record)
     return {key = key, status = record.status, duplicate = false}
 end
 
--- Returns whether two names, or two principals, are the same. ASCII letter case does not matter.
+-- Returns whether two names or principals are the same, ignoring ASCII case.
 function approval.same_name(one, other)
     return string.lower(one) == string.lower(other)
 end
@@ -95,7 +95,7 @@ function approval.is_overdue(record)
     return record.status == 'pending' and record.deadline <= now
 end
 
--- Refuses changes after the decision, and after the time to decide. One step settles only a few due items, so an
+-- Refuses changes once the approval is decided or past its deadline. A step only processes a few due items, so an
 -- expired approval may still be stored as pending.
 function approval.pending(key, record)
     local status = approval.is_overdue(record) and 'expired' or record.status
@@ -121,7 +121,7 @@ end
 
 -- Reaping, as in src/machine/mod.rs and src/machine/step.rs
 
--- Deletes the replay slots of a client that has been inactive.
+-- Deletes an inactive client's replay slots.
 local function forget(client)
     local fields = {}
     for slot = 0, REPLAY_WINDOW - 1 do
@@ -150,7 +150,7 @@ local DUE = {
     end,
 }
 
--- Returns what is to be settled, at most `limit`: what is due by now, and then the records that may be deleted.
+-- Returns up to `limit` items to process: first those that are due, then the records that can be deleted.
 local function due(limit)
     local entries = {}
     local function take(index, at)
@@ -170,15 +170,15 @@ local function due(limit)
     return entries
 end
 
--- Returns whether an entry that was found in the index is still there. Settling one item may settle or move another:
--- the end of a session does so with the deadlines of its holdings.
+-- Returns whether an entry is still in the index. Processing one item can remove or move another. For example, ending a
+-- session affects the deadlines of what it held.
 local function is_indexed(entry)
     return (changes(entry[1])[table.concat(entry, '\0')] or 0) >= 0
 end
 
 reap = function(limit)
     for _, entry in ipairs(due(limit)) do
-        -- Changed records make the scans of a step longer, so the rest is left to later steps.
+        -- Each changed record slows down the step's scans, so leave the rest to later steps.
         if is_full() then
             break
         end
@@ -191,8 +191,8 @@ reap = function(limit)
     hand_over()
 end
 
--- Returns the reply to another request of this client, or nothing. A request that has not arrived yet is made void, so
--- that it does nothing when it does arrive.
+-- Returns the reply to another of this client's requests, or nil. If that request hasn't arrived yet, voids it so that
+-- it will do nothing when it does.
 local function reply_or_void(number)
     local key = ring_key(CLIENT, number)
     local slot = get('ring', key)

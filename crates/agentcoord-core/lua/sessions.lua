@@ -1,6 +1,6 @@
--- sessions: which sessions are live, and which one acts, the same as src/machine/step.rs.
+-- sessions: which sessions are live, and which one is acting. Mirrors src/machine/step.rs.
 
--- Records a sign of life.
+-- Records a heartbeat.
 local function pulse(session, progress)
     local last = get('pulse', session)
     put('pulse', session, {beat = now, progress = not progress and last and last.progress or now})
@@ -11,11 +11,10 @@ local function last_beat(id)
     return last and last.beat or 0
 end
 
--- Returns when a session ends without another sign of life; nothing for a process that no check has found silent.
+-- Returns when a session will expire without another heartbeat, or nil for a process that no check has found silent.
 --
--- Heartbeats can also be missing because the store was away. So half of the time to live passes after that check, in which
--- a process sends a heartbeat. The clock of the server measures it: requests that have waited for the server let lease
--- time jump.
+-- Heartbeats can also go missing because the backend was down, so a process gets half its TTL after that check to send
+-- one. This is measured on the server's clock, because requests that were waiting for the server make lease time jump.
 local function expires(session, beat)
     local left = 0 -- A shell agent sends no heartbeats that could have been lost.
     if session.kind == 'process' then
@@ -30,7 +29,7 @@ local function expires(session, beat)
     return math.max(beat + session.ttl, now + left)
 end
 
--- Checks the last sign of life of a session, and sets the time of the next check. Returns whether it has not expired.
+-- Checks a session's last heartbeat and schedules the next check. Returns whether the session is still live.
 local function check_heartbeat(session, beat)
     local heard_until = beat + math.floor(session.ttl / 2)
     if not expires(session, beat) and heard_until <= now then
@@ -40,7 +39,7 @@ local function check_heartbeat(session, beat)
     return session.due > now
 end
 
--- Returns a session, to be read, that has neither ended nor outlived its time to live.
+-- Returns a read-only session, if it has neither ended nor outlived its TTL.
 local function live_session(id)
     local session = get('session', id)
     if session and not session.ended_at then
@@ -49,12 +48,12 @@ local function live_session(id)
     end
 end
 
--- As live_session, but refuses when it is not live.
+-- Like live_session, but refuses if the session isn't live.
 local function require_session(id)
     return live_session(id) or refuse({stale = {noun = 'session', id = id}})
 end
 
--- Returns the acting session, which must be live. Unlike acting() this is no sign of life.
+-- Returns the acting session, which must be live. Unlike acting(), this doesn't count as a heartbeat.
 local function live_actor()
     if ACTOR ~= 'session' then
         forbid('no_session')
@@ -62,26 +61,26 @@ local function live_actor()
     return {id = ACTOR_NAME, session = require_session(ACTOR_NAME)}
 end
 
--- Records a sign of life of the acting session and of the sessions above it: their agent is at work.
+-- Records a heartbeat for the acting session and its ancestors, since their agent is evidently working.
 local function pulse_actor(actor, progress)
     pulse(actor.id, progress)
     for part in string.gmatch(actor.session.parent or '', '[^/]+') do
         local above = #part == 32 and string.find(part, '^%x+$') and get('pulse', part)
-        -- The pulse of an ended session is deleted, and must not come back.
+        -- An ended session's pulse has been deleted, and must not be recreated.
         if above then
             put('pulse', part, {beat = now, progress = above.progress})
         end
     end
 end
 
--- Returns the acting session, to be read. It must be live. The call is its sign of life and its progress.
+-- Returns the acting session (read-only), which must be live. The call counts as both a heartbeat and progress.
 local function acting()
     local actor = live_actor()
     pulse_actor(actor, true)
     return actor
 end
 
--- Returns the name of the actor in records.
+-- Returns the actor's name as it appears in records.
 local function principal()
     if ACTOR == 'session' then
         return 'agent:' .. acting().session.name

@@ -1,9 +1,9 @@
--- state: the shared state and its clock, the same as src/record.rs and src/time.rs.
+-- state: the shared state and its clock. Mirrors src/record.rs and src/time.rs.
 
--- The last state that was written, as bytes and unpacked. It outlives a call; the bytes say whether it still holds.
+-- The last state written, both packed and unpacked. It outlives the call, and the bytes show whether it's current.
 local last_state = {}
 
--- Moves the lease clock and the last token of the state to this reading; neither goes back. See src/time.rs.
+-- Advances the state's lease clock and last token to the current time. Neither ever goes backward. See src/time.rs.
 local function advance()
     local clock, epoch, boot = state.clock, tonumber(EPOCH), tonumber(BOOT_MS)
     local same_epoch, same_boot = clock.epoch == epoch, clock.boot_id == BOOT_ID
@@ -27,12 +27,12 @@ local function advance()
     }
 end
 
--- Returns until when an offer stands that is made now.
+-- Returns the deadline for an offer made now.
 local function offer_until()
     return math.max(now + OFFER, state.clock.reconnect_until)
 end
 
--- Prolongs the offer of a lock or a task while clients may be reconnecting. Returns whether it did.
+-- Extends a lock or task offer while clients may be reconnecting. Returns whether it did.
 local function is_prolonged(record)
     local prolongs = record.offer and state.clock.reconnect_until > now
     if prolongs then
@@ -41,8 +41,8 @@ local function is_prolonged(record)
     return prolongs
 end
 
--- Returns the counters from their array: in the order of src/table.rs, and spelled out for speed like all of the
--- state.
+-- Builds the counters from their array, in the order of src/table.rs. Like the rest of the state, they're spelled out
+-- for speed.
 local function counters(
     blocked, scheduled, pending, claimed, in_progress, completed, failed, cancelled, dead, sessions, locks, lock_waiters,
     subtrees, task_waiters, dependencies, threads, approvals, demanding, resolved, decided, ended

@@ -1,8 +1,8 @@
--- tasks: the life of a task, the same as src/machine/task/mod.rs.
+-- tasks: the task lifecycle. Mirrors src/machine/task/mod.rs.
 
 local task = {}
 
--- Ends a claim, and the locks of its owner. The task keeps its place in the order.
+-- Releases a claim and its owner's locks. The task keeps its place in the queue.
 function task.free(key, record)
     if record.session and record.token then
         lock.end_claim(record.session, key, record.token)
@@ -17,8 +17,7 @@ function task.free(key, record)
     record.offer = nil
 end
 
--- Brings a task to a final state. The name of its last holder stays readable, but the claim ends, and nothing more is
--- due.
+-- Moves a task to a terminal state. It keeps its last holder's name, but the claim is released and nothing more is due.
 function task.finish(key, record, status)
     local name, agent = record.name, record.agent
     task.free(key, record)
@@ -32,8 +31,8 @@ function task.finish(key, record, status)
     task.update_dependents(key)
 end
 
--- Puts a task into its place: blocked by its dependencies, scheduled for its start time or after its pause, else ready.
--- Returns its state.
+-- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its
+-- start time or backing off, and otherwise ready.
 function task.enqueue(key, record)
     local too_early = record.not_before and record.not_before > wall and record.not_before
     local resting = record.retry_at and record.retry_at > now and not too_early and record.retry_at
@@ -42,7 +41,7 @@ function task.enqueue(key, record)
         record.status = 'blocked'
     elseif too_early or resting then
         record.status = 'scheduled'
-        -- The leader sleeps until the next item that it knew to be due.
+        -- The leader is asleep until the earliest deadline that it knew about.
         if (too_early and too_early < state.next_calendar) or (resting and resting < state.next_due) then
             wake('leader')
         end
@@ -84,7 +83,7 @@ function task.holder(record)
     return record.session and record.name
 end
 
--- Returns the task, if this very claim of the actor still holds it; else a refusal as the third value.
+-- Returns the task if this exact claim by the actor still holds it. Otherwise returns a refusal as the third value.
 function task.owned_by(actor, typed, token)
     local key, record = find('task', typed)
     if not key then
@@ -96,7 +95,7 @@ function task.owned_by(actor, typed, token)
     return key, record
 end
 
--- Returns the task, if this very claim of the acting session still holds it.
+-- Returns the task if this exact claim by the acting session still holds it.
 function task.owned(typed, token)
     local key, record, refusal = task.owned_by(acting(), typed, token)
     if refusal then
@@ -105,8 +104,8 @@ function task.owned(typed, token)
     return key, record
 end
 
--- Handles a task that is due: the deadline of its claim or offer has passed, its start time has come, or it is still to
--- be offered to further waiting claims.
+-- Handles a task that's due: its claim or offer has expired, its start time has come, or it still has to be offered to
+-- more waiting claims.
 function task.overdue(key)
     local record = edit('task', key)
     if not record then
@@ -125,7 +124,7 @@ function task.overdue(key)
     if record.offer and record.ticket then
         task.miss(record.ticket)
     elseif record.ticket then
-        -- The holder is notified under the ticket of its claim.
+        -- The holder is notified under its claim's ticket.
         wake(record.ticket)
     end
     task.crash(key, 'its lease ended')

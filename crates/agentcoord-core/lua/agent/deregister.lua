@@ -1,4 +1,4 @@
--- agent/deregister: ends the acting session; its locks pass on, its tasks return, its waits are cancelled.
+-- agent/deregister: ends the acting session, releasing its locks, requeuing its tasks and cancelling its waits.
 -- op {reason}
 -- returns {settled}
 

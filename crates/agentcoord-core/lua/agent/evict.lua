@@ -1,4 +1,4 @@
--- agent/evict: ends sessions from outside. People do it, and the system after the end of a process.
+-- agent/evict: ends sessions from the outside, either at a person's request or because their process has exited.
 -- op {session, agent, reason, audit}
 -- returns {agent, sessions, settled}
 
@@ -17,7 +17,7 @@ local function one_session(id)
     return session.agent, {id}
 end
 
--- Returns the live sessions of an agent, and the sessions below them.
+-- Returns an agent's live sessions and their descendants.
 local function all_sessions(typed)
     local key = resolve('agent', typed)
     local sessions = {}
@@ -51,7 +51,7 @@ return step(function(op)
     local passed_on = 0
     for _, id in ipairs(sessions) do
         agent.finish(id, reason, ACTOR == 'human' or nil)
-        -- The first sessions are settled at once, up to a step's worth of holdings. The others are due at once.
+        -- Clean up the first sessions now, as far as the step's budget allows. The rest become due immediately.
         if passed_on < WORK_PER_STEP then
             passed_on = passed_on + agent.settle(id)
         end

@@ -1,4 +1,4 @@
--- agent/heartbeat: records a sign of life, and progress if the caller made any. The only mutation without an event.
+-- agent/heartbeat: records a heartbeat, and progress if the caller made any. It's the only mutation with no event.
 -- op {progress}
 -- returns {ttl}
 

@@ -1,4 +1,4 @@
--- agent/leave: a person expects no progress of an agent for a time.
+-- agent/leave: snoozes an agent, so that no progress is expected from it for a while.
 -- op {agent, time}
 -- returns {ttl}
 

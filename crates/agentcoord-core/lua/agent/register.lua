@@ -1,4 +1,4 @@
--- agent/register: adds an agent, begins a new session of a known one, or continues a live session.
+-- agent/register: adds an agent, starts a new session for a known agent, or resumes a live session.
 -- op {agent, session, name, key, role, working_on, capabilities, host, process, kind, ttl, parent, resume, metadata,
 --     is_generated}
 -- returns {agent, session, name, resumed}
@@ -46,7 +46,7 @@ local function has_mail(name)
     return scan_under(1, 'inbox', 'agent:' .. name)[1] ~= nil
 end
 
--- Returns the first free name of `name`, `name-2`, `name-3` ...; after many, the short id instead of a number.
+-- Returns the first free name among `name`, `name-2`, `name-3` and so on. After many tries, appends the short ID.
 local function free_name(base, key, is_generated)
     for number = 1, WORK_PER_STEP do
         local name = base

@@ -1,4 +1,4 @@
--- agent/tick: settles due items without any other work.
+-- agent/tick: processes due items and does nothing else.
 -- op {most}
 -- returns {settled, next_in?}
 

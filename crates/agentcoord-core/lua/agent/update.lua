@@ -1,4 +1,4 @@
--- agent/update: reports what the agent does now.
+-- agent/update: reports what the agent is working on.
 -- op {status, working_on, busy_for, heard}
 -- returns {ttl}
 

@@ -1,4 +1,5 @@
--- approval/consume: returns the verdict, and consumes an approved approval once. For the requester, or with its key.
+-- approval/consume: returns the verdict, and uses up a granted approval. The caller must be its requester or have its
+-- key.
 -- op {approval, key}
 -- returns {key, status, consumed, requested_by, digest, expires_at, votes}
 

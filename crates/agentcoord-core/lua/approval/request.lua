@@ -1,4 +1,4 @@
--- approval/request: asks people to approve an action; the same key attaches to the same approval again.
+-- approval/request: asks people to approve an action. Reusing a key attaches to the existing approval.
 -- op {id, action_type, description, quorum, rejections, eligible, signed, expires_in, key, digest, has_payload, has_diff}
 -- returns {key, status, duplicate}
 

@@ -1,8 +1,8 @@
--- approval/vote: counts a person's vote and decides when there are enough.
+-- approval/vote: records a person's vote, and decides the approval once there are enough votes.
 -- op {approval, verdict, digest, note, signature, audit}
 -- returns {key, status, duplicate}
 
--- Returns the votes with one more, and how many of them have the same verdict.
+-- Adds a vote. Returns all votes, and how many of them have the same verdict.
 local function with_vote(votes, vote)
     local list, agreeing = {}, 1
     for at, other in ipairs(votes) do

@@ -1,4 +1,4 @@
--- audit/seal: takes seals that continue the last ones and belong to existing entries.
+-- audit/seal: stores seals that follow on from the last ones and belong to existing entries.
 -- op {after, hashes, labels}
 -- returns {sealed}
 

@@ -1,4 +1,4 @@
--- board/open: opens a thread, with a first message or without.
+-- board/open: opens a thread, optionally with a first message.
 -- op {id, title, priority, tags, link, message, to, mentions, key, digest}
 -- returns {thread, messages, duplicate, away}
 

@@ -1,4 +1,4 @@
--- board/read: moves the actor's read mark; it never goes back.
+-- board/read: advances the actor's read mark, which never moves backward.
 -- op {up_to}
 -- returns {up_to}
 
@@ -9,7 +9,7 @@ return step(function(op)
     end
     local inbox = get('inbox', reader)
     local last = inbox and inbox.read or 0
-    -- A message that is not posted yet cannot have been delivered.
+    -- A message that hasn't been posted yet can't have been delivered.
     local read = math.max(math.min(op.up_to, state.seq), last)
     if read > last then
         put('inbox', reader, {read = read})

@@ -1,8 +1,8 @@
--- history/prune: deletes final records that are old or too many, oldest first: as many as one step may.
+-- history/prune: deletes finished records that exceed the age or count limit, oldest first, as many as fit in one step.
 -- op {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
--- From src/limits.rs; a test compares them.
+-- This is defined in src/limits.rs; a test compares them.
 local PRUNE_READS = 512
 
 local function forget_texts(noun, record, fields)
@@ -13,8 +13,8 @@ local function forget_texts(noun, record, fields)
     end
 end
 
--- Deletes the idempotency key of an approval if it still names it. The verdict cannot be consumed any more, so a
--- repeated request asks for a new one.
+-- Deletes an approval's idempotency key if it still refers to that approval. The verdict can no longer be consumed, so
+-- a repeated request asks for a new one.
 local function forget_key(record, key)
     local idempotency = record.key and 'approval/' .. record.key
     local known = idempotency and get('key', idempotency)
@@ -23,15 +23,15 @@ local function forget_key(record, key)
     end
 end
 
--- Deletes a task, after its dependencies and the reasons of its failed attempts. Its idempotency key stays until it
--- expires, so that a repeated request does not create a task again that was done.
+-- Deletes a task's dependencies and failure reasons, then the task. Its idempotency key stays until it expires, so that
+-- a repeated request doesn't recreate a task that's already done.
 local function forget_task(key, pass)
     local record = edit('task', key)
     if not record then
         return true
     end
     if record.dependents_due then
-        -- Some dependents do not know yet how it ended.
+        -- Some dependents haven't been updated with its outcome yet.
         return false
     end
     for _, entry in ipairs(scan_under(WORK_PER_STEP, 'needs', key)) do
@@ -54,8 +54,8 @@ local function forget_task(key, pass)
     return true
 end
 
--- Deletes the read mark of a deleted agent, unless its inbox still has messages: an agent that comes back under this name
--- would get them again.
+-- Deletes a deleted agent's read mark, unless its inbox still has messages. Otherwise an agent that came back under
+-- this name would receive them again.
 local function forget_mark(address)
     local name = string.match(address, '^agent:(.*)$')
     if name and not scan_under(1, 'name', name)[1] and not scan_under(1, 'inbox', address)[1] then
@@ -63,7 +63,7 @@ local function forget_mark(address)
     end
 end
 
--- Deletes a thread, after its messages, newest first. The thread counts the messages that are left.
+-- Deletes a thread's messages, newest first, then the thread. The thread keeps count of the remaining messages.
 local function forget_thread(key)
     local thread = edit('thread', key)
     if not thread then
@@ -99,7 +99,7 @@ local function forget_approval(key)
     return true
 end
 
--- Deletes a session, and its agent when that was its last.
+-- Deletes a session, and also its agent if this was the agent's last session.
 local function forget_session(key, pruned)
     local session = get('session', key)
     if not session then
@@ -129,7 +129,7 @@ local function is_needed(dependents)
     return false
 end
 
--- A pass over the final tasks can take several steps. src/machine/history/tasks.rs explains its fields.
+-- A pass over the finished tasks can take several steps. src/machine/history/tasks.rs explains its fields.
 local PASS_KEY = 'history/prune'
 
 local function load_pass()

@@ -1,4 +1,4 @@
--- lock/acquire: grants all paths when nothing blocks them, else queues the request or returns its blockers.
+-- lock/acquire: grants all paths if nothing blocks them. Otherwise queues the request or returns its blockers.
 -- op {paths, mode, lane, intent, ttl, wait, checkout}
 -- returns granted {number, token, paths, mode, ticket, deadline_at?, reacquired} | queued {ticket, tick_in?} | contended {conflicts} | deadlock {cycle}
 

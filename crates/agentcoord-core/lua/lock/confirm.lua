@@ -2,14 +2,14 @@
 -- op {ticket}
 -- returns granted {..} | free | queued {ticket, tick_in?} | deadlock {cycle} | lapsed {ticket}
 
--- Checks a waiter without an offer again: its blockers may have gone, or may wait for it by now.
+-- Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
 local function recheck(ticket, waiter)
     local answer, in_the_way = lock.try_lock(ticket, waiter)
     if answer then
         delete('lock_ticket', ticket)
         return answer
     end
-    -- A request that has become too complex to search goes on waiting: it was accepted once.
+    -- A request that has become too complex to search keeps waiting, since it was already accepted.
     local cycle = lock.find_cycle(ticket, waiter)
     if cycle then
         lock.drop_ticket(ticket)

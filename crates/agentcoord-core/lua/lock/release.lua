@@ -1,8 +1,8 @@
--- lock/release: releases a lock, or some of its paths, and lets waiters through.
+-- lock/release: releases a lock, or some of its paths, and unblocks waiters.
 -- op {number, paths}
 -- returns {paths}
 
--- Returns an automatic lock by its id, whoever holds it. Only its own session may act on an explicit one.
+-- Looks up an automatic lock by ID, whoever holds it. Only the holding session may act on an explicit lock.
 local function automatic(id)
     local record = edit('lock', text(id))
     if not record then

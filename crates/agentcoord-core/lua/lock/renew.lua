@@ -1,4 +1,4 @@
--- lock/renew: moves the deadline of a lock, or removes it.
+-- lock/renew: changes or removes a lock's deadline.
 -- op {number, ttl}
 -- returns {number, token, paths, mode, ticket, deadline_at?, reacquired}
 

@@ -1,4 +1,4 @@
--- lock/revoke: takes a path from all locks on it. Only a human actor may do that.
+-- lock/revoke: removes a path from every lock on it. Only a person may do this.
 -- op {path, reason, audit}
 -- returns {grants}
 

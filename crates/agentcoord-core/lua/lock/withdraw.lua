@@ -1,8 +1,8 @@
--- lock/withdraw: undoes an acquire that its caller has given up, or voids one that arrives late.
+-- lock/withdraw: undoes an acquire that its caller has abandoned, or voids one that arrives late.
 -- op {request, confirm}
 -- returns {paths}
 
--- Returns the id of the lock that an acquire or a confirm was answered with.
+-- Returns the ID of the lock that an acquire or confirm request was granted.
 local function lock_of(request_number)
     local reply = reply_or_void(request_number)
     local granted = reply and reply.granted

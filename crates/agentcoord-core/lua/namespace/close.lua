@@ -1,7 +1,7 @@
 #!lua
--- namespace/close: stops all steps, so that a state can be carried in. It does so only when there is no namespace, or
--- one that this owner has left behind in an earlier epoch.
--- returns {epoch, instance, generation, owner, schema, closed, run} as it is afterwards, '' for what is absent
+-- namespace/close: stops all steps so that state can be copied in. Only applies if the namespace doesn't exist, or if
+-- this owner left it behind in an earlier epoch.
+-- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields
 
 local META = unpack(KEYS)
 local EPOCH, INSTANCE, OWNER, SCHEMA, ATTEMPT = unpack(ARGV)

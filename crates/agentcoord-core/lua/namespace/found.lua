@@ -1,6 +1,6 @@
 #!lua
--- namespace/found: writes a namespace's meta record when there is none, and returns the present one.
--- returns {epoch, instance, generation, owner, schema, closed, run}, '' for what is absent
+-- namespace/found: writes a namespace's meta record if it doesn't have one, and returns the current record.
+-- returns {epoch, instance, generation, owner, schema, closed, run}, with '' for missing fields
 
 local META = unpack(KEYS)
 local EPOCH, INSTANCE, GENERATION, OWNER, SCHEMA, RUN = unpack(ARGV)

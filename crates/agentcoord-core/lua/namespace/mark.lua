@@ -1,7 +1,7 @@
 #!lua
--- namespace/mark: names the run of a server that hides its own name for it, when the name is still the one that was
--- looked at. So all clients agree on one name.
--- returns the present name
+-- namespace/mark: assigns a run ID to a server that hides its own. It's a compare-and-set, so all clients agree on one
+-- ID.
+-- returns the current run ID
 
 local RUN = unpack(KEYS)
 local SEEN, MARK = unpack(ARGV)

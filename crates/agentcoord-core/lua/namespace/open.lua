@@ -1,8 +1,8 @@
 #!lua
--- namespace/open: allows steps on a state that was carried in. It does so only when the namespace was not closed anew
--- since, and the generation is still the one that was begun: without a flush meanwhile. The caller has checked the run
--- of the server over the same connection.
--- returns {epoch, instance, generation, owner, schema, closed, run} as it is afterwards, '' for what is absent
+-- namespace/open: allows steps again once the state has been copied in. Only applies if the namespace hasn't been
+-- closed again and the generation is unchanged, meaning that there was no flush in between. The caller has checked the
+-- server's run ID over the same connection.
+-- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields
 
 local META, HOT = unpack(KEYS)
 local EPOCH, ATTEMPT, GENERATION, RUN_ID, BEGUN = unpack(ARGV)

@@ -1,6 +1,6 @@
 #!lua flags=no-writes
--- namespace/probe: checks that this user may run every command of scripts and reads, so that no step stops half-way.
--- returns {command ..}: those that are forbidden; publishing, without which waiting is only slower, comes as 'publish'
+-- namespace/probe: checks that this user may run every command that scripts and reads use, so no step fails halfway.
+-- returns {command ..}: the forbidden commands, including 'publish', although waiting is merely slower without it
 
 local META, HOT, INDEX, EVENTS, ROOT = unpack(KEYS)
 local WAKE_PREFIX = unpack(ARGV)

@@ -1,8 +1,7 @@
 #!lua
--- namespace/raise: moves the epoch from one number to a higher one, and perhaps to another generation and owner, when
--- the namespace is still the one that was looked at. The caller has checked the run of the server over the same
--- connection.
--- returns {epoch, instance, generation, owner, schema, closed, run} as it is afterwards, '' for what is absent
+-- namespace/raise: raises the epoch, and optionally changes the generation and owner, if the namespace is still the one
+-- that the caller saw. The caller has checked the server's run ID over the same connection.
+-- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields
 
 local META = unpack(KEYS)
 local INSTANCE, FROM, TO, GENERATION, OWNER, RUN = unpack(ARGV)

@@ -1,6 +1,6 @@
 #!lua
--- namespace/remove: deletes the meta record of a namespace that was closed for good, the last of its keys.
--- returns how many keys went
+-- namespace/remove: deletes a retired namespace's meta record, which is its last remaining key.
+-- returns the number of keys deleted
 
 local META = unpack(KEYS)
 local INSTANCE = unpack(ARGV)

@@ -1,8 +1,8 @@
 #!lua
--- namespace/retire: closes a namespace for good, so that it can be deleted, when it is still the one that was looked
--- at. Unless it is only a copy, its shared state must be the one that was looked at, too: no step has run meanwhile.
--- The keys that clients look for are deleted at once, so that no client takes a part of the rest for the whole.
--- returns how many keys went when it is closed, else -1
+-- namespace/retire: permanently closes a namespace so that it can be deleted, if it's still the one that the caller
+-- saw. Unless it's only a copy, its shared state must also be unchanged, meaning that no step has run since. The keys
+-- that clients look for are deleted immediately, so that no client mistakes the leftovers for a complete namespace.
+-- returns the number of keys deleted, or -1 if the namespace wasn't closed
 
 local META, HOT = unpack(KEYS)
 local INSTANCE, COPY, SEEN = unpack(ARGV)

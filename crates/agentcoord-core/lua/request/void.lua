@@ -1,4 +1,4 @@
--- request/void: settles a request that will not be repeated: it has happened, or it never will.
+-- request/void: resolves a request that won't be retried. Either it has already run, or it never will.
 -- op {client, request}
 -- returns {settled}
 

@@ -1,4 +1,4 @@
--- task/assign: a person takes a task from its holder, and gives it to another agent or back to the queue.
+-- task/assign: lets a person take a task from its holder, and reassign it or return it to the queue.
 -- op {key, to, fallback}
 -- returns {key, status}
 

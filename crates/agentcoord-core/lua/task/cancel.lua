@@ -1,4 +1,4 @@
--- task/cancel: cancels a task, even a claimed one, or gives up one that has failed.
+-- task/cancel: cancels a task, even a claimed one, or gives up on one that has failed.
 -- op {key, reason}
 -- returns {key, status}
 

@@ -1,4 +1,4 @@
--- task/claim: claims the best matching task, or a named one, else waits.
+-- task/claim: claims a specific task or the best match, or waits for one.
 -- op {id, tags, lease, fallback, wait}
 -- returns claimed {key, attempt, token} | queued {ticket, tick_in?} | nothing {pending}
 

@@ -1,4 +1,4 @@
--- task/create: adds tasks. Each goes to the longest-waiting claim that matches, else it waits.
+-- task/create: adds tasks. Each goes to the longest-waiting matching claim, or is queued if there is none.
 -- op {tasks}
 -- returns {items = {{key, duplicate} ..}}
 

@@ -1,4 +1,4 @@
--- task/extend: moves the deadline of a claim.
+-- task/extend: changes a claim's deadline.
 -- op {key, token, lease}
 -- returns {key, status}
 

@@ -1,4 +1,4 @@
--- task/fail: reports that an attempt failed. The task is tried again after a pause, if attempts are left and may help.
+-- task/fail: reports a failed attempt. The task is retried after a delay if it has attempts left and a retry may help.
 -- op {key, token, reason, retry, chance, audit}
 -- returns {key, status}
 

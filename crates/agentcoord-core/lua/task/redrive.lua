@@ -1,4 +1,4 @@
--- task/redrive: puts a failed, cancelled or dead task back into its queue, with all its attempts renewed.
+-- task/redrive: requeues a failed, cancelled or dead task with a fresh set of attempts.
 -- op {key}
 -- returns {key, status}
 

@@ -1,4 +1,4 @@
--- task/release: puts a task back into its place in the queue. The attempt does not count.
+-- task/release: returns a task to its place in the queue. The attempt doesn't count.
 -- op {key, token}
 -- returns {key, status}
 

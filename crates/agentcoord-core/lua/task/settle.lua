@@ -1,4 +1,4 @@
--- task/settle: completes a task that no agent has begun, because its work was done elsewhere.
+-- task/settle: completes a task that no agent has started, because the work was done elsewhere.
 -- op {key, note}
 -- returns {key, status}
 

@@ -1,4 +1,4 @@
--- task/snooze: returns a task to its place in the queue after a delay. The attempt does not count.
+-- task/snooze: returns a task to its place in the queue after a delay. The attempt doesn't count.
 -- op {key, token, delay, reason}
 -- returns {key, status}
 

@@ -1,9 +1,9 @@
--- task/turn: ends tasks and claims the next ones. Claims nothing when every end was refused. A turn is not withdrawn:
--- its client repeats it, and then puts the claimed tasks back.
+-- task/turn: finishes tasks and claims the next ones. Claims nothing if every outcome was refused. A turn is never
+-- withdrawn. Instead, its client repeats it and then releases the claimed tasks.
 -- op {ends, claim}
 -- returns {ends = {{Ok = {key, status}} | {Err = refusal} ..}, claims = {{key, attempt, token} ..}}
 
--- Ends the tasks. Returns the answers, and whether any of them is no refusal.
+-- Finishes the tasks. Returns the replies, and whether any of them succeeded.
 local function end_all(actor, ends)
     local answers, any_ended, blobs = {}, false, 0
     for at, one in ipairs(ends) do
@@ -13,7 +13,7 @@ local function end_all(actor, ends)
         else
             answer, refusal = task.fail(actor, one.fail)
         end
-        -- The blobs of the call are the results, in the order of the completions.
+        -- The call's blobs are the results, in the same order as the completions.
         if one.complete and one.complete.has_result then
             blobs = blobs + 1
             refused_blobs[blobs] = refusal ~= nil
@@ -24,8 +24,8 @@ local function end_all(actor, ends)
     return answers, any_ended
 end
 
--- Claims the best tasks that match a wish {tags, lease, most}. A search that is too complex claims nothing, because a
--- refusal would undo the ends of this turn.
+-- Claims the best tasks that match a wish {tags, lease, most}. A search that's too complex just claims nothing, because
+-- a refusal would undo the outcomes that this turn has recorded.
 local function claim_best(actor, wish)
     local claims = {}
     for at, key in ipairs(task.choose(actor, wish.tags, actor.session.capabilities or {}, wish.most) or {}) do

@@ -1,11 +1,11 @@
--- task/update: changes what a task is about. A pending one may match other waiting claims by then.
+-- task/update: changes a task's details. A pending task may then match different waiting claims.
 -- op {key, id, title, tags, issue, text}
 -- returns {key, status}
 
 return step(function(op)
     principal()
     local key, record = resolve('task', op.key)
-    -- The description is stored under the id.
+    -- The description is stored under the ID.
     if record.id ~= op.id then
         refuse({not_found = {noun = 'task', id = op.id}})
     end

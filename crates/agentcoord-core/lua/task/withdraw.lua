@@ -1,8 +1,8 @@
--- task/withdraw: undoes a claim that its caller has given up, or voids one that arrives late.
+-- task/withdraw: undoes a claim that its caller has abandoned, or voids one that arrives late.
 -- op {request, confirm}
 -- returns {key?}
 
--- Returns the task that a claim or a confirm was answered with.
+-- Returns the task that a claim or confirm request was granted.
 local function key_of(number)
     local reply = reply_or_void(number)
     local claim = reply and reply.claimed
