@@ -1,4 +1,4 @@
--- history/record: logs an outcome, and counts its repeats. The record's `key` holds the text, and its `digest` the count.
+-- history/record: logs an outcome and counts its repeats. The record's `key` holds the text, and `digest` the count.
 -- op {subject, text, fold}
 -- returns {count}
 
