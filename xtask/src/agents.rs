@@ -1,6 +1,6 @@
-//! `agents`: installs the real coding agents, and checks that they coordinate through the hooks of `agentcoord init`.
+//! `agents`: installs real coding agents, and checks that they coordinate through the hooks from `agentcoord init`.
 //!
-//! The programs run offline against a scripted model, in a closed box (`xtask/agents/box.sh`).
+//! The agents run offline against a scripted model, in a sandbox (`xtask/agents/box.sh`).
 
 use std::fs;
 use std::path::PathBuf;
@@ -12,36 +12,36 @@ use crate::{command, report};
 
 const NEEDED: [&str; 3] = ["npm", "python3", "unshare"];
 
-/// The programs to test with.
+/// Which coding agents to test.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Which {
-    /// Those that need a second or two.
+    /// The ones that only take a second or two.
     Fast,
-    /// All that run offline.
+    /// Every one that can run offline.
     All,
 }
 
-/// Installs the programs and runs the test.
+/// Installs the coding agents and runs the test.
 pub(crate) fn run(which: Which) -> Result<()> {
     prepare(which)?;
     meet()
 }
 
-/// Installs the programs, and checks that this machine can make the box.
+/// Installs the coding agents, and checks that this machine can create the sandbox.
 ///
 /// # Errors
-/// Says what is missing. It says nothing about AgentCoord.
+/// Fails if something is missing from this machine. That doesn't indicate a problem with AgentCoord.
 pub(crate) fn prepare(which: Which) -> Result<()> {
     for program in NEEDED {
         if !command::installed(program) {
-            bail!("it needs {program}, which is not installed");
+            bail!("{program} is required, but is not installed");
         }
     }
-    install(which).context("the coding agents cannot be installed from npm")?;
-    boxed(&["true"]).context("this machine cannot make a closed box for them")
+    install(which).context("could not install the coding agents from npm")?;
+    boxed(&["true"]).context("could not create a sandbox on this machine")
 }
 
-/// Lets the real programs meet at one file.
+/// Has real coding agents compete for the same file.
 pub(crate) fn meet() -> Result<()> {
     let place = place();
     command::run(&mut command::cargo(&["build", "-p", "agentcoord-cli"]))?;
@@ -66,9 +66,9 @@ fn place() -> PathBuf {
     command::root().join("target/agents")
 }
 
-/// Runs a command in the box.
+/// Runs a command in the sandbox.
 fn boxed(words: &[&str]) -> Result<()> {
-    // Only root may make the box.
+    // Only root can create the sandbox.
     let is_root = command::is_root()?;
     let mut boxed = Command::new(if is_root { "sh" } else { "sudo" });
     if !is_root {
@@ -77,18 +77,18 @@ fn boxed(words: &[&str]) -> Result<()> {
     command::run(boxed.arg(sources().join("box.sh")).arg(place()).args(words))
 }
 
-/// Installs the versions that `package.json` names, unless they are there. The slow programs are its development
+/// Installs the versions listed in `package.json`, unless they're already installed. The slow agents are listed as dev
 /// dependencies.
 fn install(which: Which) -> Result<()> {
     let (sources, place) = (sources(), place());
     let (wanted, installed) = (sources.join("package.json"), place.join("package.json"));
-    let text = fs::read_to_string(&wanted).with_context(|| format!("cannot read {}", wanted.display()))?;
+    let text = fs::read_to_string(&wanted).with_context(|| format!("could not read {}", wanted.display()))?;
     let last = if which == Which::All { "gemini" } else { "codex" };
     let is_there = place.join("node_modules/.bin").join(last).exists();
     if is_there && fs::read_to_string(&installed).is_ok_and(|old| old == text) {
         return Ok(());
     }
-    report::line("agents: installing the programs from npm");
+    report::line("agents: installing the coding agents from npm");
     fs::create_dir_all(&place)?;
     let mut npm = Command::new("npm");
     npm.args([
@@ -103,7 +103,7 @@ fn install(which: Which) -> Result<()> {
     if which == Which::Fast {
         npm.arg("--omit=dev");
     }
-    // The copy says later that the installation is whole, so a failed one must not leave it.
+    // The copy marks the installation as complete, so a failed installation must not leave it behind.
     fs::copy(&wanted, &installed)?;
     command::run(&mut npm).inspect_err(|_| drop(fs::remove_file(&installed)))
 }

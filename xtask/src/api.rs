@@ -32,7 +32,7 @@ pub(crate) fn check() -> Result<()> {
         "--examples",
     ];
     let mut doc = command::cargo(&["doc", "--no-deps", "--jobs=1"]);
-    // Released items that the published docs hide have to stay too.
+    // Items that have been released must stay, even if the published docs hide them.
     let flags = "-D warnings --cfg document_internals";
     command::run(doc.args(targets).env("RUSTDOCFLAGS", flags))?;
 

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::{command, report, setup};
 
-/// Runs the tests; `arguments` go to them.
+/// Runs the tests, passing `arguments` on to them.
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     prepare()?;
     test(arguments)

@@ -108,7 +108,7 @@ fn execute(plan: &Plan) -> Result<()> {
     result
 }
 
-/// Runs the stages in order, up to the first failure.
+/// Runs the stages in order, stopping at the first failure.
 fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
     for stage in &plan.stages {
         report::stage(stage.name);
@@ -117,7 +117,7 @@ fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
         let result = match (stage.prepare)() {
             Ok(()) => (stage.run)().map(|()| Outcome::Passed),
             Err(error) if plan.may_skip => Ok(Outcome::Skipped(format!("{error:#}"))),
-            Err(error) => Err(error.context("it can't be set up")),
+            Err(error) => Err(error.context("could not set it up")),
         };
 
         let outcome = result.as_ref().map_or(Outcome::Failed, Outcome::clone);

@@ -1,4 +1,4 @@
-//! Checks that a program that uses the library doesn't have to compile much of it again.
+//! Checks that programs using the library don't have to recompile much of it.
 //!
 //! Generic functions and unboxed futures are compiled in the crate that calls them. One missing `#[boxed]` can pull both
 //! backends into every user's build, and no test would notice. The size of the LLVM IR does, on any machine.
@@ -61,5 +61,5 @@ fn find_library(messages: &str, name: &str) -> Result<PathBuf> {
             return Ok(rlib.into());
         }
     }
-    bail!("cargo built no library named {name}")
+    bail!("cargo did not build a library named {name}")
 }

@@ -1,4 +1,4 @@
-//! Runs other programs, with errors that name them, and returns the root of the repository.
+//! Helpers for running other programs, with errors that name the command, and for finding the repository root.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -18,52 +18,52 @@ pub(crate) fn target_dir() -> Result<PathBuf> {
     metadata["target_directory"]
         .as_str()
         .map(PathBuf::from)
-        .context("cargo metadata names no target directory")
+        .context("cargo metadata has no target directory")
 }
 
 pub(crate) fn is_root() -> Result<bool> {
     Ok(output(Command::new("id").arg("-u"))?.trim() == "0")
 }
 
-/// Returns a call of a program in the repository's root.
+/// Builds a command that runs in the repository root.
 pub(crate) fn here(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root());
     command
 }
 
-/// Returns a call of the cargo that started this program, in the repository's root.
+/// Builds a command for the cargo that started xtask, to run in the repository root.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = here(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments);
     command
 }
 
-/// Runs a program to its end. An exit status other than zero is an error.
+/// Runs a command to completion, and fails if its exit status isn't zero.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     let status = without_package(command)
         .status()
-        .with_context(|| format!("cannot run {}", spelled(command)))?;
+        .with_context(|| format!("could not run {}", spelled(command)))?;
     if !status.success() {
         bail!("{}: {status}", spelled(command));
     }
     Ok(())
 }
 
-/// Runs a program to its end, and returns what it wrote to stdout.
+/// Runs a command to completion and returns its stdout.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
     let output = without_package(command)
         .output()
-        .with_context(|| format!("cannot run {}", spelled(command)))?;
+        .with_context(|| format!("could not run {}", spelled(command)))?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
         bail!("{}: {}: {}", spelled(command), output.status, stderr.trim());
     }
-    String::from_utf8(output.stdout).with_context(|| format!("{} wrote something else than text", spelled(command)))
+    String::from_utf8(output.stdout).with_context(|| format!("{} printed invalid UTF-8", spelled(command)))
 }
 
-/// Removes the variables that cargo sets to describe the xtask package. Some build scripts watch them, so they would run
-/// again, and everything above them would be rebuilt.
+/// Removes the variables that cargo sets to describe the xtask package. Some build scripts watch them, so they'd rerun,
+/// and everything that depends on them would be rebuilt.
 fn without_package(command: &mut Command) -> &mut Command {
     for (name, _) in std::env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"]
@@ -76,7 +76,7 @@ fn without_package(command: &mut Command) -> &mut Command {
     command
 }
 
-/// Returns an empty folder of the repository.
+/// Returns an empty directory inside the repository.
 pub(crate) fn empty(folder: &str) -> Result<PathBuf> {
     let folder = root().join(folder);
     if folder.exists() {
@@ -86,7 +86,7 @@ pub(crate) fn empty(folder: &str) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Returns whether a program of this name is on the search path.
+/// Returns whether a program is on the `PATH`.
 pub(crate) fn installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|directory| directory.join(program).is_file())

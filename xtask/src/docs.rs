@@ -1,4 +1,4 @@
-//! `docs`: generates pages and sources from other sources. A function returns the text of each one.
+//! `docs`: generates pages and source files from other sources. Each has a function that returns its text.
 
 use std::fmt::Write;
 use std::fs;
@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 
 use crate::{command, limits, lua, python, report, verbs};
 
-/// The path of a page, and the function that returns its text.
+/// A page's path, and the function that returns its text.
 type Page = (&'static str, fn() -> Result<String>);
 
 const PAGES: [Page; 2] = [
@@ -32,12 +32,12 @@ pub(crate) fn write() -> Result<()> {
     Ok(())
 }
 
-/// Fails when a page differs from the text that is generated from the sources.
+/// Fails if a generated file is out of date.
 pub(crate) fn check() -> Result<()> {
     for (path, text) in generate()? {
         let stored = fs::read_to_string(command::root().join(&path)).unwrap_or_default();
         if stored != text {
-            bail!("{path} is not current; run: cargo xtask docs");
+            bail!("{path} is out of date; run `cargo xtask docs`");
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ const MIN_VERSION: (u32, u32) = (2, 23);
 
 /// Installs `gh`, unless a recent enough one is on the `PATH` or was installed by an earlier run.
 pub(crate) fn prepare() -> Result<()> {
-    ensure!(cfg!(unix), "the tests of `land --pr` only run on Unix");
+    ensure!(cfg!(unix), "the `land --pr` tests only run on Unix");
 
     let prefix = find_prefix()?;
     let has_gh = || is_recent(Path::new("gh")) || is_recent(&prefix.join("bin/gh"));

@@ -1,4 +1,4 @@
-//! `macos`: checks AgentCoord for macOS, on Linux.
+//! `macos`: checks the macOS build from Linux.
 
 use anyhow::Result;
 
@@ -12,9 +12,9 @@ pub(crate) fn run() -> Result<()> {
     check()
 }
 
-/// Tests the file engine with the code that watches files and processes on macOS.
+/// Tests the SQLite backend with the macOS code for watching files and processes.
 pub(crate) fn test() -> Result<()> {
-    // This long test compares what is stored, which does not depend on that code.
+    // This slow test compares the stored data, which doesn't depend on that code.
     let long = "the_file_and_the_machine_in_memory_hold_the_same";
     let packages = [
         "test",

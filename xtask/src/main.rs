@@ -1,7 +1,6 @@
-//! The automation of the project: `cargo xtask COMMAND`. Each command has a file of its own; this file selects the
-//! command.
+//! The project's automation: `cargo xtask COMMAND`. Each command has its own file, and this one dispatches to them.
 //!
-//! The crate depends on no other crate of the workspace, so it runs when they do not compile.
+//! This crate doesn't depend on any other workspace crate, so it still runs when they don't compile.
 
 mod agents;
 mod api;
@@ -35,38 +34,38 @@ use crate::agents::Which;
 
 const USAGE: &str = "\
 cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
-cargo xtask test ARG...                the same, but passes ARGs to `cargo test --workspace`
-cargo xtask check                      formatting, clippy, docs, the public API, the browser, pull requests, Python,
-                                       and compile checks for macOS and Windows
-cargo xtask ci                         `test`, then `check`: what every change has to pass
+cargo xtask test ARG...                does the same, but passes ARGs to `cargo test --workspace`
+cargo xtask check                      checks formatting, clippy, docs, the public API, the dashboard, pull requests,
+                                       Python, and that the code compiles for macOS and Windows
+cargo xtask ci                         runs `test`, then `check`; every change has to pass this
 cargo xtask ci --all                   adds the full-size models, other Redis versions, tests that need root, Wine, the
                                        packages, agent frameworks and real coding agents
 cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
-cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them below target/ (0.7 GB);
+cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them under target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)
-cargo xtask browser [ARG...]           tests the web page in Chromium; ARGs go to the tests
+cargo xtask browser [ARG...]           tests the dashboard in Chromium, passing ARGs to the tests
 cargo xtask pictures                   retakes the README's dashboard screenshot and terminal recording
 cargo xtask setup                      installs redis-server and Chromium if they're missing
-cargo xtask tidy                       the house rules
+cargo xtask tidy                       checks the house rules
 cargo xtask lua                        checks the syntax of the Lua scripts
-cargo xtask macos                      compiles the workspace for macOS and tests the code for it, without a Mac
+cargo xtask macos                      compiles the workspace for macOS and tests the macOS code, without a Mac
 cargo xtask windows                    compiles AgentCoord for Windows and tests it under Wine
-cargo xtask docs [--check]             writes the generated pages and sources, or checks that they are current
+cargo xtask docs [--check]             writes the generated pages and sources, or checks that they're up to date
 cargo xtask python [--frameworks] [ARG...]
                                        builds the Python package and tests it; ARGs go to pytest; --frameworks tests the
-                                       examples with real agent frameworks instead, which pip installs below target/
-cargo xtask dist [--test] [TARGET...]  builds the packages of all platforms into dist/, or of these; `here` is this one;
-                                       --test installs each that runs here into an empty home directory;
+                                       examples with real agent frameworks instead, which pip installs under target/
+cargo xtask dist [--test] [TARGET...]  builds packages into dist/ for each TARGET (default: all; `here`: this platform);
+                                       --test installs those that can run here into an empty home directory;
                                        AGENTCOORD_PROFILE=dev is faster to build
 cargo xtask bench [--rows TEXT] [--quick] [--all] [--write-docs]
-                                       compares the speed with bare stores and other queues; --help explains the options
+                                       benchmarks against bare backends and other queues; see --help for the options
 cargo xtask soak differential [--operations N] [--seed S]
-                                       the differential test on both engines, a million operations each unless told
+                                       runs the differential test on both backends (default: a million operations each)
 cargo xtask soak locks [--seconds N] [--processes N] [--seed S]
-                                       processes that race for locks, some killed by -9; their histories are judged
+                                       races processes for locks, kills some with SIGKILL, and checks their histories
 cargo xtask soak tasks [--tasks N] [--processes N] [--seed S]
-                                       workers that are killed by -9; every task is done once, histories are judged
+                                       kills workers with SIGKILL, then checks histories and that each task is done once
 cargo xtask servers DIR                unpacks Redis 8 and Valkey 8 under DIR (Debian and Ubuntu)";
 
 fn main() -> ExitCode {

@@ -11,9 +11,9 @@ use crate::{command, report, setup};
 
 const TOOLS: [&str; 6] = ["maturin", "mcp", "mypy", "pyright", "pytest", "ruff"];
 
-/// A suite of tests.
+/// A test suite.
 pub(crate) struct Suite {
-    /// What it needs besides the tools.
+    /// The packages that it needs in addition to the tools.
     packages: &'static [&'static str],
     /// The directories to type-check. If there are none, `pyproject.toml` names them.
     sources: &'static [&'static str],
@@ -30,21 +30,21 @@ pub(crate) enum Install {
     Workspace,
 }
 
-/// The tests of the package.
+/// The package's own tests.
 pub(crate) const PACKAGE: Suite = Suite {
     packages: &[],
     sources: &[],
     tests: &[],
 };
 
-/// The tests of the examples with agent frameworks, which are large.
+/// The tests for the examples that use agent frameworks, which are large downloads.
 pub(crate) const FRAMEWORKS: Suite = Suite {
     packages: &["claude-agent-sdk", "langchain-openai", "langgraph", "openai-agents"],
     sources: &["examples/frameworks"],
     tests: &["python/tests/frameworks"],
 };
 
-/// Returns whether a Python is installed that the package supports.
+/// Returns whether a supported Python version is installed.
 pub(crate) fn supported() -> bool {
     let check = "import sys, venv; sys.exit(sys.version_info < (3, 10))";
     Command::new("python3")
@@ -54,19 +54,19 @@ pub(crate) fn supported() -> bool {
 }
 
 impl Suite {
-    /// Runs the tests in a virtual environment; `arguments` go to pytest.
+    /// Runs the tests in a virtual environment, passing `arguments` on to pytest.
     pub(crate) fn run(&self, arguments: &[&str]) -> Result<()> {
         self.prepare()?;
         self.test(Install::Wheel, arguments)
     }
 
-    /// Makes the virtual environment, with all that the tests need except for AgentCoord.
+    /// Creates the virtual environment, with everything that the tests need except AgentCoord itself.
     ///
     /// # Errors
-    /// Says what is missing. It says nothing about AgentCoord.
+    /// Fails if something is missing from this machine. That doesn't indicate a problem with AgentCoord.
     pub(crate) fn prepare(&self) -> Result<()> {
         setup::for_tests()?;
-        // Large packages join the tools that are there.
+        // Large packages are added to the existing environment.
         let is_new = self.packages.is_empty();
         environment().install(is_new, &[&TOOLS, self.packages].concat())
     }
@@ -110,7 +110,7 @@ impl Suite {
 fn install_wheel() -> Result<()> {
     let wheels = command::root().join("target/python/wheels");
     if wheels.exists() {
-        // The wheel is found as the only file of the folder.
+        // The wheel is found by being the only file in this directory.
         std::fs::remove_dir_all(&wheels)?;
     }
     let build = [
@@ -129,7 +129,7 @@ fn install_wheel() -> Result<()> {
     command::run(environment.program("pip").args(build).arg(&wheels).envs(quick))?;
     let wheel = std::fs::read_dir(&wheels)?
         .next()
-        .context("pip has built no wheel")??
+        .context("pip did not build a wheel")??
         .path();
     command::run(
         environment
@@ -166,30 +166,30 @@ fn environment() -> Environment {
     Environment(command::root().join("target/python/venv"))
 }
 
-/// A virtual environment of Python.
+/// A Python virtual environment.
 pub(crate) struct Environment(pub(crate) PathBuf);
 
 impl Environment {
-    /// Installs packages, in a new environment or in one that may exist.
+    /// Installs packages into a fresh environment, or into one that may already exist.
     pub(crate) fn install(&self, is_new: bool, packages: &[&str]) -> Result<()> {
         if !supported() {
-            bail!("python3 3.10 or newer with its module venv is not installed");
+            bail!("Python 3.10 or newer is required, with the venv module");
         }
         let clear = is_new.then_some("--clear");
         command::run(Command::new("python3").args(["-m", "venv"]).args(clear).arg(&self.0))?;
         let install = ["install", "--quiet", "--disable-pip-version-check"];
         command::run(self.program("pip").args(install).args(packages))
-            .with_context(|| format!("these packages of Python cannot be installed: {}", packages.join(", ")))
+            .with_context(|| format!("could not install these Python packages: {}", packages.join(", ")))
     }
 
-    /// Returns a call of a program of the environment. It finds the other programs of the environment, too.
+    /// Builds a command for one of the environment's programs, with the others on its `PATH`.
     pub(crate) fn program(&self, name: &str) -> Command {
         let mut program = command::here(self.0.join("bin").join(name));
         program.env("PATH", self.path());
         program
     }
 
-    /// Returns the search path with the programs of the environment.
+    /// Returns a `PATH` that includes the environment's programs.
     pub(crate) fn path(&self) -> String {
         [
             self.0.join("bin").display().to_string(),

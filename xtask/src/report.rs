@@ -1,11 +1,11 @@
-//! Prints all output of the automation; no other module writes to the terminal.
+//! Prints all of xtask's output. No other module writes to the terminal.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
     reason = "this is the module that prints"
 )]
 
-/// Prints a line of the result.
+/// Prints a line of output.
 pub(crate) fn line(text: &str) {
     println!("{text}");
 }
@@ -14,7 +14,7 @@ pub(crate) fn stage(name: &str) {
     eprintln!("==> {name}");
 }
 
-/// Prints a note for the reader, although nothing has failed.
+/// Prints a note about something that isn't a failure.
 pub(crate) fn note(text: &str) {
     eprintln!("note: {text}");
 }

@@ -1,7 +1,7 @@
-//! `servers DIR`: unpacks Redis 8 and Valkey 8 beside the system's Redis, so that the tests can run on all three.
+//! `servers DIR`: unpacks Redis 8 and Valkey 8 alongside the system's Redis, so that the tests can run on all three.
 //!
-//! The packages of Debian trixie, with the libraries that they need, come from the mirror that this machine is
-//! configured for. Nothing outside DIR is changed, and no server is started.
+//! The Debian trixie packages and their libraries are downloaded from this machine's configured mirror. Nothing outside
+//! DIR is changed, and no server is started.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -12,13 +12,13 @@ use anyhow::{Context, Result, bail};
 
 use crate::{command, report, setup};
 
-/// Names the server programs that the Redis tests run on, separated by commas.
+/// The variable that lists the server binaries for the Redis tests, separated by commas.
 pub(crate) const VARIABLE: &str = "AGENTCOORD_TEST_SERVERS";
 
 const RELEASE: &str = "trixie";
 const KEYRING: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
-/// Names of the wrappers, and the programs that they start.
+/// Each wrapper's name, and the program that it starts.
 const PROGRAMS: [(&str, &str); 4] = [
     ("redis8-server", "redis-server"),
     ("redis8-cli", "redis-cli"),
@@ -61,7 +61,7 @@ pub(crate) fn list() -> Result<String> {
     std::env::var(VARIABLE).or_else(|_| unpack(&command::root().join("target/servers")))
 }
 
-/// Unpacks the servers unless they exist, and returns the value for [`VARIABLE`]: the system's own server first.
+/// Unpacks the servers if necessary, and returns the value for [`VARIABLE`], with the system's server first.
 fn unpack(directory: &Path) -> Result<String> {
     fs::create_dir_all(directory)?;
     let directory = directory.canonicalize()?;
@@ -88,7 +88,7 @@ fn starts(server: &Path) -> bool {
 
 fn fetch(directory: &Path) -> Result<()> {
     if !command::installed("apt-get") || !command::installed("dpkg") {
-        bail!("this needs apt-get and dpkg");
+        bail!("unpacking the servers requires apt-get and dpkg");
     }
     for part in ["apt/lists/partial", "apt/cache/archives/partial", "deb", "root"] {
         fs::create_dir_all(directory.join(part))?;
@@ -133,18 +133,16 @@ fn mirror() -> Result<String> {
     let debian = sites
         .lines()
         .find(|site| site.trim_end_matches('/').ends_with("/debian"));
-    debian
-        .map(str::to_owned)
-        .context("apt is configured for no Debian mirror here")
+    debian.map(str::to_owned).context("apt has no Debian mirror configured")
 }
 
-/// Writes wrappers that start each program with the loader and the libraries of its release.
+/// Writes wrappers that start each program with its own release's loader and libraries.
 fn wrap(directory: &Path) -> Result<()> {
     let root = directory.join("root");
     let (loader, libraries) = match std::env::consts::ARCH {
         "x86_64" => ("usr/lib64/ld-linux-x86-64.so.2", "usr/lib/x86_64-linux-gnu"),
         "aarch64" => ("usr/lib/ld-linux-aarch64.so.1", "usr/lib/aarch64-linux-gnu"),
-        other => bail!("not tried on {other}"),
+        other => bail!("unsupported architecture: {other}"),
     };
     fs::create_dir_all(directory.join("bin"))?;
     for (name, program) in PROGRAMS {

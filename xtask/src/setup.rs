@@ -6,10 +6,10 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{command, report};
 
-/// The program that the Redis tests start, as a private server for each test.
+/// The server binary for the Redis tests. Each test starts its own private instance.
 pub(crate) const SERVER: &str = "redis-server";
 
-/// The oldest major version that has all commands of the scripts.
+/// The oldest major version that supports every command the scripts use.
 const OLDEST: u32 = 7;
 
 /// Other programs that the tests run. Nearly every development machine has them, so they're never installed.
@@ -129,10 +129,10 @@ pub(crate) fn rust_target(target: &str) -> Result<()> {
         "compiling for {target} is only set up for Linux hosts"
     );
     command::run(command::here("rustup").args(["target", "add", target]))
-        .with_context(|| format!("Rust's standard library for {target} can't be installed"))
+        .with_context(|| format!("could not install Rust's standard library for {target}"))
 }
 
-/// Fails, with advice, when there is no server that the tests can use.
+/// Fails with installation advice if there's no server that the tests can use.
 pub(crate) fn require_redis() -> Result<()> {
     if !command::installed(SERVER) {
         bail!("{SERVER} is not installed; the tests need version {OLDEST}.0 or newer. Try: cargo xtask setup");
@@ -141,17 +141,17 @@ pub(crate) fn require_redis() -> Result<()> {
     match major(&version) {
         Some(major) if major >= OLDEST => Ok(()),
         _ => bail!(
-            "{SERVER} is too old, version {OLDEST}.0 or newer is needed: {}",
+            "{SERVER} is too old; expected version {OLDEST}.0 or newer, got: {}",
             version.trim()
         ),
     }
 }
 
-/// Installs the packages for something.
+/// Installs the system packages that provide `name`.
 pub(crate) fn install(name: &str, packages: Packages) -> Result<()> {
     let by_hand = format!("install {name} by hand and try again");
     let Some(manager) = MANAGERS.iter().find(|m| command::installed(m.program)) else {
-        bail!("no known package manager here; {by_hand}");
+        bail!("no supported package manager found; {by_hand}");
     };
     if packages(manager).is_empty() {
         bail!("{} has no package for it; {by_hand}", manager.program);
@@ -176,7 +176,7 @@ pub(crate) fn install(name: &str, packages: Packages) -> Result<()> {
     if !manager.refresh.is_empty()
         && let Err(error) = manage(manager.refresh)
     {
-        // A broken third-party source must not prevent an installation from the other sources.
+        // A broken third-party source shouldn't prevent installing from the others.
         report::note(&format!("{error:#}"));
     }
     manage(&[manager.install, packages(manager)].concat()).context(by_hand)

@@ -1,16 +1,16 @@
-//! `soak`: runs tests that find more the longer they run. They are debug builds, and use the server programs of the
-//! usual tests.
+//! `soak`: runs the tests that find more bugs the longer they run. They use debug builds, and the same server binaries
+//! as the regular tests.
 
 use anyhow::{Context, Result, bail};
 
 use crate::{command, report, setup, test};
 
-/// A test that can run longer than in the usual test run.
+/// A test that can run for longer than it does in the regular test suite.
 struct Soak {
     name: &'static str,
     /// Options, the variables that the tests read them from, and their default values.
     options: &'static [(&'static str, &'static str, u64)],
-    /// Packages and tests: one for each engine, or a single one that needs no engine.
+    /// The packages and tests to run: one per backend, or just one if the test doesn't need a backend.
     tests: &'static [(&'static str, &'static str)],
 }
 
@@ -110,11 +110,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let names = SOAKS.map(|soak| soak.name).join(", ");
     let (name, options) = arguments
         .split_first()
-        .with_context(|| format!("which soak? There are: {names}"))?;
+        .with_context(|| format!("expected a soak test, one of: {names}"))?;
     let soak = SOAKS
         .into_iter()
         .find(|soak| soak.name == *name)
-        .with_context(|| format!("there are: {names}"))?;
+        .with_context(|| format!("unknown soak test; expected one of: {names}"))?;
     let settings = soak.settings(options)?;
     setup::require_redis()?;
     for (package, test) in soak.tests {
@@ -137,16 +137,16 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
 }
 
 impl Soak {
-    /// Returns options, variables and values: the given value, or the default.
+    /// Returns each option with its variable and value, using the default if no value was given.
     fn settings(&self, arguments: &[&str]) -> Result<Vec<(&'static str, &'static str, u64)>> {
         let mut settings = self.options.to_vec();
         for pair in arguments.chunks(2) {
             let setting = settings.iter_mut().find(|(option, ..)| *option == pair[0]);
             let Some(setting) = setting else {
-                bail!("soak {} knows no {}", self.name, pair[0])
+                bail!("soak {} has no option {}", self.name, pair[0])
             };
             let value = pair.get(1).and_then(|v| v.replace('_', "").parse().ok());
-            setting.2 = value.with_context(|| format!("{} is followed by a number", pair[0]))?;
+            setting.2 = value.with_context(|| format!("expected a number after {}", pair[0]))?;
         }
         Ok(settings)
     }

@@ -13,10 +13,10 @@ use crate::{command, servers, setup};
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 
-/// Matches the tests of the models. At full size, [`models`] runs these and [`on_all_servers`] runs all the others.
+/// Matches the model tests. At full size, [`models`] runs these and [`on_all_servers`] runs all the others.
 const MODELS: &str = "_model::";
 
-/// The most that every version of macOS grants.
+/// The highest open file limit that every macOS version allows.
 const OPEN_FILES: u64 = 10_240;
 
 pub(crate) fn build() -> Result<()> {
@@ -97,7 +97,7 @@ fn raise_open_file_limit() -> Result<()> {
                 ..limit
             },
         )
-        .context("can't raise the limit on open files")?;
+        .context("could not raise the open file limit")?;
     }
     Ok(())
 }

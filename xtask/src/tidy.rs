@@ -1,7 +1,7 @@
-//! `tidy`: checks the house rules that the compiler does not check. ARCHITECTURE.md gives the reason for each.
+//! `tidy`: checks the house rules that the compiler can't. ARCHITECTURE.md explains the reason for each.
 //!
-//! A rule is a function that takes the tree of files and returns the problems in it. Each rule is tested on the
-//! repository, and on a made-up tree that breaks it.
+//! A rule is a function that takes the file tree and returns the problems in it. Each rule is tested against the
+//! repository, and against a fake tree that violates it.
 
 mod boundaries;
 mod circles;
@@ -18,12 +18,12 @@ use tree::Tree;
 
 use crate::report;
 
-/// The name of a rule, and the function that returns its problems.
+/// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
 const RULES: [Rule; 20] = [
     ("dependency edges", dependencies::edges),
-    ("circles of modules", circles::circles),
+    ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
     ("no git plumbing in the CLI", thin_cli::no_git_plumbing),
     ("typed errors", thin_cli::no_error_codes_as_protocol),
@@ -40,7 +40,7 @@ const RULES: [Rule; 20] = [
     ("printing", boundaries::printing),
     ("root files", files::root),
     ("changelog", files::changelog),
-    ("no foreign paths and hosts", files::no_foreign_places),
+    ("no machine-specific paths or hosts", files::no_foreign_places),
     ("links", links::resolve),
 ];
 
@@ -54,7 +54,7 @@ pub(crate) fn run() -> Result<()> {
         problems.extend(rule(&tree)?.into_iter().map(|problem| format!("{name}: {problem}")));
     }
     if !problems.is_empty() {
-        bail!("{} against the house rules:\n{}", problems.len(), problems.join("\n"));
+        bail!("{} house rule violation(s):\n{}", problems.len(), problems.join("\n"));
     }
     Ok(())
 }

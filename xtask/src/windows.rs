@@ -1,4 +1,4 @@
-//! `windows`: tests AgentCoord for Windows, on Linux under Wine.
+//! `windows`: tests the Windows build on Linux, under Wine.
 
 use std::fs;
 
@@ -12,10 +12,11 @@ const TARGET: &str = "x86_64-pc-windows-gnu";
 /// The C compiler for Windows.
 const COMPILER: &str = "x86_64-w64-mingw32-gcc";
 
-/// Names folders with `git.exe` and `pwsh.exe`, as `PATH` does on Windows. No package manager of Linux has them.
+/// The variable that lists the directories containing `git.exe` and `pwsh.exe`, in Windows `PATH` format. No Linux
+/// package manager provides them.
 const TOOLS: &str = "AGENTCOORD_WINDOWS_TOOLS";
 
-/// A library of Windows that Rust's standard library needs for random numbers, and that older versions of Wine lack.
+/// A Windows DLL that Rust's standard library needs for random numbers, and that older Wine versions lack.
 const RANDOM: &str = r"
 #include <windows.h>
 BOOLEAN NTAPI SystemFunction036(PVOID, ULONG);
@@ -28,10 +29,10 @@ pub(crate) fn run() -> Result<()> {
     test()
 }
 
-/// Installs Wine, the C compiler, and Rust's standard library for Windows where they are missing.
+/// Installs Wine, the C compiler and Rust's standard library for Windows, if they're missing.
 pub(crate) fn prepare() -> Result<()> {
     if !command::installed("wine") || !command::installed(COMPILER) {
-        setup::install("Wine and the compiler mingw-w64", |manager| manager.windows)?;
+        setup::install("Wine and the mingw-w64 compiler", |manager| manager.windows)?;
     }
     add_target()
 }
@@ -46,7 +47,7 @@ pub(crate) fn check() -> Result<()> {
     lint::clippy_for(TARGET, &["--exclude", "xtask"])
 }
 
-/// Runs the tests of the file engine, with its races and kills, and those of the program.
+/// Runs the SQLite backend's tests, including those that race and kill processes, and the CLI's tests.
 pub(crate) fn test() -> Result<()> {
     let folder = command::root().join("target/wine");
     fs::create_dir_all(&folder)?;
@@ -74,16 +75,16 @@ pub(crate) fn test() -> Result<()> {
     let tools = std::env::var(TOOLS).unwrap_or_default();
     if tools.is_empty() {
         report::note(&format!(
-            "not run under Wine: the tests `with_tools`, because {TOOLS} is not set"
+            "skipping the `with_tools` tests under Wine, because {TOOLS} is not set"
         ));
         program.extend(["--", "--skip", "with_tools::"]);
     }
     for tests in [&engine[..], &program] {
         let mut tests = command::cargo(tests);
         tests.env("CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER", "wine");
-        // The test that compares long sequences of operations takes minutes, and does not depend on the system.
+        // The test that compares long operation sequences takes minutes, and isn't platform-specific.
         tests.env("AGENTCOORD_DIFFERENTIAL_OPERATIONS", "400");
-        // Wine looks for libraries there, keeps its state in the prefix, and otherwise reports what it lacks.
+        // These tell Wine where to find libraries and keep its state, and silence its warnings about missing features.
         tests.env("WINEPATH", format!("{};{tools}", folder.display()));
         tests.env("WINEPREFIX", folder.join("prefix")).env("WINEDEBUG", "-all");
         command::run(&mut tests)?;

@@ -13,7 +13,7 @@ pub(super) enum Tier {
     Test,
     /// What every change has to pass.
     Check,
-    /// What is slow, downloads a lot or needs root.
+    /// Stages that are slow, download a lot or need root.
     Full,
 }
 
@@ -31,7 +31,7 @@ impl Tier {
 pub(super) struct Stage {
     pub(super) name: &'static str,
     pub(super) tier: Tier,
-    /// Installs third-party tools. An error here says something about the machine, never about AgentCoord.
+    /// Installs third-party tools. An error here is a problem with the machine, never with AgentCoord.
     pub(super) prepare: fn() -> Result<()>,
     pub(super) run: fn() -> Result<()>,
 }

@@ -8,7 +8,7 @@ use crate::command;
 
 const PACKAGE: &str = "python/agentcoord";
 
-/// Each module for asyncio, and its blocking counterpart.
+/// Each asyncio module and its blocking counterpart.
 const MODULES: [(&str, &str); 5] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
@@ -53,7 +53,7 @@ pub(crate) fn generate() -> Result<Vec<(String, String)>> {
     }
 
     for (asynchronous, blocking) in DIFFERENCES {
-        // If the sources spell it differently, a piece of asyncio would be left in the blocking client.
+        // If the sources no longer match a pattern, some asyncio code would be left in the blocking client.
         if !files.iter().any(|(_, text)| text.contains(asynchronous)) {
             bail!("the asyncio client has no `{asynchronous}`: update the table in xtask/src/python/blocking.rs");
         }

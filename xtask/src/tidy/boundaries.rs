@@ -1,10 +1,10 @@
-//! Rules about what a crate must not do. Most invariants of the architecture are the absence of something.
+//! Rules about what a crate must not do. Most of the architecture's invariants take this form.
 
 use anyhow::Result;
 
 use super::tree::{File, Tree, uses};
 
-/// The crates that may look at their process. All others take values as arguments.
+/// The crates that may inspect their process's environment. All others take such values as arguments.
 const PROGRAMS: [&str; 4] = [
     "crates/agentcoord-cli/",
     "crates/agentcoord-mcp/",
@@ -15,7 +15,7 @@ const PROGRAMS: [&str; 4] = [
 /// The one library module that reads the environment, when a program asks it to.
 const ENVIRONMENT: &str = "crates/agentcoord/src/environment.rs";
 
-/// The only file with the key strings of Redis.
+/// The only file that may contain Redis key names.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
 /// The modules that write to the terminal, and the build scripts, which write to cargo.
@@ -27,18 +27,18 @@ const PRINTERS: [&str; 5] = [
     "xtask/src/report.rs",
 ];
 
-/// The only module of the file engine that may open files of state directories.
+/// The only module in the SQLite backend that may open files in state directories.
 const OPENER: &str = "crates/agentcoord-fs/src/open.rs";
 
-/// What may differ between operating systems. The testkit runs servers that Windows does not have, and the crate `fred` has
-/// addresses of sockets only on Unix.
+/// The code that may be platform-specific. The testkit runs servers that aren't available on Windows, and the `fred`
+/// crate only supports socket paths on Unix.
 const SYSTEMS: [&str; 3] = [
     "crates/agentcoord-system/",
     "crates/agentcoord-testkit/",
     "crates/agentcoord-redis/src/config.rs",
 ];
 
-/// Finds key strings of Redis outside their file.
+/// Finds Redis key names outside the file that defines them.
 pub(super) fn key_strings(tree: &Tree) -> Result<Vec<String>> {
     let sources = tree
         .files()
@@ -67,7 +67,7 @@ pub(super) fn environment(tree: &Tree) -> Result<Vec<String>> {
         .collect())
 }
 
-/// Finds files, sockets, processes, threads and clocks in core.
+/// Finds uses of files, sockets, processes, threads and clocks in core.
 pub(super) fn pure_core(tree: &Tree) -> Result<Vec<String>> {
     let words = [
         "std::fs",
@@ -89,7 +89,7 @@ pub(super) fn pure_core(tree: &Tree) -> Result<Vec<String>> {
         .collect())
 }
 
-/// Finds other modules that open files of a state directory, because they would follow links.
+/// Finds other modules that open files in a state directory, which would follow symlinks.
 pub(super) fn opening(tree: &Tree) -> Result<Vec<String>> {
     let words = [
         "File::open",
@@ -104,7 +104,7 @@ pub(super) fn opening(tree: &Tree) -> Result<Vec<String>> {
     Ok(engine.flat_map(|f| uses(f, &words)).collect())
 }
 
-/// Finds calls and conditions for one operating system outside their crate.
+/// Finds platform-specific calls and conditions outside the code that may have them.
 pub(super) fn systems(tree: &Tree) -> Result<Vec<String>> {
     let words = [
         "std::os::unix",

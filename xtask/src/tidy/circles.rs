@@ -1,7 +1,7 @@
-//! The rule about circles: modules of one folder do not import each other in a circle.
+//! The rule against import cycles between modules in the same directory.
 //!
-//! What stands in a folder counts for the folder. A folder's own file is one of its modules: it may export the others
-//! again, but if it uses one, that one may not use it.
+//! Everything inside a directory counts as part of that directory's module. The directory's own file counts as one of
+//! its modules. It may re-export the others, but if it uses one, that module can't use it in return.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use anyhow::Result;
 use super::imports::{self, Edges, Module};
 use super::tree::Tree;
 
-/// Finds circles among the modules of each folder, in every crate.
+/// Finds cycles among the modules in each directory of every crate.
 pub(super) fn circles(tree: &Tree) -> Result<Vec<String>> {
     let mut problems = Vec::new();
     for (name, edges) in imports::by_crate(tree)? {
@@ -24,13 +24,13 @@ pub(super) fn circles(tree: &Tree) -> Result<Vec<String>> {
     Ok(problems)
 }
 
-/// Lists, for each folder, which of its modules import which others.
+/// Lists the imports between the modules in each directory.
 fn group_by_folder(edges: &Edges) -> BTreeMap<Module, BTreeSet<(String, String)>> {
     let mut folders: BTreeMap<Module, BTreeSet<(String, String)>> = BTreeMap::new();
     for (module, target) in edges {
         let common = module.iter().zip(target).take_while(|(a, b)| a == b).count();
 
-        // The folder's own file is one of its modules.
+        // The directory's own file counts as one of its modules.
         let name = |path: &Module| path.get(common).cloned().unwrap_or_else(|| "mod".to_owned());
         if name(module) != name(target) {
             folders
@@ -42,7 +42,7 @@ fn group_by_folder(edges: &Edges) -> BTreeMap<Module, BTreeSet<(String, String)>
     folders
 }
 
-/// Returns the groups of modules in which each can be reached from every other.
+/// Returns the strongly connected groups of modules, in which each can reach all the others.
 fn circles_among(edges: &BTreeSet<(String, String)>) -> Vec<Vec<String>> {
     let reach = |from: &str| {
         let mut reached = BTreeSet::new();

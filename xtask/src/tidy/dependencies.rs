@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::tree::Tree;
 use crate::command;
 
-/// Each crate, and the crates of the workspace that it may depend on. Its tests may also use the testkit.
+/// Each crate, and the workspace crates that it may depend on. Its tests may also use the testkit.
 const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-system", &[]),
     ("agentcoord-core", &[]),
@@ -89,7 +89,7 @@ const EDGES: &[(&str, &[&str])] = &[
 
 const TESTKIT: &str = "agentcoord-testkit";
 
-/// Crates that core must not depend on: they bring servers, files, terminals or threads.
+/// Crates that core must not depend on, because they bring in servers, files, terminals or threads.
 const NOT_IN_CORE: [&str; 9] = [
     "clap",
     "fred",
@@ -102,10 +102,10 @@ const NOT_IN_CORE: [&str; 9] = [
     "tracing-subscriber",
 ];
 
-/// Crates for arguments and terminal output, which no library may depend on.
+/// Crates for argument parsing and terminal output, which no library may depend on.
 const ONLY_IN_CLI: [&str; 5] = ["clap", "clap_complete", "crossterm", "ratatui", "tabled"];
 
-/// Parsers of file formats. The CLI parses only its arguments.
+/// File format parsers. The CLI only parses its arguments.
 const NOT_IN_CLI: [&str; 4] = ["jsonc-parser", "pulldown-cmark", "toml", "toml_edit"];
 
 /// Finds dependencies that the table above does not allow.
@@ -119,7 +119,7 @@ fn against(metadata: &Value) -> Result<Vec<String>> {
     let mut problems = Vec::new();
     let packages = metadata["packages"]
         .as_array()
-        .context("cargo metadata names no packages")?;
+        .context("cargo metadata lists no packages")?;
     let names: Vec<&str> = packages.iter().filter_map(|p| p["name"].as_str()).collect();
     for package in packages {
         let name = package["name"].as_str().context("a package without a name")?;

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::tree::Tree;
 
-/// Files that may be in the root, besides dotfiles.
+/// The files allowed in the root, other than dotfiles.
 const ROOT: [&str; 9] = [
     "ARCHITECTURE.md",
     "CHANGELOG.md",
@@ -17,13 +17,13 @@ const ROOT: [&str; 9] = [
     "pyproject.toml",
 ];
 
-/// Folders that may be in the root, besides those with a dot.
+/// The directories allowed in the root, other than hidden ones.
 const FOLDERS: [&str; 7] = ["compat", "crates", "docs", "examples", "packaging", "python", "xtask"];
 
-/// Paths on the machine of one developer.
+/// Paths that are specific to one developer's machine.
 const PATHS: [&str; 2] = [concat!("/wo", "rk/"), concat!("/ro", "ot/")];
 
-/// Hosts of package registries. Each machine configures where its packages come from.
+/// Package registry hosts. Each machine configures for itself where its packages come from.
 const HOSTS: [&str; 6] = [
     concat!("crates", ".io"),
     concat!("npmjs", ".org"),
@@ -33,18 +33,18 @@ const HOSTS: [&str; 6] = [
     concat!("archive.ubuntu", ".com"),
 ];
 
-/// Finds files and folders that do not belong in the root.
+/// Finds files and directories that don't belong in the root.
 pub(super) fn root(tree: &Tree) -> Result<Vec<String>> {
     let stray = tree.files().filter(|f| match f.path.split_once('/') {
         Some((folder, _)) => !folder.starts_with('.') && !FOLDERS.contains(&folder),
         None => !f.path.starts_with('.') && !ROOT.contains(&f.path.as_str()),
     });
     Ok(stray
-        .map(|f| format!("{} does not belong into the root", f.path))
+        .map(|f| format!("{} does not belong in the root", f.path))
         .collect())
 }
 
-/// Checks that the changelog has a section for the next change.
+/// Checks that the changelog has a section for unreleased changes.
 pub(super) fn changelog(tree: &Tree) -> Result<Vec<String>> {
     let kept = tree
         .files()
@@ -52,11 +52,11 @@ pub(super) fn changelog(tree: &Tree) -> Result<Vec<String>> {
     Ok(if kept {
         Vec::new()
     } else {
-        vec!["CHANGELOG.md has no section [Unreleased]".to_owned()]
+        vec!["CHANGELOG.md has no [Unreleased] section".to_owned()]
     })
 }
 
-/// Finds paths of one machine, and names of package registries.
+/// Finds machine-specific paths and package registry hosts.
 pub(super) fn no_foreign_places(tree: &Tree) -> Result<Vec<String>> {
     let mut problems = Vec::new();
     for file in tree.files().filter(|f| f.path != "Cargo.lock") {

@@ -11,7 +11,7 @@ use super::tree::{File, Tree};
 /// The path of a module in its crate. It's empty for the crate root.
 pub(super) type Module = Vec<String>;
 
-/// Pairs of an importing and an imported module.
+/// Pairs of modules: the importer and the one that it imports.
 pub(super) type Edges = BTreeSet<(Module, Module)>;
 
 /// Lists the imports within each crate, by the crate's directory. A re-export leads to the module that defines the item.
@@ -21,7 +21,7 @@ pub(super) fn by_crate(tree: &Tree) -> Result<BTreeMap<&str, Edges>> {
         let Some((name, module)) = locate_module(file) else {
             continue;
         };
-        let parsed = syn::parse_file(&file.text).with_context(|| format!("{} cannot be parsed", file.path))?;
+        let parsed = syn::parse_file(&file.text).with_context(|| format!("could not parse {}", file.path))?;
 
         let mut imports = Imports::default();
         imports.visit_file(&parsed);
@@ -53,7 +53,7 @@ fn locate_module(file: &File) -> Option<(&str, Module)> {
     Some((name, module))
 }
 
-/// The paths that a module names, and those that it exports again.
+/// The paths that a module refers to, and the ones that it re-exports.
 #[derive(Default)]
 struct Imports {
     named: Vec<Vec<String>>,
@@ -62,7 +62,7 @@ struct Imports {
 
 impl<'ast> Visit<'ast> for Imports {
     fn visit_item_mod(&mut self, module: &'ast ItemMod) {
-        // The tests of a module may use everything.
+        // A module's tests may use anything.
         if !module.attrs.iter().any(|attribute| attribute.path().is_ident("cfg")) {
             visit::visit_item_mod(self, module);
         }
@@ -86,7 +86,8 @@ impl<'ast> Visit<'ast> for Imports {
     fn visit_vis_restricted(&mut self, _: &'ast VisRestricted) {}
 
     fn visit_path(&mut self, path: &'ast syn::Path) {
-        // One word is a variable or an imported name, and a path that begins with `::` leads out of the crate.
+        // A single segment is a variable or an imported name, and a path that starts with `::` points outside the
+        // crate.
         if path.segments.len() > 1 && path.leading_colon.is_none() {
             self.named
                 .push(path.segments.iter().map(|segment| segment.ident.to_string()).collect());
@@ -109,7 +110,7 @@ fn flatten(tree: &UseTree, prefix: &mut Vec<String>, paths: &mut Vec<Vec<String>
     }
 }
 
-/// Returns the module that a path leads to from a module; none for paths into other crates.
+/// Resolves a path, as seen from a module, to the module that it refers to. Returns `None` for paths into other crates.
 fn resolve(modules: &BTreeMap<Module, Imports>, from: &[String], path: &[String]) -> Option<Module> {
     let mut words = path.iter().peekable();
     let mut module = match words.peek()?.as_str() {
@@ -126,7 +127,7 @@ fn resolve(modules: &BTreeMap<Module, Imports>, from: &[String], path: &[String]
     while let Some(word) = words.peek() {
         let inner = [&module[..], &[(*word).clone()]].concat();
         if !modules.contains_key(&inner) {
-            // A name that the module exports again leads to where it comes from.
+            // Follow a re-export to its source.
             let exported = modules.get(&module).filter(|_| module != from)?.exported.get(*word);
             return exported
                 .and_then(|path| resolve(modules, &module, path))

@@ -53,7 +53,7 @@ fn targets(text: &str) -> Vec<&str> {
     targets
 }
 
-/// Resolves a relative path from the folder of a page.
+/// Resolves a path relative to a page's directory.
 fn beside(page: &str, file: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
@@ -67,7 +67,8 @@ fn beside(page: &str, file: &str) -> String {
     parts.join("/")
 }
 
-/// Returns whether a page has a heading with this anchor: lower case, without punctuation, `-` for blanks.
+/// Returns whether a page has a heading with this anchor. Anchors are lowercase, with no punctuation and `-` for
+/// spaces.
 fn has_heading(page: &File, anchor: &str) -> bool {
     page.text.lines().filter_map(|l| l.strip_prefix('#')).any(|heading| {
         let heading = heading.trim_start_matches('#').trim().to_lowercase();

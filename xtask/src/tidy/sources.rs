@@ -4,11 +4,11 @@ use anyhow::Result;
 
 use super::tree::{Tree, uses};
 
-/// A file with more lines than this gives a warning; more lines than the second number are an error.
+/// The line counts above which a file causes a warning and an error, respectively.
 const LONG: usize = 500;
 const TOO_LONG: usize = 600;
 
-/// Finds Rust files that do not begin with module documentation.
+/// Finds Rust files that don't start with module documentation.
 pub(super) fn documented(tree: &Tree) -> Result<Vec<String>> {
     let bare = tree.rust().filter(|f| !f.text.starts_with("//! "));
     Ok(bare.map(|f| format!("{} does not begin with //!", f.path)).collect())
@@ -19,7 +19,7 @@ pub(super) fn short(tree: &Tree) -> Result<Vec<String>> {
     Ok(longer_than(tree, TOO_LONG))
 }
 
-/// Finds files that are long, including those that are too long, for a warning.
+/// Finds files that are long enough for a warning, including those that are too long.
 pub(super) fn long(tree: &Tree) -> Vec<String> {
     longer_than(tree, LONG)
 }
@@ -42,18 +42,18 @@ pub(super) fn no_ignored_tests(tree: &Tree) -> Result<Vec<String>> {
     Ok(hits.map(|path| format!("{path} ignores a test")).collect())
 }
 
-/// Finds test names that begin with `test_`, because a name is a sentence that states behaviour.
+/// Finds test names that start with `test_`. A test's name should be a sentence that describes behavior.
 pub(super) fn names_of_tests(tree: &Tree) -> Result<Vec<String>> {
     let named = concat!("fn ", "test_");
     let hits = tree
         .rust()
         .flat_map(|f| f.text.lines().filter(|l| l.contains(named)).map(move |l| (f, l)));
     Ok(hits
-        .map(|(f, line)| format!("{}: `{}`: a test's name is a sentence", f.path, line.trim()))
+        .map(|(f, line)| format!("{}: `{}`: a test's name should be a sentence", f.path, line.trim()))
         .collect())
 }
 
-/// Finds marks of unfinished work.
+/// Finds markers for unfinished work.
 pub(super) fn no_leftovers(tree: &Tree) -> Result<Vec<String>> {
     let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:")];
     let mut problems = Vec::new();

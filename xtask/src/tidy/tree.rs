@@ -1,4 +1,4 @@
-//! The text files of the repository: those that git tracks, and new ones that it does not ignore.
+//! The repository's text files: those that git tracks, plus untracked ones that aren't ignored.
 
 use std::fs;
 use std::process::Command;
@@ -10,7 +10,7 @@ use crate::command;
 /// A text file.
 #[derive(Debug)]
 pub(crate) struct File {
-    /// The path from the root, with `/`.
+    /// The path relative to the root, with `/` as the separator.
     pub(crate) path: String,
     /// Its text.
     pub(crate) text: String,
@@ -22,14 +22,14 @@ impl File {
         self.path.ends_with(".rs")
     }
 
-    /// Returns whether it is a test or an example, for which fewer rules hold than for libraries.
+    /// Returns whether it's a test or an example. These are subject to fewer rules than libraries.
     pub(crate) fn is_test(&self) -> bool {
         ["tests/", "examples/", "benches/"]
             .iter()
             .any(|f| self.path.contains(&format!("/{f}")) || self.path.starts_with(f))
     }
 
-    /// Returns the lines of code with their numbers from 1, without comment lines and without a test module at the end.
+    /// Returns the lines of code with their 1-based numbers, skipping comment lines and any trailing test module.
     pub(crate) fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let tests = ["#[cfg(test)]\nmod ", "#[cfg(all(test, unix))]\nmod "];
         let end = tests
@@ -44,7 +44,7 @@ impl File {
     }
 }
 
-/// All text files of the repository.
+/// All text files in the repository.
 #[derive(Debug)]
 pub(crate) struct Tree(Vec<File>);
 
@@ -77,7 +77,7 @@ impl Tree {
         self.files().filter(|f| f.is_rust())
     }
 
-    /// Creates a made-up tree.
+    /// Creates a fake tree for tests.
     #[cfg(test)]
     pub(crate) fn of(files: &[(&str, &str)]) -> Self {
         Self(
@@ -92,7 +92,7 @@ impl Tree {
     }
 }
 
-/// Returns the places where a file's code contains any of some words, as `path:line: word`.
+/// Returns every place where a file's code contains one of these words, as `path:line: word`.
 pub(crate) fn uses(file: &File, words: &[&str]) -> Vec<String> {
     let hits = file.code().flat_map(|(number, line)| {
         words
@@ -103,7 +103,7 @@ pub(crate) fn uses(file: &File, words: &[&str]) -> Vec<String> {
     hits.collect()
 }
 
-/// Returns whether a line contains a word. The end of a longer name does not count: `ModeFile::open` is not
+/// Returns whether a line contains a word. The end of a longer name doesn't count, so `ModeFile::open` doesn't match
 /// `File::open`.
 fn contains(line: &str, word: &str) -> bool {
     let in_name = |c: char| c.is_alphanumeric() || c == '_';
