@@ -11,8 +11,8 @@ pub const BUILD: &str = "build";
 pub enum SlotNameError {
     /// The name is empty, or has characters that aren't allowed.
     #[error(
-        "`{SLOT_PREFIX}{0}` is not a valid slot name (allowed: letters, digits, dots and dashes after @machine/, such \
-         as @machine/build)"
+        "`{SLOT_PREFIX}{0}` is not a valid slot name: expected letters, digits, dots and dashes after @machine/, such \
+         as @machine/build"
     )]
     Invalid(String),
 

@@ -12,7 +12,7 @@ use crate::notice::Notice;
 pub struct BackendStatus {
     /// The connection that was used to find out, which may never have been opened.
     pub connection: Connection,
-    /// Which backend is active, and the state of the other one.
+    /// Which backend is active, and the other backend's state.
     pub condition: Condition,
 }
 

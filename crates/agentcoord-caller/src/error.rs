@@ -31,7 +31,7 @@ pub enum CallerError {
         free_name: String,
     },
 
-    #[error("{OWNER} is `{given}` (allowed: {allowed}); unset it")]
+    #[error("invalid {OWNER} {given}: expected {allowed}; unset it")]
     InvalidOwner { given: String, allowed: String },
 
     #[error("{OWNER} refers to session {0}, which has ended and can't take locks")]
@@ -51,8 +51,8 @@ pub enum CallerError {
     },
 
     #[error(
-        "`{}` is not a valid name for a person (allowed: 1 to {} bytes, no control characters, no leading or trailing \
-         spaces)",
+        "`{}` is not a valid name for a person: expected 1 to {} bytes, with no control characters and no leading or \
+         trailing spaces",
         .0.escape_debug(),
         limits::NAME_BYTES
     )]

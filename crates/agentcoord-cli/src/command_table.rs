@@ -92,7 +92,7 @@ commands! {
         /// Show recent activity, or who changed a file
         #[command(alias = "history")]
         Log(log),
-        /// Sum up what finished, what failed and where the time went
+        /// Summarize what finished, what failed and where the time went
         Report(report),
         /// Stream events as they happen
         Watch(watch),

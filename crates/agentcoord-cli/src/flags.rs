@@ -16,8 +16,8 @@ pub(crate) struct Global {
     /// Act as this agent: a name, an ID, or a unique ID prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Refuse to write to tasks, the board, approvals or the audit log if this lock has been lost; takes the ID from
-    /// `locks acquire -o id` [env: AGENTCOORD_LOCK]
+    /// Only write to tasks, the board, approvals or the audit log while you still hold this lock. LOCK is the ID
+    /// printed by `locks acquire -o id` [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
     /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the workspace's saved URL]
@@ -29,7 +29,8 @@ pub(crate) struct Global {
     /// The state directory [env: AGENTCOORD_STATE_DIR] [default: agentcoord/ in the git directory]
     #[arg(long, value_name = "DIR", global = true)]
     pub(crate) state_dir: Option<String>,
-    /// Name that separates this project's data from others [env: AGENTCOORD_NAMESPACE] [default: the saved one]
+    /// Name that separates this project's data from other projects' data [env: AGENTCOORD_NAMESPACE]
+    /// [default: the namespace that this workspace already uses]
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) namespace: Option<String>,
     /// Output format: table, json, jsonl or id [env: AGENTCOORD_OUTPUT] [default: table]

@@ -183,7 +183,7 @@ pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
         let has_slip = error.get(ContextKind::SuggestedSubcommand).is_some();
         if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
             return Some(Next::new(
-                "to see who holds it",
+                "to see who holds the lock",
                 format!("agentcoord locks show {}", shell_quote(word)),
             ));
         }

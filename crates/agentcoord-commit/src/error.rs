@@ -63,8 +63,8 @@ pub enum NoChanges {
     #[error("none of the files you have locked have changed")]
     InLockedFiles,
 
-    #[error("these files have not changed")]
-    InNamedFiles,
+    #[error("no changes in {}", list_paths(.0))]
+    InNamedFiles(Vec<RepoPath>),
 
     #[error("git is set to ignore changes to {}", list_paths(.0))]
     Ignored(Vec<RepoPath>),

@@ -143,7 +143,7 @@ impl Verb for OpenThread {
             return Err(Error::invalid(
                 "to",
                 self.to.join(", "),
-                "recipients only when there is a message",
+                "a message to send to these recipients",
             ));
         }
         key(self.key.as_deref(), &self.digest)?;

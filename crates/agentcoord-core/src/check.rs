@@ -9,7 +9,7 @@ use crate::limits;
 pub(crate) fn name(field: &'static str, text: &str) -> Result<()> {
     if text.is_empty() || text.len() > limits::NAME_BYTES || text.trim() != text || text.chars().any(char::is_control) {
         let allowed = format!(
-            "1 to {} bytes, no control characters, no leading or trailing spaces",
+            "1 to {} bytes, with no control characters and no leading or trailing spaces",
             limits::NAME_BYTES
         );
         return Err(Error::invalid(field, text, allowed));
@@ -106,7 +106,7 @@ pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
         Some(ms) if ms == 0 || ms > limits::DURATION => Err(Error::invalid(
             field,
             format!("{ms} ms"),
-            "more than zero and at most ten years",
+            "a duration above zero and no longer than ten years",
         )),
         _ => Ok(()),
     }
@@ -116,7 +116,7 @@ pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
 pub(crate) fn word<T: Copy>(field: &'static str, given: &str, all: &[T], word: fn(T) -> &'static str) -> Result<T> {
     all.iter().copied().find(|value| word(*value) == given).ok_or_else(|| {
         let words: Vec<_> = all.iter().map(|value| word(*value)).collect();
-        Error::invalid(field, given, words.join(", "))
+        Error::invalid(field, given, format!("one of {}", words.join(", ")))
     })
 }
 

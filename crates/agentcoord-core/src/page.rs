@@ -51,7 +51,7 @@ pub(crate) fn entry_of(cursor: &str) -> Result<Entry> {
                 .map(|(high, low)| vec![(high * 16 + low) as u8]),
             other => (other.is_ascii_alphanumeric() || "-_".contains(other)).then(|| vec![other as u8]),
         };
-        bytes.extend(known.ok_or_else(|| Error::invalid("cursor", cursor, "the cursor of an earlier page"))?);
+        bytes.extend(known.ok_or_else(|| Error::invalid("cursor", cursor, "a cursor from an earlier page"))?);
     }
     Ok(Entry(bytes))
 }

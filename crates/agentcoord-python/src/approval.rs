@@ -20,7 +20,7 @@ pub(crate) fn read_approvers(
             Some(path) => Err(Error::invalid(
                 "revoked_approvers",
                 path.display().to_string(),
-                "only together with `approvers`",
+                "`approvers` to be set as well",
             )),
             None => Ok(None),
         };

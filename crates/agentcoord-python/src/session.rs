@@ -55,7 +55,7 @@ pub(crate) fn open(
 
         let mut explicit = Vec::new();
         if let Some(name) = backend {
-            let invalid = || Error::invalid("backend", &name, "auto, sqlite, redis, fallback");
+            let invalid = || Error::invalid("backend", &name, "one of auto, sqlite, redis, fallback");
             builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
             explicit.push(keys::BACKEND);
         }

@@ -161,7 +161,7 @@ impl RedisEngine {
     #[boxed]
     async fn step_after(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<Stepped> {
         let script = Script::of(call.verb)
-            .ok_or_else(|| Error::unavailable(format!("this version does not support the verb {}", call.verb)))?;
+            .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
         let answer = self.run(script, call, known, link).await;
         let (answer, log) = answer
             .and_then(log_reader::answer)

@@ -49,7 +49,7 @@ pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines:
 /// unreadable. In both cases, the old state is left unchanged.
 pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadlines: Deadlines) -> Result<Meta> {
     let Some(seen) = &server.meta else {
-        return Err(Error::unavailable("the namespace is gone"));
+        return Err(Error::unavailable("the namespace no longer exists in Redis"));
     };
     let turn = Turn::take(url, namespace, deadlines).await?;
     let converted = convert(url, namespace, &server.run_id, seen, &turn).await;

@@ -96,7 +96,7 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
             .unwrap_or(parts.len()),
     );
     if rest.contains(&"..") {
-        return Err(refuse("`..` only before the first `*` or `?`".to_owned()));
+        return Err(refuse("a pattern with no `..` after the first `*` or `?`".to_owned()));
     }
     let from = if word.starts_with(is_separator) {
         Path::new("/")
@@ -118,7 +118,7 @@ fn matches(root: &Path, cwd: &Path, word: &str) -> Result<BTreeSet<LockPath>> {
     };
     let pattern = Pattern::new(&rest.join("/").chars().map(literal).collect::<String>()).map_err(|e| {
         refuse(format!(
-            "`*` and `?` within a name, `**` for whole directories ({})",
+            "`*` or `?` within a name, or `**` for whole directories ({})",
             e.msg
         ))
     })?;

@@ -49,7 +49,7 @@ impl<T: Send + 'static> Updates<T> {
         self.items
             .next()
             .await
-            .unwrap_or_else(|| Err(Error::unavailable("the stream has ended")))
+            .unwrap_or_else(|| Err(Error::unavailable("the update stream has ended")))
     }
 }
 

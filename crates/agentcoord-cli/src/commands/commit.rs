@@ -35,8 +35,8 @@ const INDEX_LOCK: &str = "@git/index";
 /// What to commit.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Other agents can keep editing and staging their files while you commit, because git hooks run in a \
-        scratch worktree. Your locks on the committed files are released."
+    after_help = "Git hooks run in a scratch worktree, so they won't disturb files that other agents are editing or \
+        staging. Your locks on the committed files are released."
 )]
 pub(crate) struct Args {
     /// The commit message

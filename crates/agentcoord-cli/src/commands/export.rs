@@ -63,7 +63,7 @@ fn is_ours(path: &Path) -> Result<(), CliError> {
         Ok(bytes) if !bytes.is_empty() && !bytes.starts_with(MARK.as_bytes()) => {
             let message = format!("{} was not written by `agentcoord export`", path.display());
             let error = CliError::new(Exit::Refused, "NOT_OURS", message);
-            Err(error.next("to replace it", "agentcoord export --force"))
+            Err(error.next("overwrite the file", "agentcoord export --force"))
         }
         // If the file is unreadable, writing it will report the error.
         Ok(_) | Err(_) => Ok(()),

@@ -127,7 +127,7 @@ fn confirm_plan(context: &Context, plan: &Plan) -> Result<(), CliError> {
         Some(false) => "you declined, so nothing was written",
         None => "`init` needs a terminal to ask for confirmation, so nothing was written",
     };
-    Err(CliError::new(Exit::Refused, "REFUSED", message).next("to skip the confirmation", "agentcoord init --yes"))
+    Err(CliError::new(Exit::Refused, "REFUSED", message).next("skip the confirmation", "agentcoord init --yes"))
 }
 
 /// Suggests answering permission prompts remotely, if that would work and isn't set up yet.

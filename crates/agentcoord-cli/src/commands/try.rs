@@ -28,7 +28,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let selection = match select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await {
         Err(CommitError::NoChanges(reason)) => {
             let error = CliError::new(Exit::NotFound, "NOT_FOUND", format!("nothing to check: {reason}"));
-            return Err(error.next("name the files that you changed", "agentcoord try PATH..."));
+            return Err(error.next("specify which files to check", "agentcoord try PATH..."));
         }
         selection => selection?,
     };

@@ -9,10 +9,10 @@ use crate::error::CliError;
 #[derive(Debug, Default, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct AgentFilter {
-    /// Only show your own
+    /// Only show your own locks
     #[arg(long)]
     mine: bool,
-    /// Only show those that belong to this agent
+    /// Only show this agent's locks
     #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
     name: Option<String>,
 }

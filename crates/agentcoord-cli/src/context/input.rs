@@ -46,7 +46,7 @@ pub(crate) fn json(context: &Context, field: &str, typed: String) -> Result<Stri
         Ok(_) => Ok(text),
         Err(_) if !text.trim_start().starts_with(['{', '[', '"']) => Ok(Value::String(text).to_string()),
         Err(cause) => Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
-            .next("to read it from a file or stdin", "@FILE or -")),
+            .next("read from a file or stdin", "@FILE or -")),
     }
 }
 

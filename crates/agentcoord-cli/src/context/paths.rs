@@ -49,10 +49,10 @@ impl Context {
         let message = format!("`{argument}` is a build slot, which can only be held by a running command");
         Err(CliError::invalid(message)
             .next(
-                "to run a command in it",
+                "run a command in the slot",
                 format!("agentcoord locks run {SLOT_PREFIX}{name} -- COMMAND"),
             )
-            .next("to see what's running", "agentcoord status"))
+            .next("see what's running", "agentcoord status"))
     }
 }
 

@@ -29,7 +29,7 @@ impl From<SettingsError> for CliError {
                 if refusal.is_agent {
                     error
                 } else {
-                    error.next("review and approve it", "agentcoord trust")
+                    error.next("review and approve the settings", "agentcoord trust")
                 }
             }
             SettingsError::ApprovalNotStored(_) => Self::new(Exit::Failed, "FAILED", message),
@@ -45,7 +45,7 @@ impl From<CallerError> for CliError {
 
         match error {
             CallerError::NoAgent => Self::new(Exit::Invalid, "NO_AGENT", message)
-                .next("set it once", "export AGENTCOORD_AGENT=NAME")
+                .next("set a name for this shell", "export AGENTCOORD_AGENT=NAME")
                 .next("or each time", "agentcoord --as NAME ..."),
             CallerError::UnknownAgent { name, suggestion } => {
                 let error = Self::from(Error::not_found(Noun::Agent, &name));
@@ -67,7 +67,7 @@ impl From<CallerError> for CliError {
                 stale_owner_error(message).details(json!({"noun": Noun::Task, "id": task}))
             }
             CallerError::WouldDeadlock { .. } => {
-                Self::new(Exit::Held, "DEADLOCK", message).next("to use that command's lock", "leave out --as")
+                Self::new(Exit::Held, "DEADLOCK", message).next("use that command's lock", "leave out --as")
             }
             CallerError::InvalidOwner { .. } | CallerError::InvalidLock { .. } | CallerError::InvalidPersonName(_) => {
                 Self::invalid(message)
@@ -81,5 +81,5 @@ impl From<CallerError> for CliError {
 }
 
 fn stale_owner_error(message: String) -> CliError {
-    CliError::new(Exit::Stale, "STALE", message).next("to act as the agent itself", format!("unset {OWNER}"))
+    CliError::new(Exit::Stale, "STALE", message).next("act as the agent itself", format!("unset {OWNER}"))
 }

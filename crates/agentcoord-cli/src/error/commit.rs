@@ -19,7 +19,7 @@ impl From<CommitError> for CliError {
 
             CommitError::OutsideSubmodule { .. } => Self::invalid(message),
             CommitError::NoChanges(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
-                .next("name the files", "agentcoord commit -m MESSAGE PATH..."),
+                .next("specify which files to commit", "agentcoord commit -m MESSAGE PATH..."),
             CommitError::LockedByOthers { conflicts, is_agent } => {
                 let conflicts: Vec<Value> = conflicts
                     .iter()
@@ -39,9 +39,9 @@ impl From<CommitError> for CliError {
             }
 
             CommitError::OperationInProgress(operation) => refused
-                .next("to see it", "git status")
-                .next("to continue, if it's yours", operation.finish_command()),
-            CommitError::DetachedHead => refused.next("to create a branch here", "git switch --create NAME"),
+                .next("show the status", "git status")
+                .next("finish the operation, if it's yours", operation.finish_command()),
+            CommitError::DetachedHead => refused.next("create a branch here", "git switch --create NAME"),
             CommitError::ChangedSinceCheck | CommitError::BranchMoved => refused.retryable(),
             CommitError::TooLateToUndo(_) => Self::new(Exit::CheckFailed, "FAILED", message),
         }

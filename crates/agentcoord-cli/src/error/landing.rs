@@ -53,38 +53,40 @@ impl From<LandError> for CliError {
             LandError::Coordination(error) => error.into(),
             LandError::Io { .. } | LandError::NotQueued(_) => failed,
             LandError::DamagedState { path, .. } => failed.next(
-                "your branches are safe; to start over, move it aside",
+                "your branches are safe; move the file aside to start over",
                 format!("mv {0} {0}.bad", path.display()),
             ),
             LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
-                .next("to see the affected files, run this there", "git status"),
+                .next("list the affected files (run this there)", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
-            LandError::NoCheck => not_found.next("to set one", "agentcoord init"),
-            LandError::NoTarget(_) => not_found.next("name it in .agentcoord/config.toml", "[land] onto = \"develop\""),
+            LandError::NoCheck => not_found.next("set up a check", "agentcoord init"),
+            LandError::NoTarget(_) => {
+                not_found.next("set the branch in .agentcoord/config.toml", "[land] onto = \"develop\"")
+            }
 
             LandError::OperationInProgress(operation) => refused
-                .next("to see it", "git status")
-                .next("to finish it", operation.finish_command()),
-            LandError::DetachedHead => refused.next("to put these commits on a branch", "git switch --create NAME"),
+                .next("show the status", "git status")
+                .next("finish the operation", operation.finish_command()),
+            LandError::DetachedHead => refused.next("put these commits on a branch", "git switch --create NAME"),
             LandError::OnTarget(_) => refused.next(
-                "to work on a branch in its own worktree",
+                "work on a branch in its own worktree",
                 "git worktree add -b NAME ../NAME",
             ),
             LandError::Uncommitted(_) => refused
-                .next("commit them", "agentcoord commit -m MESSAGE PATH...")
-                .next("or have git ignore them", ".gitignore"),
+                .next("commit the files", "agentcoord commit -m MESSAGE PATH...")
+                .next("or have git ignore the files", ".gitignore"),
             LandError::Unstaged(_) => refused
                 .next("stage those that belong to the resolution", "git add PATH...")
                 .next("undo or remove the rest, then continue", "agentcoord land"),
             LandError::UndoneChangeReturns(_) => refused
-                .next("to drop them, undo them on the branch too", "git revert COMMIT")
+                .next("undo the commits on the branch too", "git revert COMMIT")
                 .next(
-                    "to land them again, put them in a new commit",
+                    "land the changes again in a new commit",
                     "git reset --soft LAST-MERGED-COMMIT && git commit",
                 ),
             LandError::ConflictWasReset => refused
-                .next("to start over", "git rebase --abort && agentcoord land")
-                .next("to drop that commit", "git rebase --skip && agentcoord land"),
+                .next("start over", "git rebase --abort && agentcoord land")
+                .next("drop that commit", "git rebase --skip && agentcoord land"),
             LandError::ConflictWithoutFiles(_) => Self::with_output(Exit::Conflict, "CONFLICT", &message)
                 .next("put the files where they belong, and stage that", "git mv OLD NEW")
                 .next("then continue", "agentcoord land"),
@@ -115,30 +117,27 @@ impl From<LandError> for CliError {
             }
             LandError::PushUnconfirmed { .. } => Self::with_output(Exit::OutcomeUnknown, "OUTCOME_UNKNOWN", &message)
                 .retryable()
-                .next("to find out and finish the landing", "agentcoord land"),
+                .next("find out and finish the landing", "agentcoord land"),
 
             LandError::TargetBusy { .. } => refused
                 .retryable()
-                .next("once its owner has finished it", "agentcoord land"),
-            LandError::TargetKeepsMoving(_) => refused.retryable().next("to try again", "agentcoord land"),
-            LandError::QueueStalled(_) => refused.retryable().next("to see who holds it", "agentcoord locks"),
-            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => refused
-                .next(
-                    "to see what's only here",
-                    format!("git log {remote}/{branch}..{branch}"),
-                ),
-            LandError::RemoteBranchChanged { branch, remote } => refused.next(
-                "to get those commits",
-                format!("git pull --no-rebase {remote} {branch}"),
-            ),
+                .next("try again once its owner has finished", "agentcoord land"),
+            LandError::TargetKeepsMoving(_) => refused.retryable().next("try again", "agentcoord land"),
+            LandError::QueueStalled(_) => refused.retryable().next("show who holds the lock", "agentcoord locks"),
+            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
+                refused.next("see what's only here", format!("git log {remote}/{branch}..{branch}"))
+            }
+            LandError::RemoteBranchChanged { branch, remote } => {
+                refused.next("get those commits", format!("git pull --no-rebase {remote} {branch}"))
+            }
             LandError::PullRequestNotMerged { number, repository } => Self::new(Exit::Refused, "REFUSED", message)
-                .next("to see its state", format!("gh pr view {number} --repo {repository}")),
+                .next("show the status", format!("gh pr view {number} --repo {repository}")),
             LandError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
                 .next(
                     "add a line like this to .agentcoord/config.toml",
                     format!("setup = \"{suggestion}\""),
                 )
-                .next("have a person approve it", "agentcoord trust"),
+                .next("have a person approve the settings", "agentcoord trust"),
 
             LandError::UnrelatedHistory
             | LandError::PushRejected { .. }

@@ -128,7 +128,7 @@ impl From<&Error> for CliError {
             ..Self::new(exit, code, message)
         };
         match listing(error) {
-            Some(command) => failure.next("to list them", command),
+            Some((label, command)) => failure.next(label, command),
             None => failure,
         }
     }
@@ -192,17 +192,17 @@ fn details(error: &Error) -> Value {
 }
 
 /// For a "not found" error, returns the command that lists things of that kind.
-fn listing(error: &Error) -> Option<&'static str> {
+fn listing(error: &Error) -> Option<(&'static str, &'static str)> {
     let Error::NotFound { noun, .. } = error else {
         return None;
     };
     Some(match noun {
-        Noun::Lock => "agentcoord locks",
-        Noun::Agent => "agentcoord agents",
-        Noun::Task => "agentcoord tasks",
-        Noun::Thread => "agentcoord board",
-        Noun::Approval => "agentcoord approvals",
-        Noun::Audit => "agentcoord audit",
+        Noun::Lock => ("list the locks", "agentcoord locks"),
+        Noun::Agent => ("list the agents", "agentcoord agents"),
+        Noun::Task => ("list the tasks", "agentcoord tasks"),
+        Noun::Thread => ("list the threads", "agentcoord board"),
+        Noun::Approval => ("list the approvals", "agentcoord approvals"),
+        Noun::Audit => ("list the audit entries", "agentcoord audit"),
         Noun::Session => return None,
     })
 }

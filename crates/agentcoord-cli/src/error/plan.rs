@@ -24,7 +24,7 @@ impl From<PlanError> for CliError {
             | PlanError::ChangedDuringPreview { .. } => Self::invalid(message),
             PlanError::UnsupportedFormat { .. } => Self::invalid(message)
                 .notes(vec![SUPPORTED_FORMATS.to_owned()])
-                .next("to see the formats", "agentcoord tasks import --help"),
+                .next("see the formats", "agentcoord tasks import --help"),
             PlanError::TooManyGuessedItems { .. } => {
                 Self::invalid(message).notes(vec!["mark the items that are tasks with `- [ ]`".to_owned()])
             }
@@ -38,7 +38,7 @@ impl From<PlanError> for CliError {
                 .details(entries_as_details(&entries))
                 .notes(entries_as_notes(&entries)),
             PlanError::ChangedDuringImport { file, .. } => {
-                Self::invalid(message).next("to continue", format!("agentcoord tasks import {}", shell_quote(&file)))
+                Self::invalid(message).next("continue", format!("agentcoord tasks import {}", shell_quote(&file)))
             }
             PlanError::BatchFailed {
                 first_line,
@@ -80,14 +80,14 @@ impl From<TickError> for CliError {
 
         match error {
             TickError::UnsupportedFormat { .. } | TickError::SideEffects { .. } => {
-                Self::invalid(message).next("to see what to mark as done", list_completed)
+                Self::invalid(message).next("see what to mark as done", list_completed)
             }
             TickError::NotImported { .. } => Self::new(Exit::NotFound, "NOT_FOUND", message)
                 .notes(vec![
                     "a plan is recognized by the path that it was imported from".to_owned(),
                 ])
                 .next(
-                    "to see which plans have completed tasks",
+                    "see which plans have completed tasks",
                     "agentcoord tasks tick --dry-run",
                 ),
             TickError::Changed { .. } => Self::new(Exit::Failed, "FAILED", message)

@@ -64,5 +64,5 @@ async fn explain_unknown_addressee(context: &Context, addressee: &str) -> CliErr
             .details(json!({"noun": "agent", "id": addressee, "did_you_mean": closest}))
             .next("did you mean", format!("--to {}", shell_quote(&format!("@{closest}"))));
     }
-    error.next("send it to a person", "--to @human")
+    error.next("send the message to a person", "--to @human")
 }

@@ -67,7 +67,7 @@ pub(crate) fn require_recipe(
             "add a line like this to .agentcoord/config.toml",
             format!("check = \"{}\"", found.unwrap_or("make test")),
         )
-        .next("have a person approve it", "agentcoord trust"))
+        .next("have a person approve the settings", "agentcoord trust"))
 }
 
 /// Runs the project's check on `candidate`, unless it has already passed.

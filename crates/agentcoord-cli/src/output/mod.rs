@@ -228,7 +228,7 @@ fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> Cl
         .map(|name| format!("--as {} ", shell_quote(name)))
         .unwrap_or_default();
     CliError::internal("stdout", format!("{error}; however, {fact}"))
-        .next("to undo this", format!("agentcoord {agent}{undo}"))
+        .next("undo this", format!("agentcoord {agent}{undo}"))
 }
 
 /// Writes text to stdout, and breaks with an exit code if nothing more can be written. A closed pipe counts as success,

@@ -161,7 +161,7 @@ fn answer_that_cannot_be_written_names_what_is_held_and_how_to_give_it_back() {
             let stderr = String::from_utf8(said.stderr).unwrap();
             assert_eq!(said.status.code(), Some(1), "{stderr}");
             assert!(stderr.contains(&fact), "{stderr}");
-            let (_, undo) = stderr.split_once("to undo this   agentcoord ").unwrap();
+            let (_, undo) = stderr.split_once("undo this   agentcoord ").unwrap();
             let said = repository.terminal().run(&undo.split_whitespace().collect::<Vec<_>>());
             assert_eq!(said.exit, 0, "{}", said.stderr);
         }

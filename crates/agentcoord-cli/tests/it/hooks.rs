@@ -453,7 +453,8 @@ fn mode_of_a_repository_decides_what_hooks_do() {
     configure(&repository.root(), "[hooks]\nmode = 'strict'\n");
     let broken = two.edit("src/b.rs");
     assert!(
-        told(&broken).contains("invalid hooks.mode: `strict` (allowed: auto, warn, off)"),
+        told(&broken).contains("invalid hooks.mode `strict`")
+            && told(&broken).contains("expected one of auto, warn, off"),
         "{broken}"
     );
     assert_eq!(two.edit("src/b.rs"), Value::Null, "it is told once a session");

@@ -297,15 +297,15 @@ fn wrong_value_is_told_with_its_field_and_with_what_is_allowed() {
         (r#"{"priority":2}"#, "missing field `title`".to_owned()),
         (
             r#"{"title":"x","priority":300}"#,
-            "invalid priority: `300` (allowed: 1 to 5)".to_owned(),
+            "invalid priority `300`: expected 1 to 5".to_owned(),
         ),
         (
             r#"{"title":"x","priority":1.5}"#,
-            "invalid priority: `1.5` (allowed: 1 to 5)".to_owned(),
+            "invalid priority `1.5`: expected 1 to 5".to_owned(),
         ),
         (
             r#"{"title":"x","max_attempts":-1}"#,
-            "invalid max_attempts: `-1` (allowed: 1 to 1000)".to_owned(),
+            "invalid max_attempts `-1`: expected 1 to 1000".to_owned(),
         ),
         (
             r#"{"title":"x","tags":["a",2]}"#,

@@ -46,7 +46,7 @@ fn lock_and_unlock_take_paths_and_verbs() {
     let said = ann.run(&["locks", "src/x.rs"]);
     assert!(
         said.stderr
-            .contains("tip: to see who holds it: agentcoord locks show src/x.rs"),
+            .contains("tip: to see who holds the lock: agentcoord locks show src/x.rs"),
         "{}",
         said.stderr
     );

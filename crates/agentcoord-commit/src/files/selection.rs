@@ -40,7 +40,8 @@ impl Selection {
             .map(|path| mapper.require_repo_path(path))
             .collect::<Result<_>>()?;
 
-        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NoChanges(NoChanges::InNamedFiles))
+        let selection = Self::find_changed(checkout, mapper, &paths)?;
+        selection.ok_or(CommitError::NoChanges(NoChanges::InNamedFiles(paths)))
     }
 
     /// Returns `None` if nothing among `paths` has changed, and fails if that may be because git ignores their changes.

@@ -76,6 +76,6 @@ fn an_empty_selection_says_whether_git_ignores_the_changes() {
     ));
     assert!(matches!(
         repository.select(&["b"]),
-        Err(CommitError::NoChanges(NoChanges::InNamedFiles))
+        Err(CommitError::NoChanges(NoChanges::InNamedFiles(_)))
     ));
 }

@@ -39,7 +39,7 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Steppe
         ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
             match call.verb {
                 $(<crate::$noun::$request>::NAME => run_step(rows, call, reading, |step| apply::<crate::$noun::$request>(step, $noun::$verb)),)+
-                other => Err(Error::unavailable(format!("this version does not support the verb {other}"))),
+                other => Err(Error::unavailable(format!("this version does not support the operation {other}"))),
             }
         };
     }

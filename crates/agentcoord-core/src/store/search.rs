@@ -41,7 +41,7 @@ impl Position {
 }
 
 fn bad(text: &str) -> Error {
-    Error::invalid("cursor", text, "the cursor of an earlier page")
+    Error::invalid("cursor", text, "a cursor from an earlier page")
 }
 
 impl Store {

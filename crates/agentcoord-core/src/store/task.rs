@@ -315,7 +315,7 @@ impl TaskQueue for Store {
             let passed = passed.zip(pending::place(entry));
             let given = filter.cursor.as_deref().unwrap_or_default();
             let (passed, place) =
-                passed.ok_or_else(|| Error::invalid("cursor", given, "the cursor of an earlier page"))?;
+                passed.ok_or_else(|| Error::invalid("cursor", given, "a cursor from an earlier page"))?;
             statuses.drain(..passed);
             after = Some(place);
         }

@@ -69,7 +69,9 @@ impl Verb for ClaimTask {
     fn validate(&self) -> Result<()> {
         if let Some(id) = &self.id {
             IdPrefix::parse("id", id)?;
-            let alone = |field, given: String| Error::invalid(field, given, "none when claiming a task by its ID");
+            let alone = |field, given: String| {
+                Error::invalid(field, given, "no value, because the task is being claimed by its ID")
+            };
             if !self.tags.is_empty() {
                 return Err(alone("tags", self.tags.join(", ")));
             }

@@ -48,9 +48,13 @@ impl Approvals {
 
 fn parse_status(word: &str) -> agentcoord::Result<ApprovalStatus> {
     let all = ApprovalStatus::ALL;
-    all.into_iter()
-        .find(|status| status.word() == word)
-        .ok_or_else(|| Error::invalid("status", word, all.map(ApprovalStatus::word).join(", ")))
+    all.into_iter().find(|status| status.word() == word).ok_or_else(|| {
+        Error::invalid(
+            "status",
+            word,
+            format!("one of {}", all.map(ApprovalStatus::word).join(", ")),
+        )
+    })
 }
 
 fn approval_fields(py: Python<'_>, Approval { key, record: approval }: Approval) -> PyResult<Bound<'_, PyDict>> {

@@ -31,7 +31,7 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
         }
         (None, None) => {
             return Err(refused(
-                "none of the entries sealed on this machine are missing".to_owned(),
+                "nothing to explain: none of the entries sealed on this machine are missing".to_owned(),
             ));
         }
     };

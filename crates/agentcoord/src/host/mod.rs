@@ -64,7 +64,7 @@ impl Host {
                 return Err(Error::invalid(
                     "namespace",
                     other,
-                    format!("`{named}`, which the Redis URL names"),
+                    format!("`{named}`, the namespace in the Redis URL"),
                 ));
             }
             // Record it, so that processes without the URL use the same namespace.

@@ -23,14 +23,14 @@ pub enum SettingsError {
     InvalidFile { path: PathBuf, problem: String },
 
     #[error(
-        "invalid {key}: `{}` (allowed: {}); set by {origin}",
+        "invalid {key} `{}` (set by {origin}): expected {}",
         given.escape_debug(),
         key.kind.describe()
     )]
     InvalidValue { key: Key, given: String, origin: Origin },
 
     #[error(
-        "{}: invalid {key}: `{}` (allowed: {}); to use a path elsewhere, set {}",
+        "{}: invalid {key} `{}`: expected {}; to use a path elsewhere, set {}",
         file.display(),
         given.escape_debug(),
         Self::ALLOWED_PATHS,
@@ -73,10 +73,10 @@ impl From<SettingsError> for Error {
                 .to_string(),
             },
             SettingsError::InvalidValue { key, given, origin } => {
-                Self::invalid(key.name, given, format!("{}; set by {origin}", key.kind.describe()))
+                Self::invalid(key.name, given, format!("{} (set by {origin})", key.kind.describe()))
             }
             SettingsError::PathOutsideRepository { file, key, given } => {
-                let allowed = format!("{}; set by {}", SettingsError::ALLOWED_PATHS, file.display());
+                let allowed = format!("{} (set by {})", SettingsError::ALLOWED_PATHS, file.display());
                 Self::invalid(key.name, given, allowed)
             }
             SettingsError::InvalidFile { path, problem } => Self::Invalid {

@@ -47,7 +47,7 @@ impl Kind {
     pub fn describe(self) -> String {
         match self {
             Self::Text(description) => description.to_owned(),
-            Self::Choice(words) => words.join(", "),
+            Self::Choice(words) => format!("one of {}", words.join(", ")),
             Self::Duration { min, max, .. } => {
                 let max = if max == limits::DURATION {
                     "ten years".to_owned()

@@ -447,7 +447,7 @@ mod tests {
             ("signing_key = 'key'", "is a personal setting"),
             ("[machine]\nbuild = 2", "is a personal setting"),
             ("check = true", "it must be a string"),
-            ("stuck_after = 'soon'", "invalid stuck_after: `soon`"),
+            ("stuck_after = 'soon'", "invalid stuck_after `soon`"),
             ("state_dir = '../elsewhere'", "a path inside the worktree"),
         ] {
             let outcome = Project::new(file)

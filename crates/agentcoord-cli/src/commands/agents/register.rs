@@ -96,7 +96,7 @@ fn unchangeable(here: &Identity) -> CliError {
     CliError::new(Exit::Refused, "REFUSED", message)
         .details(json!({"agent": key, "role": role, "capabilities": here.capabilities}))
         .next(
-            "end it and release its locks and claims",
+            "end the session and release its locks and claims",
             format!("agentcoord --as {key} agents deregister"),
         )
 }

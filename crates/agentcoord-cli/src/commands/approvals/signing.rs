@@ -187,7 +187,7 @@ fn no_key(message: &str) -> CliError {
     CliError::new(Exit::Refused, "NO_KEY", message)
         .next("use a key file", "agentcoord approve ID --key FILE")
         .next(
-            "or set it once",
+            "or set the key for this shell",
             format!("export AGENTCOORD_SIGNING_KEY={}", shell_quote("~/.ssh/id_ed25519")),
         )
         .next("show the list of approvers", "agentcoord config show")

@@ -39,7 +39,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
             approval.requested_by
         );
         let error = CliError::new(Exit::Refused, "NOT_YOURS", message);
-        return Err(error.next("show it", format!("agentcoord approvals show {}", approval.key)));
+        return Err(error.next(
+            "show the approval",
+            format!("agentcoord approvals show {}", approval.key),
+        ));
     }
     wait_for_verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
 }

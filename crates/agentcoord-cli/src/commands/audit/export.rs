@@ -42,7 +42,7 @@ impl<'a> Line<'a> {
         let Stored::Entry(record) = &place.stored else {
             let message = format!("audit entry {} is missing or unreadable", place.seq);
             let error = CliError::new(Exit::CheckFailed, "CORRUPT", message);
-            return Err(error.next("to find the cause", "agentcoord audit verify"));
+            return Err(error.next("find the cause", "agentcoord audit verify"));
         };
         let hash = place.seal.map(|hash| hash.to_string());
         Ok(Self {

@@ -1,4 +1,4 @@
-//! `audit verify`: checks the log against its seals, the hash that this machine has kept, and any anchors.
+//! `audit verify`: checks the log against its seals, this machine's checkpoints, and any anchors.
 
 use std::path::PathBuf;
 
@@ -63,23 +63,26 @@ impl From<Report> for View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let upto = |seq: Option<u64>| seq.map_or_else(|| "nothing".to_owned(), |seq| format!("up to entry {seq}"));
-        page.line(format!("entries   {}", self.entries));
-        page.line(format!("sealed    {}", upto((self.sealed > 0).then_some(self.sealed))));
-        page.line(format!("kept      {}", upto(self.kept)));
-        page.line(format!("anchored  {}", upto(self.anchored)));
+        let upto = |seq: Option<u64>| seq.map_or_else(|| "none".to_owned(), |seq| format!("up to entry {seq}"));
+        page.line(format!("entries     {}", self.entries));
+        page.line(format!(
+            "sealed      {}",
+            upto((self.sealed > 0).then_some(self.sealed))
+        ));
+        page.line(format!("checkpoint  {}", upto(self.kept)));
+        page.line(format!("anchor      {}", upto(self.anchored)));
         match (&self.first_bad, self.missing) {
             (Some(Bad { why, .. }), Some(missing)) => {
-                page.toned(Tone::Bad, format!("missing   {missing}"));
-                page.line(format!("          {why}"));
-                page.line("          Either someone removed them, or a crash, power failure or restore lost them.");
-                page.line("          If you know the reason   agentcoord audit explain REASON");
+                page.toned(Tone::Bad, format!("missing     {missing}"));
+                page.line(format!("            {why}"));
+                page.line("            Either someone removed them, or a crash, power failure or restore lost them.");
+                page.line("            If you know the reason   agentcoord audit explain REASON");
             }
             (Some(Bad { seq, what, why }), None) => {
-                page.toned(Tone::Bad, format!("bad       starting at entry {seq}: {what}"));
-                page.line(format!("          {why}"));
+                page.toned(Tone::Bad, format!("bad         starting at entry {seq}: {what}"));
+                page.line(format!("            {why}"));
             }
-            (None, _) => page.line(format!("good      {}", self.head.as_deref().unwrap_or_default())),
+            (None, _) => page.line(format!("verified    {}", self.head.as_deref().unwrap_or_default())),
         }
     }
 

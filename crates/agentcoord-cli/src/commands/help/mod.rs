@@ -63,7 +63,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             let near = suggest::closest(word, command.get_subcommands().map(Command::get_name));
             return Err(match near {
                 Some(near) => error.next("did you mean", format!("agentcoord help {near}")),
-                None => error.next("to list the commands", "agentcoord --help"),
+                None => error.next("list the commands", "agentcoord --help"),
             });
         };
         command = found;

@@ -27,7 +27,8 @@ use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
     after_help = "Shorthand: `agentcoord lock PATH`. For a file named like a subcommand: `agentcoord lock ./run`."
 )]
 pub(crate) struct Args {
-    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
+    /// Files, directories or globs to lock, or @NAME for a resource that isn't a file. Globs only cover files that
+    /// already exist
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Lock whichever files are free; if none are, wait for the first one to become free
@@ -231,7 +232,7 @@ fn explain_refusal(refusal: &Refusal, args: &Args) -> CliError {
     // The usual next steps would wait for all of the files.
     error.next.clear();
     let command = format!("agentcoord locks acquire --any {} --wait 10m", quote_paths(&args.paths));
-    error.next("wait and lock the first free one", command)
+    error.next("wait and lock the first free file", command)
 }
 
 /// Describes the commits that changed `paths` while the caller was waiting for them.

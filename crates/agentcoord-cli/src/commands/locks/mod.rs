@@ -20,7 +20,7 @@ super::noun! {
     enum Verb {
         /// List locks, their holders, and who is waiting for them
         List(list),
-        /// Lock files, either all of them or none
+        /// Lock files; if any file is unavailable, none are locked
         Acquire(acquire),
         /// Release locks
         Release(release),

@@ -41,7 +41,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         Some(token) => format!("the current token is {token}"),
         None => "the path is not locked".to_owned(),
     };
-    let stale = format!("stale: token {token} no longer protects {path}; {now}");
+    let stale = format!("token {token} no longer protects {path}; {now}");
     Ok(Fact::of_lines(Vec::new(), data)
         .with_last(Tone::Bad, stale)
         .with_ids(ids)

@@ -65,7 +65,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         );
         return Err(CliError::new(Exit::Refused, "UNCONFIRMED", message)
             .details(json!({ "namespace": namespace, "hosts": hosts }))
-            .next("to join it", "agentcoord store join --yes"));
+            .next("join the workspace", "agentcoord store join --yes"));
     }
     // If this clone has already joined, joining again would be refused because of its live sessions.
     if here.namespace() != namespace {

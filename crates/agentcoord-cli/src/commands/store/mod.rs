@@ -12,7 +12,7 @@ super::noun! {
     show;
     /// What to do with the backend.
     enum Verb {
-        /// Show which backend is active and why, and the state of the other one
+        /// Show which backend is active and why, and the other backend's state
         Show(show),
         /// Move the workspace to Redis or SQLite while agents keep working
         Use(switch),

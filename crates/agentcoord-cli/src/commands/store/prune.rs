@@ -27,7 +27,7 @@ pub(crate) struct Args {
     /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     older_than: Option<Duration>,
-    /// Keep at most N each of the newest tasks, threads, approvals and sessions [default: the `retained` setting, or
+    /// Keep only the newest N of each kind: tasks, threads, approvals and sessions [default: the `retained` setting, or
     /// 100000]
     #[arg(long, value_name = "N")]
     keep: Option<u64>,

@@ -81,7 +81,7 @@ fn named(settings: &Settings) -> Result<String, CliError> {
             let message = format!("`store purge` requires {NAMED_BY}, and only deletes the namespace named there");
             let name = found.map_or("NAME", |(name, _)| name);
             let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
-            Err(CliError::invalid(message).next("to delete one", command))
+            Err(CliError::invalid(message).next("delete a namespace", command))
         }
     }
 }
@@ -114,5 +114,5 @@ fn unconfirmed(name: &str, extent: &Extent) -> CliError {
     let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
     CliError::new(Exit::Refused, "UNCONFIRMED", message)
         .details(details)
-        .next("to delete it", command)
+        .next("delete the namespace", command)
 }

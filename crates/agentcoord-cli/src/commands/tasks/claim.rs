@@ -52,8 +52,8 @@ fn or_by_tag(error: CliError, word: &str) -> CliError {
 fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
     match (&error, typed_id) {
         (Error::Held { .. } | Error::WrongState { .. }, Some(id)) => CliError::from(error)
-            .next("show it", format!("agentcoord tasks show {}", shell_quote(id)))
-            .next("claim another", "agentcoord tasks claim"),
+            .next("show the task", format!("agentcoord tasks show {}", shell_quote(id)))
+            .next("claim another task", "agentcoord tasks claim"),
         _ => error.into(),
     }
 }

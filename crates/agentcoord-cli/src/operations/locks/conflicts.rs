@@ -216,10 +216,10 @@ impl Refusal {
                     .retryable()
                     .details(json!({"conflicts": views}))
                     .next(
-                        "wait until it is free",
+                        "wait until the lock is free",
                         format!("agentcoord locks wait {quoted} --wait 10m"),
                     )
-                    .next("wait and lock it", acquire_command)
+                    .next("wait and take the lock", acquire_command)
             }
             Self::Deadlock(cycle) => {
                 let message = Error::Deadlock { cycle: cycle.clone() }.to_string();

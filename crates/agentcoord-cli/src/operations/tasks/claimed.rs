@@ -167,10 +167,9 @@ impl ClaimedTask {
         V: Verb<Reply = TaskChanged>,
     {
         let connection = context.connection().await?;
-        let changed = connection
-            .run(&self.caller.actor, request)
-            .await
-            .map_err(|error| CliError::from(error).next("show it", format!("agentcoord tasks show {}", self.key)))?;
+        let changed = connection.run(&self.caller.actor, request).await.map_err(|error| {
+            CliError::from(error).next("show the task", format!("agentcoord tasks show {}", self.key))
+        })?;
 
         find_task(context, &changed.key).await
     }
@@ -181,10 +180,16 @@ fn not_claimed_error(task: &Task) -> CliError {
     let key = &task.key;
     let label = task_label(key, &task.title);
     let message = match &task.name {
-        Some(owner) if task.session.is_some() => format!("stale: task {label} is claimed by {owner}, not by you"),
+        Some(owner) if task.session.is_some() => format!("task {label} is claimed by {owner}, not by you"),
         _ => {
             let status = task.status.word().replace('_', " ");
-            format!("stale: task {label} is not claimed by you; it is {status}")
+            match status.as_str() {
+                "pending" | "blocked" | "scheduled" => format!("you haven't claimed task {label}; it's still {status}"),
+                "failed" => format!("task {label} has already failed"),
+                "dead" => format!("task {label} has run out of attempts"),
+                "completed" | "cancelled" => format!("task {label} is already {status}"),
+                _ => format!("you haven't claimed task {label}; it's {status}"),
+            }
         }
     };
 
@@ -198,5 +203,5 @@ fn not_claimed_error(task: &Task) -> CliError {
     });
     CliError::new(Exit::Stale, "STALE", message)
         .details(details)
-        .next("show it", format!("agentcoord tasks show {key}"))
+        .next("show the task", format!("agentcoord tasks show {key}"))
 }

@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     }
     if context.options().verbose > 0 && is_watched() {
         let command = "agentcoord -v top 2> top.log";
-        return Err(CliError::invalid("log output would garble the screen").next("redirect it to a file", command));
+        return Err(CliError::invalid("log output would garble the screen").next("redirect the log to a file", command));
     }
 
     let context = embedded_context(context);

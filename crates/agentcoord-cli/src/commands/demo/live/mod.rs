@@ -56,7 +56,10 @@ pub(super) async fn run(context: &Context, options: Options) -> Result<Exit, Cli
 fn check_requirements(has_dashboard: bool, is_installed: impl Fn(&str) -> bool) -> Result<(), CliError> {
     if !has_dashboard {
         let error = CliError::invalid("`demo --serve` needs the dashboard, which isn't included in this build");
-        return Err(error.next("to build with it", "cargo run --package agentcoord-cli -- demo --serve"));
+        return Err(error.next(
+            "build with the dashboard",
+            "cargo run --package agentcoord-cli -- demo --serve",
+        ));
     }
 
     if let Some(program) = ["git", "sh"].into_iter().find(|program| !is_installed(program)) {

@@ -80,5 +80,5 @@ fn not_installed_error() -> CliError {
 
     CliError::new(Exit::NotFound, "NOT_FOUND", message)
         .next("on Debian and Ubuntu", "sudo apt install libnotify-bin")
-        .next("or get them on your phone", "agentcoord notify")
+        .next("or get notifications on your phone", "agentcoord notify")
 }

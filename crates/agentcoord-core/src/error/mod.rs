@@ -5,8 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use self::wording::{describe_invalid, describe_new_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
 use crate::words::words;
+
+mod wording;
 
 /// The result type of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -97,7 +100,7 @@ pub enum Error {
         id: String,
     },
     /// A field of the request is invalid. Nothing was written.
-    #[error("invalid {field}: {given} (allowed: {allowed})")]
+    #[error("{}", describe_invalid(field, given, allowed))]
     Invalid {
         /// The field's name.
         field: &'static str,
@@ -134,7 +137,7 @@ pub enum Error {
         cycle: Vec<Waits>,
     },
     /// The record's current state doesn't allow this operation.
-    #[error("{noun} `{id}` is {actual}, not {expected}")]
+    #[error("{noun} `{id}` {}", describe_state(*noun, actual, expected))]
     WrongState {
         /// The kind of record.
         noun: Noun,
@@ -154,7 +157,7 @@ pub enum Error {
         reason: String,
     },
     /// A rule forbids the operation.
-    #[error("refused: {reason}")]
+    #[error("{reason}")]
     Refused {
         /// The rule's short name, in `snake_case`.
         policy: &'static str,
@@ -162,8 +165,7 @@ pub enum Error {
         reason: String,
     },
     /// The caller's lease, claim or session is no longer valid. Nothing was written.
-    #[error("stale: {noun} `{id}` is no longer yours{}", owner.as_ref().map(|o| format!(", {o} has it \
-     now")).unwrap_or_default())]
+    #[error("{noun} `{id}` is no longer yours{}", describe_new_owner(owner.as_deref()))]
     Stale {
         /// The kind of record that the caller lost.
         noun: Noun,
@@ -181,7 +183,7 @@ pub enum Error {
         request: RequestNo,
     },
     /// The backend is unavailable. The operation didn't happen.
-    #[error("unavailable: {reason}")]
+    #[error("{reason}")]
     Unavailable {
         /// What went wrong, and what to do about it.
         reason: String,
@@ -438,7 +440,8 @@ impl Policy {
                 "commands that hold locks, tasks and guards are nested more than 16 levels deep; release some first"
             }
             Self::TooComplex => {
-                "this request is too complex; lock fewer paths, lock without waiting, or claim a task by its ID"
+                "this request is too complex; if you're locking files, lock fewer or don't wait; if you're claiming a \
+                 task, specify its ID"
             }
             Self::RevokeHumansOnly => "only people can revoke locks; ask the holder or a person",
             Self::SealedByNoAgent => "agents cannot seal the audit log; AgentCoord does this automatically",
@@ -466,6 +469,13 @@ impl From<Refusal> for Error {
                 id,
                 actual,
                 expected,
+            },
+            Refusal::Policy {
+                policy: Policy::KeyReused,
+                about: Some(key),
+            } => Self::Refused {
+                policy: Policy::KeyReused.word(),
+                reason: describe_reused_key(&key),
             },
             Refusal::Policy { policy, about } => {
                 let about = about.map(|what| format!(": `{what}`")).unwrap_or_default();

@@ -1,0 +1,88 @@
+//! Turns an error's fields into a sentence. Callers also read the fields as data, so special cases are worded here.
+
+use super::Noun;
+
+/// Builds the message of an `Invalid` error. `given` is normally quoted in backticks.
+pub(super) fn describe_invalid(field: &str, given: &str, allowed: &str) -> String {
+    match (field, given, allowed) {
+        ("path", _, "a pattern that matches at least one file") => format!("no files match {given}"),
+        ("redis url", _, "a server URL in AGENTCOORD_REDIS_URL") => {
+            "no Redis URL is set; set AGENTCOORD_REDIS_URL".to_owned()
+        }
+        ("state-dir", "`none`", _) if allowed.contains("HOME") => {
+            "could not choose a state directory, because HOME is not set; set AGENTCOORD_STATE_DIR".to_owned()
+        }
+        ("state-dir", "`none`", _) => "a state directory is required, because this is not a git worktree".to_owned(),
+        ("quorum", _, "at most the number of eligible voters") => {
+            let quorum = given.trim_matches('`');
+            format!("a quorum of {quorum} needs at least {quorum} eligible voters")
+        }
+        _ if allowed.contains("non-empty") => format!("the {} can't be empty", field_in_prose(field)),
+        (_, "``", _) => format!("the {} can't be empty; expected {allowed}", field_in_prose(field)),
+        _ => match as_description(given) {
+            Some(description) => format!("invalid {field} ({description}): expected {allowed}"),
+            None => format!("invalid {field} {given}: expected {allowed}"),
+        },
+    }
+}
+
+/// Returns a noun for one value of a field.
+fn field_in_prose(field: &str) -> String {
+    match field {
+        "id" => "ID".to_owned(),
+        "tags" => "tag".to_owned(),
+        "requires" | "capabilities" => "capability".to_owned(),
+        "depends_on" | "depends-on" => "dependency".to_owned(),
+        "touches" | "paths" => "path".to_owned(),
+        "by" | "eligible" => "person's name".to_owned(),
+        "to" => "recipient".to_owned(),
+        _ => field.replace('_', " "),
+    }
+}
+
+/// Returns `given` without its quotes if it describes the value, as in "300 bytes", instead of quoting it.
+fn as_description(given: &str) -> Option<&str> {
+    let Some(text) = given.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) else {
+        return Some(given);
+    };
+    let is_size = text.split_once(' ').is_some_and(|(number, unit)| {
+        number.parse::<u64>().is_ok() && matches!(unit, "bytes" | "items" | "paths" | "tasks" | "ms")
+    });
+    let is_combination = ["both or neither", "only one of ", "combined with "]
+        .iter()
+        .any(|&start| text.starts_with(start));
+    (is_size || is_combination).then_some(text)
+}
+
+/// Builds the part of a `WrongState` error's message that follows the record's ID.
+pub(super) fn describe_state(noun: Noun, actual: &str, expected: &str) -> String {
+    match (noun, actual, expected) {
+        (Noun::Task, "blocked", "pending") => "is still waiting for its dependencies".to_owned(),
+        (Noun::Task, "scheduled", "pending") => "is scheduled for later".to_owned(),
+        (Noun::Task, "completed" | "cancelled", _) if expected.ends_with("failed or dead") => {
+            format!("is already {actual}")
+        }
+        (Noun::Approval, "expired", "pending") => "has already expired".to_owned(),
+        (Noun::Approval, _, "pending") => format!("has already been {actual}"),
+        (Noun::Agent, "gone", _) => "has already left".to_owned(),
+        (Noun::Session, "gone", _) => "has already ended".to_owned(),
+        _ => {
+            let state = match actual {
+                "failed" => "has failed".to_owned(),
+                _ => format!("is {actual}"),
+            };
+            format!("{state}; this only works on {noun}s that are {expected}").replace('_', " ")
+        }
+    }
+}
+
+/// Builds the end of a `Stale` error's message, which is empty if nobody holds the record now.
+pub(super) fn describe_new_owner(owner: Option<&str>) -> String {
+    owner.map(|owner| format!("; {owner} has it now")).unwrap_or_default()
+}
+
+/// Builds the message for a reused idempotency key. Keys are stored with a prefix, as in `task/KEY`.
+pub(super) fn describe_reused_key(stored: &str) -> String {
+    let key = stored.split_once('/').map_or(stored, |(_, key)| key);
+    format!("the key `{key}` was already used for a different request")
+}
