@@ -271,7 +271,7 @@ impl Verb for EvictAgent {
             }
         }
         if self.reason.trim().is_empty() {
-            return Err(Error::invalid("reason", "", "a non-empty reason for the eviction"));
+            return Err(Error::invalid("reason", "", "a reason for the eviction"));
         }
         check::note("reason", &self.reason, limits::NOTE_BYTES)?;
         check::note("audit", &self.audit, limits::BLOB_BYTES)

@@ -240,7 +240,7 @@ impl Verb for CastVote {
         IdPrefix::parse("approval", &self.approval)?;
         check::note_opt("note", self.note.as_deref(), limits::NOTE_BYTES)?;
         if self.verdict == Verdict::Reject && self.note.as_deref().is_none_or(|n| n.trim().is_empty()) {
-            return Err(Error::invalid("reason", "", "a non-empty reason for the rejection"));
+            return Err(Error::invalid("reason", "", "a reason for the rejection"));
         }
         check::note_opt("signature", self.signature.as_deref(), limits::SIGNATURE_BYTES)?;
         if self.signature.is_some() && self.digest.is_none() {

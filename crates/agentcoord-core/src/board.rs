@@ -226,7 +226,7 @@ impl Verb for PostMessage {
 
 fn message(text: Option<&str>) -> Result<()> {
     match text {
-        Some(t) if t.trim().is_empty() => Err(Error::invalid("message", t, "non-empty text")),
+        Some(t) if t.trim().is_empty() => Err(Error::invalid("message", t, "some text")),
         Some(t) => check::blob("message", Some(t.as_bytes())),
         None => Ok(()),
     }

@@ -61,7 +61,7 @@ pub(crate) fn names(field: &'static str, list: &[String], most: usize) -> Result
 /// Validates text that can't be empty.
 pub(crate) fn line(field: &'static str, text: &str, most: usize) -> Result<()> {
     if text.trim().is_empty() {
-        return Err(Error::invalid(field, text, "non-empty text"));
+        return Err(Error::invalid(field, text, "some text"));
     }
     note(field, text, most)
 }

@@ -70,7 +70,7 @@ impl Entry {
             ("reason", &self.reason),
         ] {
             if text.trim().is_empty() {
-                return Err(Error::invalid(field, text, "non-empty text"));
+                return Err(Error::invalid(field, text, "some text"));
             }
         }
         serde_json::to_string(self).map_err(|e| Error::backend("could not encode an audit entry", e))

@@ -88,7 +88,7 @@ impl Workspace {
             }
             (None, None) => {
                 let allowed = "a state directory, because this is not a git worktree";
-                return Err(Error::invalid("state-dir", "none", allowed));
+                return Err(Error::missing("state-dir", allowed));
             }
         };
         Ok(Self {

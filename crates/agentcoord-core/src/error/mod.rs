@@ -238,6 +238,15 @@ impl Error {
         }
     }
 
+    /// Creates an [`Error::Invalid`] for a required value that wasn't given.
+    pub fn missing(field: &'static str, allowed: impl Into<String>) -> Self {
+        Self::Invalid {
+            field,
+            given: wording::NOT_GIVEN.to_owned(),
+            allowed: allowed.into(),
+        }
+    }
+
     /// Creates an [`Error::NotFound`]. `id` is the ID as the caller typed it.
     pub fn not_found(noun: Noun, id: impl Into<String>) -> Self {
         Self::NotFound { noun, id: id.into() }

@@ -2,27 +2,21 @@
 
 use super::Noun;
 
+/// What an `Invalid` error shows in place of a value that wasn't given. Real values are quoted, so they can't match it.
+pub(super) const NOT_GIVEN: &str = "none";
+
 /// Builds the message of an `Invalid` error. `given` is normally quoted in backticks.
 pub(super) fn describe_invalid(field: &str, given: &str, allowed: &str) -> String {
-    match (field, given, allowed) {
-        ("path", _, "a pattern that matches at least one file") => format!("no files match {given}"),
-        ("redis url", _, "a server URL in AGENTCOORD_REDIS_URL") => {
-            "no Redis URL is set; set AGENTCOORD_REDIS_URL".to_owned()
-        }
-        ("state-dir", "`none`", _) if allowed.contains("HOME") => {
-            "could not choose a state directory, because HOME is not set; set AGENTCOORD_STATE_DIR".to_owned()
-        }
-        ("state-dir", "`none`", _) => "a state directory is required, because this is not a git worktree".to_owned(),
-        ("quorum", _, "at most the number of eligible voters") => {
-            let quorum = given.trim_matches('`');
-            format!("a quorum of {quorum} needs at least {quorum} eligible voters")
-        }
-        _ if allowed.contains("non-empty") => format!("the {} can't be empty", field_in_prose(field)),
-        (_, "``", _) => format!("the {} can't be empty; expected {allowed}", field_in_prose(field)),
-        _ => match as_description(given) {
-            Some(description) => format!("invalid {field} ({description}): expected {allowed}"),
-            None => format!("invalid {field} {given}: expected {allowed}"),
-        },
+    if given == NOT_GIVEN {
+        return format!("no {field} is set: expected {allowed}");
+    }
+    if given == "``" {
+        return format!("the {} can't be empty: expected {allowed}", field_in_prose(field));
+    }
+
+    match as_description(given) {
+        Some(description) => format!("invalid {field} ({description}): expected {allowed}"),
+        None => format!("invalid {field} {given}: expected {allowed}"),
     }
 }
 

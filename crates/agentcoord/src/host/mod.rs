@@ -159,11 +159,7 @@ impl Host {
         }
         match self.namespace().redis_url()? {
             Some(url) => RedisUrl::parse(&url),
-            None => Err(Error::invalid(
-                "redis url",
-                "none",
-                "a server URL in AGENTCOORD_REDIS_URL",
-            )),
+            None => Err(Error::missing("redis url", "a server URL in AGENTCOORD_REDIS_URL")),
         }
     }
 

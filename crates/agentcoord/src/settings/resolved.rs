@@ -131,7 +131,7 @@ impl Settings {
             self.state_dir = temporary_state_dir(&self.root, &self.environment);
         } else if has_no_location {
             let allowed = "a directory; HOME is not set, so set AGENTCOORD_STATE_DIR";
-            return Err(Error::invalid("state-dir", "none", allowed).into());
+            return Err(Error::missing("state-dir", allowed).into());
         }
 
         // `agentcoord config` shows the directory that's actually used.
