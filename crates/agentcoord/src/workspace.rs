@@ -87,7 +87,7 @@ impl Workspace {
                 home.join(STATE).join(&hash[..16])
             }
             (None, None) => {
-                let allowed = "a state directory, because this is not a git worktree";
+                let allowed = "a directory, because this is not a git worktree";
                 return Err(Error::missing("state-dir", allowed));
             }
         };

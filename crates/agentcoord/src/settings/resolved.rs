@@ -130,7 +130,7 @@ impl Settings {
             self.backend = BackendChoice::Redis;
             self.state_dir = temporary_state_dir(&self.root, &self.environment);
         } else if has_no_location {
-            let allowed = "a directory; HOME is not set, so set AGENTCOORD_STATE_DIR";
+            let allowed = "a directory in AGENTCOORD_STATE_DIR, because HOME is not set";
             return Err(Error::missing("state-dir", allowed).into());
         }
 
