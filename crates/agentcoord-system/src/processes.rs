@@ -1,6 +1,6 @@
 //! Inspects running processes.
 
-pub use crate::system::processes::{End, command_line, command_lines, cpu_time, end_of, ended, ends_within, is_gone};
+pub use crate::system::processes::{End, command_line, cpu_times, end_of, ended, ends_within, is_gone, list};
 
 /// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,4 +11,15 @@ pub struct Stat {
     pub parent: u32,
     /// Its start time, in platform-specific units.
     pub started: u64,
+}
+
+/// A process in a [`list`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// Its PID.
+    pub pid: u32,
+    /// Its state.
+    pub stat: Stat,
+    /// Its command-line arguments, unless they're hidden.
+    pub command: Vec<String>,
 }

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use agentcoord::process::Running;
-use agentcoord_system::processes::cpu_time;
+use agentcoord_system::processes::cpu_times;
 use agentcoord_system::programs;
 
 /// A command that has hardly used the CPU for this long is idle.
@@ -48,11 +48,11 @@ pub(super) struct Sample {
 
 impl Sample {
     pub(super) fn take(processes: &[&Running]) -> Self {
-        let read = |process: &&Running| Some((process.pid, cpu_time(process.pid)?));
+        let pids: Vec<u32> = processes.iter().map(|process| process.pid).collect();
 
         Self {
             at: Instant::now(),
-            cpu_times: processes.iter().filter_map(read).collect(),
+            cpu_times: cpu_times(&pids),
             waits_for_daemon: processes.iter().any(|process| is_daemon_client(&process.command)),
         }
     }

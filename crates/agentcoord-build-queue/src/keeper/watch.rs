@@ -5,8 +5,8 @@ use std::path::is_separator;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::process::{self, Running};
-use agentcoord_system::programs;
+use agentcoord::process::{self, Liveness, Running};
+use agentcoord_system::{processes, programs};
 use serde::{Deserialize, Serialize};
 
 use super::idle::{IdleDetector, Sample};
@@ -39,6 +39,12 @@ pub enum WatchedCommand {
 }
 
 impl WatchedCommand {
+    /// A process that the caller has just started, even if the system hides its details.
+    #[must_use]
+    pub fn child(pid: u32) -> Self {
+        Self::Process(process::of(pid).unwrap_or_else(|| hidden_process(pid)))
+    }
+
     /// Whether this process is the command or one of its descendants, and so already has a slot.
     pub(super) fn encloses_this_process(&self) -> bool {
         let is_ancestor = |wanted: u32| process::ancestors().any(|(pid, _)| pid == wanted);
@@ -110,7 +116,7 @@ impl Watcher {
     pub(super) fn poll(&mut self, is_reported_finished: impl FnOnce() -> bool) -> CommandState {
         let (ancestor, words) = match &self.command {
             WatchedCommand::Upcoming { ancestor, words } => (*ancestor, words),
-            WatchedCommand::Process(process) if process::ends_within(process, EXIT_POLL_TIMEOUT) => {
+            WatchedCommand::Process(process) if wait_for_exit(process) => {
                 return CommandState::Finished;
             }
             WatchedCommand::Process(_) => return CommandState::Active,
@@ -160,6 +166,25 @@ impl Watcher {
     }
 }
 
+fn hidden_process(pid: u32) -> ProcessIdentity {
+    ProcessIdentity {
+        pid,
+        ..ProcessIdentity::default()
+    }
+}
+
+/// Waits a while for a process to exit, and returns whether it has.
+fn wait_for_exit(process: &ProcessIdentity) -> bool {
+    if process::is_alive(process) != Liveness::Unknown {
+        return process::ends_within(process, EXIT_POLL_TIMEOUT);
+    }
+
+    // macOS hides the details of programs such as `sudo`, and its sandboxes hide the boot's ID. The command runs next
+    // to its keeper, though, so its pid is enough to go by.
+    std::thread::sleep(POLL_INTERVAL_BEFORE_START);
+    processes::is_gone(process.pid)
+}
+
 /// Selects the processes with these ids, and everything that they've started.
 fn with_descendants<'a>(pids: &BTreeSet<u32>, processes: &'a [Running]) -> Vec<&'a Running> {
     let (mut family, mut others): (Vec<_>, Vec<_>) = processes.iter().partition(|process| pids.contains(&process.pid));
@@ -196,6 +221,23 @@ mod tests {
     fn upcoming(ancestor: u32, words: &str) -> WatchedCommand {
         let words = words.to_owned();
         WatchedCommand::Upcoming { ancestor, words }
+    }
+
+    #[test]
+    fn a_hidden_process_keeps_its_slot_until_it_exits() {
+        let mut child = std::process::Command::new("git")
+            .args(["hash-object", "--stdin"])
+            .stdin(std::process::Stdio::piped())
+            .spawn()
+            .expect("git starts");
+        let command = WatchedCommand::Process(hidden_process(child.id()));
+        let mut watcher = Watcher::new(command, ProcessSnapshot(BTreeSet::new()));
+        assert!(matches!(watcher.poll(|| false), CommandState::Active));
+
+        // This closes its stdin.
+        child.wait().expect("git exits");
+        drop(child);
+        assert!(matches!(watcher.poll(|| false), CommandState::Finished));
     }
 
     #[test]

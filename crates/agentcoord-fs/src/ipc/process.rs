@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_system::machine::{self, boot_id, machine_id, pid_namespace};
-use agentcoord_system::processes::{self, End, Stat, command_line};
+use agentcoord_system::processes::{self, End, Listed, Stat, command_line};
 use sha2::{Digest, Sha256};
 
 /// How often to poll a process if the OS can't notify us when it exits.
@@ -104,15 +104,11 @@ impl Running {
 /// Returns all running processes that are visible to this one.
 #[must_use]
 pub fn all() -> Vec<Running> {
-    let running = |(pid, command)| {
-        let stat = Stat::read(pid).filter(|stat| !stat.ended)?;
-        Some(Running {
-            pid,
-            parent: stat.parent,
-            command,
-        })
+    let running = |Listed { pid, stat, command }| {
+        let parent = stat.parent;
+        (!stat.ended).then_some(Running { pid, parent, command })
     };
-    processes::command_lines().into_iter().filter_map(running).collect()
+    processes::list().into_iter().filter_map(running).collect()
 }
 
 /// Waits up to `most` for a process to exit, and returns whether it did.

@@ -14,13 +14,7 @@ use tokio::io::unix::AsyncFd;
 #[cfg_attr(any(target_os = "macos", feature = "portable"), path = "processes_portable.rs")]
 mod kernel;
 
-pub use self::kernel::{command_line, cpu_time, end_of};
-
-/// Returns every process that's visible to this one, with its command-line arguments.
-#[must_use]
-pub fn command_lines() -> Vec<(u32, Vec<String>)> {
-    kernel::pids().into_iter().map(|pid| (pid, command_line(pid))).collect()
-}
+pub use self::kernel::{command_line, cpu_times, end_of, list};
 
 /// Returns whether no process has this PID. On a system that hides other users' processes, a hidden process looks like
 /// one that has exited, so this uses a null signal to tell them apart.

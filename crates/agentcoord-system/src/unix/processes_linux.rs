@@ -1,6 +1,7 @@
 //! Reads process information from /proc. `processes_portable.rs` has the same items.
 
-use std::fs::File;
+use std::collections::HashMap;
+use std::fs::{DirEntry, File};
 use std::io::{ErrorKind, Read, Result};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use rustix::io::Errno;
 use rustix::process::{PidfdFlags, pidfd_open};
 
 use super::End;
-use crate::processes::Stat;
+use crate::processes::{Listed, Stat};
 use crate::signals::number;
 
 /// The unit of the times in /proc. `USER_HZ` is 100 on every architecture that Rust supports.
@@ -37,12 +38,16 @@ impl Stat {
     }
 }
 
-/// Returns the PIDs of all processes that are visible to this one.
-pub(super) fn pids() -> Vec<u32> {
+/// Returns every process that's visible to this one.
+#[must_use]
+pub fn list() -> Vec<Listed> {
+    let read = |entry: DirEntry| {
+        let pid = entry.file_name().to_str()?.parse().ok()?;
+        let (command, stat) = (command_line(pid), Stat::read(pid)?);
+        Some(Listed { pid, stat, command })
+    };
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries
-        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .collect()
+    entries.filter_map(read).collect()
 }
 
 /// Reads one of a process's files in /proc. These report no size, so `std::fs::read` would take seven system calls, and
@@ -69,10 +74,11 @@ pub fn command_line(pid: u32) -> Vec<String> {
         .collect()
 }
 
-/// Returns the CPU time that a process has used, including the time of the children it has waited for.
+/// Returns the CPU time that each of these processes has used, including the time of the children it has waited for.
 #[must_use]
-pub fn cpu_time(pid: u32) -> Option<Duration> {
-    parse_cpu_time(&String::from_utf8_lossy(&about(pid, "stat")?))
+pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
+    let read = |&pid: &u32| Some((pid, parse_cpu_time(&String::from_utf8_lossy(&about(pid, "stat")?))?));
+    pids.iter().filter_map(read).collect()
 }
 
 /// Adds up `utime`, `stime`, `cutime` and `cstime`.

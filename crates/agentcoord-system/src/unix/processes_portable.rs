@@ -1,63 +1,89 @@
 //! Reads process information through a library, on macOS. On Linux, the `portable` feature selects this file for
 //! testing.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
+use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
 use super::End;
-use crate::processes::Stat;
+use crate::processes::{Listed, Stat};
 
 impl Stat {
     /// Reads a process's state. Returns `None` if it's gone or hidden. macOS hides zombies.
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
-        process(pid, ProcessRefreshKind::nothing(), |process| Self {
+        let pid = Pid::from_u32(pid);
+        Self::of(scan(ProcessesToUpdate::Some(&[pid]), ProcessRefreshKind::nothing()).process(pid)?)
+    }
+
+    fn of(process: &Process) -> Option<Self> {
+        // For another user's process, macOS only reveals the name.
+        (process.start_time() > 0).then(|| Self {
             ended: matches!(process.status(), ProcessStatus::Zombie | ProcessStatus::Dead),
-            parent: process.parent().map_or(0, sysinfo::Pid::as_u32),
+            parent: process.parent().map_or(0, Pid::as_u32),
             started: process.start_time(),
         })
-        // For another user's process, macOS only reveals the name.
-        .filter(|stat| stat.started > 0)
     }
 }
 
-/// Returns the PIDs of all processes that are visible to this one.
-pub(super) fn pids() -> Vec<u32> {
-    let mut system = System::new();
-    system.refresh_processes_specifics(
-        ProcessesToUpdate::All,
-        true,
-        ProcessRefreshKind::nothing().without_tasks(),
-    );
-    system.processes().keys().map(|pid| pid.as_u32()).collect()
+/// Returns every process that's visible to this one.
+#[must_use]
+pub fn list() -> Vec<Listed> {
+    let describe = |process: &Process| {
+        Some(Listed {
+            pid: process.pid().as_u32(),
+            stat: Stat::of(process)?,
+            command: arguments(process),
+        })
+    };
+    let system = scan(ProcessesToUpdate::All, with_arguments());
+    system.processes().values().filter_map(describe).collect()
 }
 
 /// Returns a process's command-line arguments, or an empty list if they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
-    let command = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
-    let words = |process: &Process| {
-        process
-            .cmd()
-            .iter()
-            .map(|word| word.to_string_lossy().into_owned())
-            .collect()
-    };
-    process(pid, command, words).unwrap_or_default()
+    let pid = Pid::from_u32(pid);
+    let system = scan(ProcessesToUpdate::Some(&[pid]), with_arguments());
+    system.process(pid).map(arguments).unwrap_or_default()
 }
 
-/// Returns the CPU time that a process has used.
+/// Returns the CPU time that each of these processes has used.
 #[must_use]
-pub fn cpu_time(pid: u32) -> Option<Duration> {
-    let kind = ProcessRefreshKind::nothing().with_cpu();
-    process(pid, kind, Process::accumulated_cpu_time).map(Duration::from_millis)
+pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
+    let pids: Vec<Pid> = pids.iter().copied().map(Pid::from_u32).collect();
+    let system = scan(ProcessesToUpdate::Some(&pids), ProcessRefreshKind::nothing().with_cpu());
+
+    let time = |process: &Process| {
+        (
+            process.pid().as_u32(),
+            Duration::from_millis(process.accumulated_cpu_time()),
+        )
+    };
+    system.processes().values().map(time).collect()
 }
 
-fn process<T>(pid: u32, kind: ProcessRefreshKind, read: impl FnOnce(&Process) -> T) -> Option<T> {
-    let (pid, mut system) = (sysinfo::Pid::from_u32(pid), System::new());
-    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind.without_tasks());
-    system.process(pid).map(read)
+fn with_arguments() -> ProcessRefreshKind {
+    ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always)
+}
+
+fn arguments(process: &Process) -> Vec<String> {
+    process
+        .cmd()
+        .iter()
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect()
+}
+
+/// On macOS, this lists every process on the machine, however few are wanted. Never call it once per process.
+fn scan(wanted: ProcessesToUpdate<'_>, kind: ProcessRefreshKind) -> System {
+    #[cfg(test)]
+    tests::SCANS.set(tests::SCANS.get() + 1);
+
+    let mut system = System::new();
+    system.refresh_processes_specifics(wanted, true, kind.without_tasks());
+    system
 }
 
 /// Always fails, because there's no portable way to watch for a process to exit. Callers poll instead.
@@ -66,4 +92,30 @@ fn process<T>(pid: u32, kind: ProcessRefreshKind, read: impl FnOnce(&Process) ->
 /// `Unsupported`.
 pub fn end_of(_: u32) -> std::io::Result<End> {
     Err(std::io::ErrorKind::Unsupported.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    thread_local! {
+        pub(super) static SCANS: Cell<usize> = const { Cell::new(0) };
+    }
+
+    #[test]
+    fn any_number_of_processes_is_read_in_one_scan() {
+        let processes = list();
+        let pids: Vec<u32> = processes.iter().map(|process| process.pid).collect();
+        assert_eq!(SCANS.get(), 1);
+
+        assert!(cpu_times(&pids).contains_key(&std::process::id()));
+        assert_eq!(SCANS.get(), 2);
+
+        let own = processes.iter().find(|process| process.pid == std::process::id());
+        let own = own.expect("this process");
+        assert_eq!(own.stat.parent, std::os::unix::process::parent_id());
+        assert_eq!(own.command, std::env::args().collect::<Vec<_>>());
+    }
 }

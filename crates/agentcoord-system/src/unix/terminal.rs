@@ -1,6 +1,7 @@
 //! Reads keys from the terminal, and detects when stdout is closed.
 
 use std::io::{stdin, stdout};
+use std::os::fd::AsFd;
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -18,10 +19,17 @@ pub fn has_keys() -> Option<bool> {
 /// Returns false if that can't be detected, in which case the next write will report the error.
 #[must_use]
 pub fn reader_gone() -> bool {
+    wait_for_hangup(&stdout())
+}
+
+fn wait_for_hangup(output: &impl AsFd) -> bool {
+    // Linux reports a hangup even if no events are requested, but macOS then watches nothing.
+    let mut watched = [PollFd::new(output, PollFlags::HUP)];
+
     loop {
-        // Even with no events requested, poll still reports errors and a closed pipe.
-        match poll(&mut [PollFd::new(&stdout(), PollFlags::empty())], None) {
-            Ok(_) => return true,
+        match poll(&mut watched, None) {
+            // macOS also returns for a device that it can't watch, such as /dev/null.
+            Ok(_) => return watched[0].revents().intersects(PollFlags::HUP | PollFlags::ERR),
             Err(Errno::INTR) => {}
             Err(_) => return false,
         }
@@ -54,5 +62,22 @@ impl Drop for Keys {
     fn drop(&mut self) {
         // If the terminal is gone, there's nothing to restore.
         tcsetattr(stdin(), OptionalActions::Now, &self.before).unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    fn a_closed_pipe_or_socket_is_noticed() {
+        let (reader, pipe) = std::io::pipe().expect("a pipe");
+        let (peer, socket) = UnixStream::pair().expect("a socket");
+        let waiter = std::thread::spawn(move || [wait_for_hangup(&pipe), wait_for_hangup(&socket)]);
+
+        drop((reader, peer));
+        assert_eq!(waiter.join().expect("no panic"), [true, true]);
     }
 }

@@ -1,5 +1,6 @@
 //! Inspects running processes.
 
+use std::collections::HashMap;
 use std::io::{ErrorKind, Result};
 use std::os::windows::io::OwnedHandle;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use windows_sys::Win32::System::Threading::{PROCESS_QUERY_LIMITED_INFORMATION, P
 
 use super::calls;
 pub use super::calls::ends_within;
-use crate::processes::Stat;
+use crate::processes::{Listed, Stat};
 use crate::watch::POLLING;
 
 /// The number of Windows time units in a second, and the number of seconds from the Windows epoch to 1970.
@@ -48,10 +49,11 @@ pub fn command_line(pid: u32) -> Vec<String> {
         .1
 }
 
-/// Returns every process that's visible to this one, with its command-line arguments.
+/// Returns every process that's visible to this one.
 #[must_use]
-pub fn command_lines() -> Vec<(u32, Vec<String>)> {
-    read(ProcessesToUpdate::All)
+pub fn list() -> Vec<Listed> {
+    let describe = |(pid, command)| Stat::read(pid).map(|stat| Listed { pid, stat, command });
+    read(ProcessesToUpdate::All).into_iter().filter_map(describe).collect()
 }
 
 /// Each call lists every process on the machine, however few are wanted.
@@ -69,15 +71,22 @@ fn read(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
         .collect()
 }
 
-/// Returns the CPU time that a process has used.
+/// Returns the CPU time that each of these processes has used.
 #[must_use]
-pub fn cpu_time(pid: u32) -> Option<Duration> {
-    let pid = Pid::from_u32(pid);
+pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
+    let pids: Vec<Pid> = pids.iter().copied().map(Pid::from_u32).collect();
     let kind = ProcessRefreshKind::nothing().with_cpu();
 
     let mut system = System::new();
-    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind);
-    Some(Duration::from_millis(system.process(pid)?.accumulated_cpu_time()))
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&pids), true, kind);
+
+    let time = |process: &Process| {
+        (
+            process.pid().as_u32(),
+            Duration::from_millis(process.accumulated_cpu_time()),
+        )
+    };
+    system.processes().values().map(time).collect()
 }
 
 /// Returns whether no process has this PID.

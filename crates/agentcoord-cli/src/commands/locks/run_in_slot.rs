@@ -84,11 +84,9 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
 
     let has_own_slot = matches!(admission, Admission::Kept(_));
     let tell_keeper = |pid| {
-        if let Admission::Kept(slot) = admission
-            && let Some(process) = agentcoord::process::of(pid)
-        {
+        if let Admission::Kept(slot) = admission {
             // If the keeper is gone, the command has lost its slot, but that's no reason to stop it.
-            drop(slot.hold_for(&WatchedCommand::Process(process), None));
+            drop(slot.hold_for(&WatchedCommand::child(pid), None));
         }
     };
     let started = Instant::now();
