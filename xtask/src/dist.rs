@@ -3,6 +3,7 @@
 //! The templates are in `packaging/`. Their placeholders are filled from Cargo.toml and from the built files.
 
 mod frameworks;
+mod mach_o;
 mod platform;
 mod release;
 
@@ -91,6 +92,7 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
         )?;
         platform.wheels(&tools, &dist, targets == [HERE])?;
     }
+    tools.check_macos_wheels(&dist)?;
     report::stage("index");
     let archives = release.archives(&dist, &platforms)?;
     for template in INDEXES {

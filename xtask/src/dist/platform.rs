@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use super::frameworks;
+use super::{frameworks, mach_o};
 use crate::command::{self, empty};
 use crate::python::Environment;
 use crate::windows;
@@ -136,6 +136,10 @@ impl Platform {
         let program = empty(SCRIPTS)?.join(self.path().rsplit('/').next().unwrap_or_default());
         std::fs::copy(built.join(program.file_name().unwrap_or_default()), &program)
             .context("cargo has left no program")?;
+
+        if self.os == "darwin" {
+            mach_o::check(&program)?;
+        }
         Ok(())
     }
 
@@ -187,6 +191,22 @@ impl Tools {
             profile: profile.to_owned(),
             target,
         })
+    }
+
+    /// Checks the native module in each wheel for macOS. Maturin links it with its own copy of cargo-zigbuild.
+    pub(super) fn check_macos_wheels(&self, dist: &Path) -> Result<()> {
+        for wheel in std::fs::read_dir(dist)? {
+            let wheel = wheel?;
+            if !wheel.file_name().to_string_lossy().contains("-macosx_") {
+                continue;
+            }
+
+            let unpacked = empty("target/dist/wheel")?;
+            let mut python = self.environment.program("python");
+            command::run(python.args(["-m", "zipfile", "-e"]).arg(wheel.path()).arg(&unpacked))?;
+            mach_o::check(&unpacked.join("agentcoord/_native.abi3.so"))?;
+        }
+        Ok(())
     }
 
     fn call(&self, mut command: Command) -> Command {
