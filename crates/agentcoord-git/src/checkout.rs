@@ -10,6 +10,7 @@ use crate::error::{GitError, Result};
 use crate::id::TreeId;
 use crate::operation::Operation;
 use crate::path::RepoPath;
+use crate::path_list::list_in_batches;
 use crate::refs::branch_ref;
 
 const COMMIT_HOOKS: [&str; 4] = ["pre-commit", "prepare-commit-msg", "commit-msg", "post-commit"];
@@ -267,10 +268,11 @@ impl Checkout {
         if paths.is_empty() {
             return Ok(Vec::new());
         }
-        let ignored = self
-            .git
-            .command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"]);
-        Ok([ignored.paths(paths).list_paths()?, self.git.overlooked_paths(paths)?].concat())
+        let ignored = || {
+            self.git
+                .command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"])
+        };
+        Ok([list_in_batches(paths, ignored)?, self.git.overlooked_paths(paths)?].concat())
     }
 
     /// Stores the tree that a commit of only these files would have, without touching the checkout's index.

@@ -289,8 +289,31 @@ impl GitCommand {
     }
 
     /// Limits the command to exactly these files and directories. To git, an empty list means all files.
+    ///
+    /// Use [`many_paths`](Self::many_paths) or [`list_in_batches`](crate::list_in_batches) if the list can be long.
     pub fn paths<'a>(self, paths: impl IntoIterator<Item = &'a RepoPath>) -> Self {
+        let paths: Vec<&RepoPath> = paths.into_iter().collect();
+        debug_assert_eq!(
+            Self::count_fitting(paths.iter().copied()),
+            paths.len(),
+            "too many paths for a command line on Windows"
+        );
+
         self.arg("--").args(paths.into_iter().map(RepoPath::pathspec))
+    }
+
+    /// Returns how many of these paths fit on one command line. The first one always does.
+    pub(crate) fn count_fitting<'a>(paths: impl IntoIterator<Item = &'a RepoPath>) -> usize {
+        // Windows allows 32,767 characters, and the rest of the command needs some of them.
+        const MAX_LENGTH: usize = 24_000;
+        const QUOTES_AND_SPACE: usize = 3;
+
+        let mut length = 0;
+        let fits = |(index, path): &(usize, &RepoPath)| {
+            length += path.pathspec().len() + QUOTES_AND_SPACE;
+            *index == 0 || length <= MAX_LENGTH
+        };
+        paths.into_iter().enumerate().take_while(fits).count()
     }
 
     /// Sets what the command reads from stdin.

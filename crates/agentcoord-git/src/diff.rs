@@ -6,6 +6,7 @@ use crate::command::Git;
 use crate::error::Result;
 use crate::id::TreeId;
 use crate::path::RepoPath;
+use crate::path_list::list_in_batches;
 
 const NAMES_ONLY: [&str; 3] = ["--name-only", "--no-renames", "-z"];
 
@@ -23,10 +24,9 @@ impl Git {
 
     /// Lists the files among `paths` that differ between a tree and the index.
     pub fn diff_index(&self, tree: &TreeId, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
-        self.command(["diff-index", "--cached", tree.as_str()])
-            .args(NAMES_ONLY)
-            .paths(paths)
-            .list_paths()
+        list_in_batches(paths, || {
+            self.command(["diff-index", "--cached", tree.as_str()]).args(NAMES_ONLY)
+        })
     }
 
     /// Lists the files among `paths` that differ between two trees or commits.
@@ -36,12 +36,9 @@ impl Git {
         new: impl AsRef<OsStr>,
         paths: &[RepoPath],
     ) -> Result<Vec<RepoPath>> {
-        self.command(["diff-tree", "-r"])
-            .arg(old)
-            .arg(new)
-            .args(NAMES_ONLY)
-            .paths(paths)
-            .list_paths()
+        list_in_batches(paths, || {
+            self.command(["diff-tree", "-r"]).arg(&old).arg(&new).args(NAMES_ONLY)
+        })
     }
 
     /// Returns the patch that takes a file from one tree to another.

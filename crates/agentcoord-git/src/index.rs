@@ -6,6 +6,7 @@ use crate::command::{Git, split_nul};
 use crate::error::{GitError, Result};
 use crate::id::{ObjectId, TreeId};
 use crate::path::RepoPath;
+use crate::path_list::{list_in_batches, query_in_batches};
 use crate::tree::{Mode, TreeEntry, split_record};
 
 /// A conflicted file, with its three index stages. A side that deleted the file, or never had it, is `None`.
@@ -93,14 +94,14 @@ impl Git {
     pub fn status(&self, options: &[&str], paths: &[RepoPath]) -> Result<Vec<StatusEntry>> {
         // Otherwise git would lock the index to refresh it, and another agent's commit could fail.
         let git = self.with_env("GIT_OPTIONAL_LOCKS", "0");
-        let status = git.command([
+        let status = [
             "status",
             "--porcelain=v1",
             "-z",
             "--no-renames",
             "--untracked-files=normal",
-        ]);
-        let output = status.args(options).paths(paths).run()?;
+        ];
+        let records = query_in_batches(paths, || git.command(status).args(options))?;
 
         let entry = |record: &[u8]| match record {
             [staged, unstaged, b' ', path @ ..] => Ok(StatusEntry {
@@ -109,7 +110,7 @@ impl Git {
             }),
             _ => Err(GitError::unexpected(record)),
         };
-        split_nul(&output).map(entry).collect()
+        records.iter().map(Vec::as_slice).map(entry).collect()
     }
 
     /// Lists the changed, deleted and new files among `paths`, or in the whole checkout if there are none.
@@ -120,7 +121,7 @@ impl Git {
 
     /// Lists the files among `paths` that aren't in the index, including ignored ones.
     pub fn files_outside_index(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
-        self.command(["ls-files", "--others", "-z"]).paths(paths).list_paths()
+        list_in_batches(paths, || self.command(["ls-files", "--others", "-z"]))
     }
 
     /// Lists the ignored files and directories. A directory that's ignored as a whole is one entry.
@@ -135,12 +136,12 @@ impl Git {
 
     /// Lists the files among `paths` whose changes git ignores because of skip-worktree or assume-unchanged.
     pub fn overlooked_paths(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
-        let listing = self.command(["ls-files", "-v", "-z"]).paths(paths).run()?;
+        let records = query_in_batches(paths, || self.command(["ls-files", "-v", "-z"]))?;
         let overlooked = |record: &[u8]| match record {
             [b'S' | b'a'..=b'z', b' ', path @ ..] => Some(RepoPath::new(path)),
             _ => None,
         };
-        Ok(split_nul(&listing).filter_map(overlooked).collect())
+        Ok(records.iter().map(Vec::as_slice).filter_map(overlooked).collect())
     }
 
     /// Stages exactly these files and directories, including their deletion.
@@ -150,14 +151,11 @@ impl Git {
         }
 
         // Git refuses paths it can't find. Those that `git rm` removed are already staged.
-        let found = self
-            .command(["ls-files", "--cached", "--others", "-z"])
-            .paths(paths)
-            .list_paths()?;
+        let found = list_in_batches(paths, || self.command(["ls-files", "--cached", "--others", "-z"]))?;
         if found.is_empty() {
             Ok(())
         } else {
-            self.command(["add", "--all"]).paths(&found).run().map(drop)
+            self.command(["add", "--all"]).many_paths(&found).run().map(drop)
         }
     }
 
@@ -166,7 +164,7 @@ impl Git {
         if files.is_empty() {
             return Ok(());
         }
-        self.command(["add"]).paths(files).run().map(drop)
+        self.command(["add"]).many_paths(files).run().map(drop)
     }
 
     /// Stages files that exist, even ignored ones.
@@ -174,7 +172,7 @@ impl Git {
         if files.is_empty() {
             return Ok(());
         }
-        self.command(["add", "--force"]).paths(files).run().map(drop)
+        self.command(["add", "--force"]).many_paths(files).run().map(drop)
     }
 
     /// Stages the changes to all files that are already in the index.
@@ -189,7 +187,7 @@ impl Git {
         }
         self.command(["reset", "--quiet"])
             .arg(source)
-            .paths(paths)
+            .many_paths(paths)
             .run()
             .map(drop)
     }

@@ -9,6 +9,7 @@
 //! Start with [`Checkout::discover`]. Every call blocks.
 
 mod checkout;
+mod clean;
 mod command;
 mod commit;
 mod diff;
@@ -22,6 +23,7 @@ mod merge;
 mod notes;
 mod operation;
 mod path;
+mod path_list;
 mod refs;
 mod scratch;
 mod stash;
@@ -42,6 +44,7 @@ pub use merge::{Attributes, MERGE_SETTINGS, MergedTree};
 pub use notes::NotesRef;
 pub use operation::Operation;
 pub use path::{RepoPath, raw_path};
+pub use path_list::{list_in_batches, pathspec_file};
 pub use refs::{branch_name, branch_ref};
 pub use scratch::ScratchWorktree;
 pub use tree::{Mode, TreeEntry};

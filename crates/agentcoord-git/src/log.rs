@@ -64,7 +64,7 @@ impl Git {
         let log = self
             .log_command(query.limit, &trailer)
             .arg(format!("--since={whole_seconds}Z"))
-            .paths(query.paths);
+            .many_log_paths(query.paths);
 
         Ok(LogEntry::parse_all(&log.run()?))
     }
@@ -92,7 +92,7 @@ impl Git {
             .command(["log", "--format=%x00%h %s", "--name-only"])
             .arg(format!("--max-count={limit}"))
             .arg(format!("--since={} seconds ago", period.as_secs() + 1))
-            .paths(paths)
+            .many_log_paths(paths)
             .run()?;
 
         Ok(split_nul(&output).map(RecentCommit::parse).collect())

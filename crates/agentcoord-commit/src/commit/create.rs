@@ -49,12 +49,13 @@ async fn commit_in_checkout(
     run_git: impl AsyncFnOnce(Command) -> GitExit,
 ) -> Result<Outcome> {
     let git = &request.selection.checkout().git;
+    let command = git_command::for_checkout(request)?;
 
     // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
     let new_files = git.files_outside_index(request.selection.files())?;
     git.add(&new_files)?;
 
-    let exit = run_git(git_command::for_checkout(request)).await;
+    let exit = run_git(command).await;
     if exit != GitExit::SUCCESS {
         // Otherwise they'd end up in someone else's commit.
         if let Err(error) = git.reset_index("HEAD", &new_files) {

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use agentcoord_git::{GitError, RepoPath};
+use agentcoord_git::{GitError, RepoPath, pathspec_file};
 use agentcoord_land::PreparedWorktree;
 use agentcoord_system::programs;
 
@@ -15,15 +15,20 @@ use crate::error::Result;
 const COMMIT_ARGS: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--message"];
 
 /// Builds the command that commits the selected files in the checkout itself.
-pub(super) fn for_checkout(request: &CommitRequest<'_>) -> Command {
-    let mut command = request.selection.checkout().git.program(find_git(request));
+pub(super) fn for_checkout(request: &CommitRequest<'_>) -> Result<Command> {
+    let checkout = request.selection.checkout();
+
+    // The list may be too long for a command line, and stdin is the user's terminal.
+    let list = checkout.private_dir("")?.join("commit-paths");
+    std::fs::write(&list, pathspec_file(request.selection.files())).map_err(GitError::io("write", &list))?;
 
     // Files that are named are committed alone, whatever others have staged.
+    let mut command = checkout.git.program(find_git(request));
     command
         .args(COMMIT_ARGS)
-        .args([request.message, "--"])
-        .args(request.selection.files().iter().map(RepoPath::pathspec));
-    command
+        .args([request.message, "--pathspec-file-nul", "--pathspec-from-file"])
+        .arg(list);
+    Ok(command)
 }
 
 /// Builds the command that commits what's staged in a scratch worktree.

@@ -1,13 +1,15 @@
 //! Committing one agent's files, with and without git hooks.
 
 use std::process::Command;
+use std::time::Duration;
 
-use agentcoord_git::{RepoPath, TreeId};
+use agentcoord_git::{Interrupt, RepoPath, TreeId};
 
 use super::repository::Repository;
 use crate::error::Result;
 use crate::{CommitError, CommitRequest, GitExit, NewCommit, Outcome, create_commit};
 
+const WINDOWS_COMMAND_LINE: usize = 32_767;
 const FORMAT_A: &str = "echo formatted > a && git add a";
 
 /// Commits `paths`. `meanwhile` runs after everything has been prepared, just before git starts.
@@ -27,6 +29,9 @@ async fn commit_with(
         reporter: repository,
     };
     let run_git = async |mut command: Command| {
+        let length: usize = command.get_args().map(|argument| argument.len() + 1).sum();
+        assert!(length < WINDOWS_COMMAND_LINE, "{length} characters");
+
         meanwhile();
         let code = command.output().expect("git starts").status.code();
         code.and_then(|code| code.try_into().ok())
@@ -211,5 +216,58 @@ async fn undoing_an_empty_commit_leaves_other_files_staged() -> Result<()> {
     latest.undo(&repository.checkout)?;
 
     assert_eq!(repository.status(), ["M  b"]);
+    Ok(())
+}
+
+/// In a debug build, every other call to git checks the length of its own list.
+#[tokio::test]
+async fn a_commit_can_have_more_files_than_fit_on_a_command_line() -> Result<()> {
+    let names: Vec<String> = (0..300).map(|number| format!("{number:0>120}")).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let files: Vec<RepoPath> = names.iter().map(RepoPath::new).collect();
+    assert!(names.concat().len() > WINDOWS_COMMAND_LINE);
+
+    for has_hook in [false, true] {
+        let repository = Repository::new();
+        if has_hook {
+            repository.install_pre_commit_hook("for file in 0*; do echo formatted > $file; done; git add .");
+        }
+        for name in names.iter().chain(&["b"]) {
+            repository.write(name, "new");
+        }
+
+        assert_eq!(commit(&repository, &names).await?.files, files);
+        assert_eq!(repository.status(), [" M b"]);
+
+        let git = &repository.checkout.git;
+        assert_eq!(git.recent_commits(&files, Duration::from_secs(3_600), 5)?.len(), 1);
+    }
+    Ok(())
+}
+
+#[test]
+fn cleaning_keeps_more_files_than_fit_on_a_command_line() -> Result<()> {
+    let repository = Repository::new();
+    for dir in ["cache", "mixed", "stale"] {
+        std::fs::create_dir(repository.checkout.root.join(dir)).expect("a writable checkout");
+    }
+
+    let mut kept: Vec<String> = (0..300).map(|number| format!("{number:0>120}")).collect();
+    kept.push("mixed/kept".to_owned());
+    for file in kept
+        .iter()
+        .map(String::as_str)
+        .chain(["cache/a", "mixed/a", "stale/a", "c"])
+    {
+        repository.write(file, "new");
+    }
+
+    let git = &repository.checkout.git;
+    let mut kept: Vec<RepoPath> = kept.iter().map(RepoPath::new).collect();
+    git.clean(&["cache".into()], &kept, &Interrupt::after(Duration::from_secs(600)))?;
+
+    kept.push(RepoPath::new("cache/a"));
+    kept.sort();
+    assert_eq!(git.files_outside_index(&[])?, kept);
     Ok(())
 }

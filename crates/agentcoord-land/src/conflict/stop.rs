@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile};
+use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile, list_in_batches};
 use agentcoord_system::files::path_of;
 use serde::{Deserialize, Serialize};
 
@@ -114,11 +114,13 @@ impl Stop {
         }
 
         if !resolved.is_empty() {
-            let tracked = git.command(["ls-files", "-z"]).paths(&resolved).list_paths()?;
+            let tracked = list_in_batches(&resolved, || git.command(["ls-files", "-z"]))?;
             resolved.retain(|path| tracked.contains(path));
         }
         if !resolved.is_empty() {
-            git.command(["add", "--update", "--sparse"]).paths(&resolved).run()?;
+            git.command(["add", "--update", "--sparse"])
+                .many_paths(&resolved)
+                .run()?;
         }
         if unresolved.is_empty() {
             self.find_staged_markers(checkout, onto)

@@ -194,17 +194,11 @@ impl<'a> TrackedFiles<'a> {
                 );
                 patterns.extend(self.settings.cache.iter().map(OsString::from));
             }
-            patterns.extend(kept.iter().filter_map(pattern));
+            let kept: Vec<RepoPath> = kept.iter().filter_map(|path| path.strip_prefix(repository)).collect();
 
             let dir = repository.under(&self.worktree.root);
-            let clean = self
-                .git_at(&dir)
-                .with_env("GIT_WORK_TREE", &dir)
-                .command(["clean", "-ffdxq"]);
-            clean
-                .args(patterns.into_iter().flat_map(|pattern| ["-e".into(), pattern]))
-                .until(interrupt)
-                .run()?;
+            let git = self.git_at(&dir).with_env("GIT_WORK_TREE", &dir);
+            git.clean(&patterns, &kept, interrupt)?;
         }
         Ok(())
     }
