@@ -89,6 +89,7 @@ mod mode;
 mod real_path;
 mod semaphore;
 mod session;
+mod spelling;
 mod task;
 mod updates;
 mod worker;
@@ -177,6 +178,7 @@ pub use {
     host::machine_name,
     lock_paths::{lock_path, lock_paths},
     session::Standing,
+    spelling::Spelling,
     workspace::Workspace,
 };
 

@@ -1,7 +1,8 @@
 //! Turns path arguments into lock paths.
 
-use agentcoord::Error;
 use agentcoord::core::lock::LockPath;
+use agentcoord::core::store::Backend;
+use agentcoord::{Error, Spelling};
 use agentcoord_build_queue::SLOT_PREFIX;
 
 use super::Context;
@@ -34,6 +35,29 @@ impl Context {
     pub(crate) fn plan_path(&self, argument: &str) -> String {
         self.lock_path(argument)
             .map_or_else(|_| argument.to_owned(), |path| path.to_string())
+    }
+
+    /// Resolves path arguments that refer to existing locks, and spells them as those locks do.
+    pub(crate) async fn locked_paths(&self, arguments: &[String]) -> Result<Vec<LockPath>, CliError> {
+        self.spell_as_locked(self.lock_paths(arguments)?).await
+    }
+
+    /// Like [`Context::locked_paths`], for one argument that isn't a pattern.
+    pub(crate) async fn locked_path(&self, argument: &str) -> Result<LockPath, CliError> {
+        let path = self.lock_path(argument)?;
+        let spellings = self.spell_as_locked(vec![path.clone()]).await?;
+        Ok(spellings.into_iter().next().unwrap_or(path))
+    }
+
+    async fn spell_as_locked(&self, paths: Vec<LockPath>) -> Result<Vec<LockPath>, CliError> {
+        let spelling = Spelling::of(&self.settings().root);
+        if !paths.iter().any(|path| spelling.is_ambiguous(path)) {
+            return Ok(paths);
+        }
+
+        let locks = self.store().await?.locks().list().await?;
+        let locked: Vec<LockPath> = locks.into_iter().map(|(path, _)| path).collect();
+        Ok(spelling.adopt(&paths, &locked))
     }
 
     /// Slots live in the machine's workspace, so locking that name in a repository would protect nothing.

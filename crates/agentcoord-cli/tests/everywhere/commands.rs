@@ -23,6 +23,27 @@ fn all_spellings_of_a_file_are_one_lock() {
 }
 
 #[test]
+fn letter_case_matters_to_locks_only_if_it_matters_to_the_file_system() {
+    let repository = Repository::new();
+    let ignores_case = repository.root.join("SRC").exists();
+    let is_refused = |path| {
+        let attempt = repository.run("bob", &["locks", "run", "--wait=0s", path, "--", PROGRAM, "--version"]);
+        !attempt.status.success()
+    };
+
+    repository.said("ann", &["locks", "acquire", "Notes/Todo.md"]);
+    assert_eq!(["notes/todo.md", "NOTES/"].map(is_refused), [ignores_case; 2]);
+
+    fs::create_dir(repository.root.join("notes")).unwrap();
+    repository.write("notes/TODO.md", "new");
+    assert_eq!(is_refused("notes/TODO.md"), ignores_case);
+
+    let release = repository.run("ann", &["locks", "release", "notes/TODO.md"]);
+    assert_eq!(release.status.success(), ignores_case, "{release:?}");
+    assert!(!is_refused("notes/TODO.md"));
+}
+
+#[test]
 fn file_with_a_long_path_can_be_locked() {
     let repository = Repository::new();
     let long = ["a-directory-with-a-long-name"; 12].join("/");

@@ -6,7 +6,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
-use agentcoord::{Error, Noun};
+use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};
 
@@ -55,8 +55,13 @@ impl<'a> AgentLocks<'a> {
     pub async fn release_files(&self, checkout: &Checkout, files: &[RepoPath]) -> Result<Vec<String>> {
         let mapper = PathMapper::new(&self.invocation.settings().root, &checkout.root);
         let files = BTreeSet::from_iter(mapper.to_workspace_paths(files));
+        let spelling = Spelling::of(&self.invocation.settings().root);
 
-        self.release_matching(&|path| files.contains(path.as_str())).await
+        self.release_matching(&|path| {
+            files.contains(path.as_str())
+                || spelling.is_ambiguous(path) && files.iter().any(|file| spelling.is_same(file, path.as_str()))
+        })
+        .await
     }
 
     #[boxed]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use agentcoord::Spelling;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
@@ -34,7 +35,7 @@ pub async fn check_staged_files(invocation: &Invocation, owner: Option<&LockOwne
 async fn check_files(invocation: &Invocation, owner: Option<&LockOwner>, files: &[String]) -> Result<()> {
     let holders = list_other_holders(invocation, owner).await?;
 
-    let conflicts = find_conflicts(files, &holders);
+    let conflicts = find_conflicts(files, &holders, &Spelling::of(&invocation.settings().root));
     if conflicts.is_empty() {
         return Ok(());
     }
@@ -70,11 +71,21 @@ async fn list_other_holders(invocation: &Invocation, owner: Option<&LockOwner>) 
 }
 
 /// Finds the files that are locked, either themselves or through a directory that they're in.
-fn find_conflicts(files: &[String], holders: &Holders) -> Vec<Conflict> {
+fn find_conflicts(files: &[String], holders: &Holders, spelling: &Spelling) -> Vec<Conflict> {
+    let locked: Vec<LockPath> = holders.keys().cloned().collect();
+
     let find_conflict = |file: &String| {
         // Nobody can have locked a file whose name isn't a valid lock path.
-        let covering = LockPath::parse(file).ok()?.covering();
-        let (holder, lock) = covering.iter().find_map(|path| holders.get(path))?;
+        let path = LockPath::parse(file).ok()?;
+
+        // Git may spell the file differently from its lock.
+        let spellings = if spelling.is_ambiguous(&path) {
+            spelling.adopt(&[path], &locked)
+        } else {
+            vec![path]
+        };
+        let mut covering = spellings.iter().flat_map(LockPath::covering);
+        let (holder, lock) = covering.find_map(|path| holders.get(&path))?;
 
         Some(Conflict {
             path: file.clone(),
@@ -91,22 +102,31 @@ mod tests {
 
     #[test]
     fn a_lock_on_a_directory_covers_the_files_in_it() {
-        let holders = [("src/", "finch"), ("src/a.rs", "wren"), ("README.md", "wren")].map(|(path, holder)| {
+        let holders = [
+            ("src/", "finch"),
+            ("src/a.rs", "wren"),
+            ("README.md", "wren"),
+            ("u\u{308}/", "lark"),
+        ]
+        .map(|(path, holder)| {
             (
                 LockPath::parse(path).expect("a valid path"),
                 (holder.to_owned(), Token(1)),
             )
         });
         let holders = Holders::from(holders);
+        let dir = tempfile::tempdir().expect("a directory");
+        let spelling = Spelling::of(dir.path());
 
         for (file, expected) in [
             ("README.md", Some("wren")),
             ("src/a.rs", Some("finch")),
             ("src/deep/b.rs", Some("finch")),
+            ("\u{fc}/a.rs", Some("lark")),
             ("src.rs", None),
             ("docs/README.md", None),
         ] {
-            let conflict = find_conflicts(&[file.to_owned()], &holders).pop();
+            let conflict = find_conflicts(&[file.to_owned()], &holders, &spelling).pop();
             assert_eq!(conflict.map(|conflict| conflict.holder).as_deref(), expected, "{file}");
         }
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use agentcoord::Spelling;
 use agentcoord::core::lock::LockPath;
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath, TreeId};
@@ -26,7 +27,14 @@ impl Selection {
         };
 
         let mapper = PathMapper::new(&invocation.settings().root, &checkout.root);
-        let locked = AgentLocks::new(invocation, owner).file_paths().await?;
+        let mut locked = AgentLocks::new(invocation, owner).file_paths().await?;
+
+        // A file may have been created under another spelling than its lock has, and git only matches exact names.
+        let spelling = Spelling::of(&invocation.settings().root);
+        let ambiguous = locked.iter().filter(|path| spelling.is_ambiguous(path));
+        let stored: Vec<String> = ambiguous.filter_map(|path| spelling.on_disk(path.as_str())).collect();
+        locked.extend(stored.iter().flat_map(|path| LockPath::parse(path)));
+
         let paths: Vec<RepoPath> = locked.iter().filter_map(|path| mapper.to_repo_path(path)).collect();
 
         Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NoChanges(NoChanges::InLockedFiles))

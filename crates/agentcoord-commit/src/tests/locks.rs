@@ -79,3 +79,50 @@ fn an_empty_selection_says_whether_git_ignores_the_changes() {
         Err(CommitError::NoChanges(NoChanges::InNamedFiles(_)))
     ));
 }
+
+#[tokio::test]
+async fn a_lock_stays_in_force_when_its_file_is_created_with_a_decomposed_name() -> Result<()> {
+    let (composed, decomposed) = ("\u{fc}ber.md", "u\u{308}ber.md");
+    let repository = Repository::new();
+    let finch = repository.invocation("finch");
+    let wren = repository.invocation("wren");
+    let holder = lock(&finch, &[composed]).await?;
+    let other = lock(&wren, &["b"]).await?;
+    repository.write(decomposed, "new");
+
+    let request = AcquireLock {
+        wait: Some(0),
+        ..AcquireLock::new(lock_paths(&[decomposed]))
+    };
+    let outcome = wren.connection().await?.acquire(&other.actor(), request).await?;
+    assert!(matches!(outcome, Acquire::Contended { .. }), "{outcome:?}");
+
+    let selection = Selection::from_locks(repository.checkout.clone(), &finch, Some(&holder)).await?;
+    let refusal = lock_conflicts::check_selection(&wren, Some(&other), &selection).await;
+    assert!(
+        matches!(refusal, Err(CommitError::LockedByOthers { .. })),
+        "{refusal:?}"
+    );
+
+    let locks = AgentLocks::new(&finch, &holder);
+    assert_eq!(
+        locks.release_files(&repository.checkout, selection.files()).await?,
+        [composed]
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn simultaneous_requests_for_a_new_file_agree_on_its_spelling() -> Result<()> {
+    let repository = Repository::new();
+    let root = &repository.checkout.root;
+
+    // Neither request has reached the backend when the other one is spelled.
+    for (agent, path) in [("finch", "\u{fc}ber.md"), ("wren", "u\u{308}ber.md")] {
+        let invocation = repository.invocation(agent);
+        let connection = invocation.connection().await?;
+        let spelled = connection.spell_for_locking(root, &lock_paths(&[path])).await?;
+        assert_eq!(spelled, lock_paths(&["\u{fc}ber.md"]));
+    }
+    Ok(())
+}

@@ -13,7 +13,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::{Lock, LockPath, PathState, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::{Connection, Error, Noun};
+use agentcoord::{Connection, Error, Noun, Spelling};
 use agentcoord_git::{Checkout, CommitId, GitError, RepoPath, find_root, read_head};
 
 use crate::handler::EventHandler;
@@ -209,6 +209,18 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
         Some(base) => git.changed_paths(base, &head)?,
         None => git.changed_paths(git.empty_tree()?, &head)?,
     };
+
+    // Git may spell a file differently from its lock.
+    let spelling = Spelling::of(root);
+    for candidate in candidates
+        .iter_mut()
+        .filter(|candidate| !committed.contains(&candidate.repo_path))
+    {
+        let name = candidate.repo_path.to_string();
+        if let Some(path) = committed.iter().find(|path| spelling.is_same(&path.to_string(), &name)) {
+            candidate.repo_path = path.clone();
+        }
+    }
     candidates.retain(|candidate| committed.contains(&candidate.repo_path));
 
     let Some(locked_at) = candidates.iter().map(|candidate| candidate.lock.since).min() else {

@@ -58,6 +58,10 @@ impl EventHandler {
         for (root, changes) in &self.changes.checkouts {
             let checkout = self.checkout_id(root)?;
             let paths: Vec<LockPath> = changes.paths.iter().cloned().collect();
+            if paths.is_empty() {
+                continue;
+            }
+            let paths = self.connection().await?.spell_for_locking(root, &paths).await?;
 
             // `rm *.rs` can name more files than fit in one request.
             for batch in paths.chunks(limits::PATHS) {

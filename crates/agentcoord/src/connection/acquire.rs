@@ -22,7 +22,9 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or releases the locks.
-    pub async fn acquire(&self, actor: &Actor, body: AcquireLock) -> Result<Acquire> {
+    pub async fn acquire(&self, actor: &Actor, mut body: AcquireLock) -> Result<Acquire> {
+        body.paths = self.spell_for_locking(&self.config().root, &body.paths).await?;
+
         let (wait, blockers) = (body.wait, Blockers::Holders(body.paths.clone()));
         queue(self, actor, body, wait, &blockers).await
     }
@@ -36,6 +38,8 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue.
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
+        body.paths = self.spell_as_locked(&body.paths).await?;
+
         let give_up = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
         let blockers = Blockers::Holders(body.paths.clone());
         loop {

@@ -14,6 +14,7 @@ mod queued;
 mod reads;
 mod requests;
 mod retry_limit;
+mod spellings;
 mod subscription;
 mod switching;
 mod taken;

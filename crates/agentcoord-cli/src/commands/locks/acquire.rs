@@ -115,7 +115,7 @@ impl Render for View {
 /// `LOCK_HELD`, naming the agents that block the request, or `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Invalid paths are refused before an agent is registered.
-    let paths = context.lock_paths(&args.paths)?;
+    let paths = context.locked_paths(&args.paths).await?;
     let mode = if args.shared {
         LockMode::Shared
     } else {

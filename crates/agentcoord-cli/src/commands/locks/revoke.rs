@@ -86,7 +86,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     } else {
         context
     };
-    let path = context.lock_path(&args.path)?;
+    let path = context.locked_path(&args.path).await?;
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     // The audit entry is part of the request, so a revocation can't go unrecorded.
     let entry = Entry::new(

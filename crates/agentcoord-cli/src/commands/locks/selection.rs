@@ -1,13 +1,12 @@
 //! Selects some of the caller's locks by path or ID, for `locks release` and `locks renew`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::{Error, Noun};
+use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::IfUnknown;
 use serde_json::json;
 
@@ -95,11 +94,11 @@ impl LockSelector {
             let own = held.iter().filter(|lock| lock.owner == path_of_owner);
             return Ok((own.map(|lock| selected(lock, lock.paths.clone())).collect(), Vec::new()));
         }
+        let spelling = Spelling::of(&context.settings().root);
         let (mut locks, mut missing) = (BTreeMap::<Token, SelectedLock>::new(), Vec::new());
         for word in &self.paths {
             let typed = context.lock_path(word)?;
-            let path = as_now(&context.settings().root, &typed);
-            let named = |held: &&LockPath| as_now(&context.settings().root, held) == path;
+            let named = |held: &&LockPath| spelling.is_same(without_slash(held), without_slash(&typed));
             let Some(nearest) = held.iter().find(|lock| lock.paths.iter().any(|held| named(&held))) else {
                 missing.push(typed);
                 continue;
@@ -121,18 +120,9 @@ impl LockSelector {
     }
 }
 
-/// Normalizes a path so it can be compared with one that was locked earlier.
-fn as_now(root: &Path, path: &LockPath) -> String {
-    // The file's name may have changed to a different Unicode normalization form since it was locked.
-    let stored = || agentcoord::lock_path(root, root, path.as_str()).ok();
-    let stored = if path.as_str().is_ascii() { None } else { stored() };
-    // A directory may have been created or removed since then, so ignore a trailing `/`.
-    stored
-        .as_ref()
-        .unwrap_or(path)
-        .as_str()
-        .trim_end_matches('/')
-        .to_owned()
+/// A directory may have been created or removed since it was locked, so a trailing `/` doesn't count.
+fn without_slash(path: &LockPath) -> &str {
+    path.as_str().trim_end_matches('/')
 }
 
 /// Builds the error for paths that the caller doesn't hold. It also lists the paths that were processed.

@@ -81,7 +81,7 @@ impl Render for View {
 /// # Errors
 /// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let paths = context.lock_paths(&args.paths)?;
+    let paths = context.locked_paths(&args.paths).await?;
     release_committed(context, &paths).await?;
     let agents = list_agents(context, AgentScope::Live).await?;
     let store = context.store().await?;

@@ -24,7 +24,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` if an argument isn't a valid path.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let path = context.lock_path(&args.path)?;
+    let path = context.locked_path(&args.path).await?;
     let verified = context.store().await?.locks().verify(&path, Token(args.token)).await?;
     let (token, current_token) = (args.token, verified.current_token.map(|token| token.0));
     let data = [

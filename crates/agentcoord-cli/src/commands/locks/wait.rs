@@ -33,7 +33,7 @@ pub(crate) struct Args {
 /// `LOCK_HELD`, naming the blocking agents, if the files don't become free in time, or `DEADLOCK` if the holder is
 /// waiting for the caller.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let paths = context.lock_paths(&args.paths)?;
+    let paths = context.locked_paths(&args.paths).await?;
     let mut body = WaitLock::new(paths.clone());
     body.wait = args.wait.map(duration::millis);
     agentcoord::core::op::Verb::validate(&body)?;

@@ -2,7 +2,7 @@
 
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, ReleaseLock};
 use agentcoord::core::op::Actor;
-use agentcoord::{Connection, Result};
+use agentcoord::{Connection, Result, Spelling};
 use futures_util::future::select_all;
 
 /// The outcome of a request that may have locked only some of its files.
@@ -30,6 +30,7 @@ pub(crate) async fn acquire_free(
         wait: Some(0),
         ..request.clone()
     };
+    let spelling = Spelling::of(&connection.config().root);
     let mut skipped = Vec::new();
 
     // A request is all or nothing, so we ask again without the busy files. Another agent may lock more in between.
@@ -38,7 +39,7 @@ pub(crate) async fn acquire_free(
             Acquire::Contended { conflicts } => {
                 request
                     .paths
-                    .retain(|path| !conflicts.iter().any(|conflict| conflict.path.overlaps(path)));
+                    .retain(|path| !conflicts.iter().any(|conflict| spelling.overlaps(&conflict.path, path)));
                 skipped.extend(conflicts);
             }
             outcome => return Ok(PartialAcquire { outcome, skipped }),
