@@ -5,7 +5,7 @@
 # AGENTCOORD_BIN sets the install directory. The default is %LOCALAPPDATA%\Programs\agentcoord.
 # AGENTCOORD_DOWNLOADS sets another URL to download the archives from, such as a mirror.
 
-# Everything is in a function, so that a partially downloaded script does nothing.
+# Everything is in functions, so that a partially downloaded script does nothing.
 function Install-AgentCoord {
     $ErrorActionPreference = 'Stop'
     # The progress bar makes Invoke-WebRequest many times slower.
@@ -38,11 +38,29 @@ function Install-AgentCoord {
     }
     "installed $(& $program --version) to $program"
 
-    $path = [Environment]::GetEnvironmentVariable('Path', 'User')
-    if (($path -split ';') -notcontains $bin) {
-        [Environment]::SetEnvironmentVariable('Path', "$bin;$path", 'User')
-        "added $bin to your PATH; open a new terminal to use it"
+    Add-UserPath $bin
+}
+
+# This goes through the registry, because [Environment] would expand the %VARIABLES% in PATH, and store the result as a
+# plain string.
+function Add-UserPath($directory) {
+    $key = [Microsoft.Win32.Registry]::CurrentUser.CreateSubKey('Environment')
+    try {
+        $path = $key.GetValue('Path', '', [Microsoft.Win32.RegistryValueOptions]::DoNotExpandEnvironmentNames)
+        $entries = [Environment]::ExpandEnvironmentVariables($path) -split ';' | ForEach-Object { $_.TrimEnd('\') }
+        if ($entries -contains $directory.TrimEnd('\')) { return }
+
+        $kind = [Microsoft.Win32.RegistryValueKind]::ExpandString
+        if ($key.GetValueNames() -contains 'Path') { $kind = $key.GetValueKind('Path') }
+        $newPath = if ($path) { "$directory;$path" } else { $directory }
+        $key.SetValue('Path', [string]$newPath, $kind)
+    } finally {
+        $key.Close()
     }
+
+    # Removing a variable, even one that isn't set, makes .NET tell running programs to reload the environment.
+    [Environment]::SetEnvironmentVariable('AGENTCOORD_INSTALLING', [NullString]::Value, 'User')
+    "added $directory to your PATH; open a new terminal to use it"
 }
 
 Install-AgentCoord

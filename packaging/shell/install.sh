@@ -48,8 +48,9 @@ install_agentcoord() {
     trap 'exit 1' HUP INT TERM
     download "$downloads/$archive" "$place/$archive" || fail "could not download $downloads/$archive"
     if command -v sha256sum >/dev/null; then sum=sha256sum; else sum="shasum -a 256"; fi
+    # What follows the checksum differs between the GNU and BSD tools.
     case $($sum <"$place/$archive") in
-        "$sha256 "*) ;;
+        "$sha256"*) ;;
         *) fail "checksum mismatch for $downloads/$archive" ;;
     esac
     tar -xzf "$place/$archive" -C "$place" || fail "could not unpack $downloads/$archive"
