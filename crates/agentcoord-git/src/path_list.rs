@@ -1,5 +1,5 @@
-//! Passes any number of paths to git. Windows allows only 32,767 characters in a command line, so a long list goes on
-//! stdin, or in batches if the command can't read it from there.
+//! Passes any number of paths to git. Windows allows only 32,767 characters in a command line, so long lists are sent
+//! through stdin, or in batches if the command can't read them from there.
 
 use std::collections::HashSet;
 

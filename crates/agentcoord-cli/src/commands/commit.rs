@@ -2,6 +2,7 @@
 //!
 //! With `--check`, it acts as git's pre-commit hook, for commits that are made with git itself.
 
+use agentcoord::Spelling;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::CompleteTask;
 use agentcoord::outcome::{self, Refusal};
@@ -311,6 +312,14 @@ async fn release_locks(
         view.released = locks.release_all().await?;
     } else if !args.keep {
         view.released = locks.release_files(checkout, &commit.files).await?;
+    }
+
+    // A lock may spell its file differently, and would then be reported as unchanged.
+    let spelling = Spelling::of(&context.settings().root);
+    for path in view.released.iter_mut().filter(|path| !view.files.contains(path)) {
+        if let Some(file) = view.files.iter().find(|file| spelling.is_same(file, path)) {
+            path.clone_from(file);
+        }
     }
 
     // If the agent named the files, its other locks may well be on files that have changed.

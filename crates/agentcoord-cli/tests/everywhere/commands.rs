@@ -31,16 +31,16 @@ fn letter_case_matters_to_locks_only_if_it_matters_to_the_file_system() {
         !attempt.status.success()
     };
 
-    repository.said("ann", &["locks", "acquire", "Notes/Todo.md"]);
-    assert_eq!(["notes/todo.md", "NOTES/"].map(is_refused), [ignores_case; 2]);
+    repository.said("ann", &["locks", "acquire", "Notes/Plan.md"]);
+    assert_eq!(["notes/plan.md", "NOTES/"].map(is_refused), [ignores_case; 2]);
 
     fs::create_dir(repository.root.join("notes")).unwrap();
-    repository.write("notes/TODO.md", "new");
-    assert_eq!(is_refused("notes/TODO.md"), ignores_case);
+    repository.write("notes/PLAN.md", "new");
+    assert_eq!(is_refused("notes/PLAN.md"), ignores_case);
 
-    let release = repository.run("ann", &["locks", "release", "notes/TODO.md"]);
+    let release = repository.run("ann", &["locks", "release", "notes/PLAN.md"]);
     assert_eq!(release.status.success(), ignores_case, "{release:?}");
-    assert!(!is_refused("notes/TODO.md"));
+    assert!(!is_refused("notes/PLAN.md"));
 }
 
 #[test]
