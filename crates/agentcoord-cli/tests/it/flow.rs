@@ -168,3 +168,15 @@ fn table_is_whole_where_no_terminal_limits_it() {
     terminal = terminal.variable("COLUMNS", "");
     assert!(terminal.run(&["tasks"]).stdout.contains(title.trim()));
 }
+
+#[test]
+fn until_empty_never_gives_up_on_a_task_that_can_be_claimed() {
+    // The claim races with the check for an empty queue, so one attempt would prove little.
+    let (_repository, terminal) = with_tasks(&["a task"; 10]);
+
+    for number in 0..10 {
+        let agent = terminal.agent(&format!("agent-{number}"));
+        agent.data(&["tasks", "claim", "--until-empty", "--wait", "1h"]);
+        agent.data(&["tasks", "complete"]);
+    }
+}

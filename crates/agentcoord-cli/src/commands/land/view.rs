@@ -430,7 +430,8 @@ impl Render for View {
                 }
                 self.show_auto_merged(page);
                 page.line(format!(
-                    "You'll be told the outcome. Start any new work on a new branch: git switch --create NAME {}",
+                    "You'll be told the outcome. Start any new work on a new branch: git switch --detach {} && \
+                     git switch --create NAME",
                     shell_quote(onto)
                 ));
                 page.line("Before you finish, wait for your landings: agentcoord land");

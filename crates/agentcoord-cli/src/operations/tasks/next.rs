@@ -48,14 +48,24 @@ pub(crate) async fn claim_task(
     // A claim that's made from the command line always has a deadline.
     request.fallback = Some(limits::SHELL_TASK_LEASE);
 
+    let last_try = ClaimTask {
+        wait: Some(0),
+        ..request.clone()
+    };
+
     let claim = async {
-        Ok(tokio::select! {
+        let emptied = tokio::select! {
             // A successful claim takes priority over finding the queue empty.
             biased;
-            claimed = connection.claim_and_read(&caller.actor, request) => claimed,
-            emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied.map(|()| None),
-            () = wait_for_failed_landing(context, &caller.name), if waited => Ok(None),
-        })
+            claimed = connection.claim_and_read(&caller.actor, request) => return Ok(claimed),
+            emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied,
+            () = wait_for_failed_landing(context, &caller.name), if waited => return Ok(Ok(None)),
+        };
+        emptied?;
+
+        // Only a claim can tell whether a pending task is for this caller, and ours may not have had its reply yet.
+        connection.settle().await?;
+        Ok(connection.claim_and_read(&caller.actor, last_try).await)
     };
     let claimed = match context.interruptible("a task", wait.limit, claim).await? {
         Ok(claimed) => claimed,
