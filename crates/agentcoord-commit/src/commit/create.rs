@@ -49,7 +49,10 @@ async fn commit_in_checkout(
     run_git: impl AsyncFnOnce(Command) -> GitExit,
 ) -> Result<Outcome> {
     let git = &request.selection.checkout().git;
-    let command = git_command::for_checkout(request)?;
+
+    // The list of files can't have a fixed name, because an agent in another namespace may be committing here too.
+    let temp_dir = request.selection.checkout().temp_dir()?;
+    let command = git_command::for_checkout(request, temp_dir.path())?;
 
     // Each `git add` rewrites the whole index, which takes a second with a million files, so only new files are added.
     let new_files = git.files_outside_index(request.selection.files())?;

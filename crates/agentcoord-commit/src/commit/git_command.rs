@@ -1,7 +1,7 @@
 //! Builds the `git commit` command. Unlike our other calls to git, it runs on the user's terminal, where hooks and
 //! signing programs can print and prompt.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use agentcoord_git::{GitError, RepoPath, pathspec_file};
@@ -14,12 +14,12 @@ use crate::error::Result;
 /// This cleans up the message as `git commit -m` does by default, whatever `commit.cleanup` says.
 const COMMIT_ARGS: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--message"];
 
-/// Builds the command that commits the selected files in the checkout itself.
-pub(super) fn for_checkout(request: &CommitRequest<'_>) -> Result<Command> {
+/// Builds the command that commits the selected files in the checkout itself. `temp_dir` must exist until it has run.
+pub(super) fn for_checkout(request: &CommitRequest<'_>, temp_dir: &Path) -> Result<Command> {
     let checkout = request.selection.checkout();
 
     // The list may be too long for a command line, and stdin is the user's terminal.
-    let list = checkout.private_dir("")?.join("commit-paths");
+    let list = temp_dir.join("paths");
     std::fs::write(&list, pathspec_file(request.selection.files())).map_err(GitError::io("write", &list))?;
 
     // Files that are named are committed alone, whatever others have staged.

@@ -219,6 +219,34 @@ async fn undoing_an_empty_commit_leaves_other_files_staged() -> Result<()> {
     Ok(())
 }
 
+/// Agents in different namespaces don't see each other's lock on the index.
+#[tokio::test]
+async fn overlapping_commits_each_contain_their_own_files() -> Result<()> {
+    let repository = Repository::new();
+    repository.write("a", "new");
+    repository.write("b", "new");
+
+    let (selection, settings) = (repository.select(&["a"])?, repository.settings());
+    let request = CommitRequest {
+        selection: &selection,
+        message: "Change a",
+        checked_tree: None,
+        settings: &settings,
+        hook_variables: Vec::new(),
+        is_own_hook: |_| false,
+        reporter: &repository,
+    };
+    let run_git = async |mut command: Command| {
+        commit(&repository, &["b"]).await.expect("a commit");
+        assert!(command.output().expect("git starts").status.success());
+        GitExit::Code(0)
+    };
+
+    create_commit(&request, run_git).await?;
+    assert_eq!(repository.git(&["show", "--name-only", "--format="]), "a");
+    Ok(())
+}
+
 /// In a debug build, every other call to git checks the length of its own list.
 #[tokio::test]
 async fn a_commit_can_have_more_files_than_fit_on_a_command_line() -> Result<()> {
