@@ -66,6 +66,9 @@ pub enum NoChanges {
     #[error("no changes in {}", list_paths(.0))]
     InNamedFiles(Vec<RepoPath>),
 
+    #[error("no such file or directory: {}", list_paths(.0))]
+    Missing(Vec<RepoPath>),
+
     #[error("git is set to ignore changes to {}", list_paths(.0))]
     Ignored(Vec<RepoPath>),
 }

@@ -48,8 +48,20 @@ impl Selection {
             .map(|path| mapper.require_repo_path(path))
             .collect::<Result<_>>()?;
 
-        let selection = Self::find_changed(checkout, mapper, &paths)?;
-        selection.ok_or(CommitError::NoChanges(NoChanges::InNamedFiles(paths)))
+        let root = checkout.root.clone();
+        if let Some(selection) = Self::find_changed(checkout, mapper, &paths)? {
+            return Ok(selection);
+        }
+
+        // Deleting a tracked file counts as a change, so git doesn't know these either.
+        let is_missing = |path: &&RepoPath| path.under(&root).symlink_metadata().is_err();
+        let missing: Vec<RepoPath> = paths.iter().filter(is_missing).cloned().collect();
+
+        Err(CommitError::NoChanges(if missing.is_empty() {
+            NoChanges::InNamedFiles(paths)
+        } else {
+            NoChanges::Missing(missing)
+        }))
     }
 
     /// Returns `None` if nothing among `paths` has changed, and fails if that may be because git ignores their changes.

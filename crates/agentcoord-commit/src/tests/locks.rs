@@ -80,6 +80,16 @@ fn an_empty_selection_says_whether_git_ignores_the_changes() {
     ));
 }
 
+#[test]
+fn a_file_that_never_existed_is_reported_as_missing_but_a_deleted_one_is_selected() {
+    let repository = Repository::new();
+    std::fs::remove_file(repository.checkout.root.join("a")).expect("a writable checkout");
+
+    let error = repository.select(&["b", "nope"]).expect_err("nothing to select");
+    assert_eq!(error.to_string(), "nothing to commit: no such file or directory: nope");
+    assert_eq!(repository.select(&["a"]).expect("a selection").files().len(), 1);
+}
+
 #[tokio::test]
 async fn a_lock_stays_in_force_when_its_file_is_created_with_a_decomposed_name() -> Result<()> {
     let (composed, decomposed) = ("\u{fc}ber.md", "u\u{308}ber.md");
