@@ -125,3 +125,21 @@ fn tick_keeps_symlinks_and_modes_and_leaves_read_only_plans_alone() {
     assert_eq!(target.metadata().unwrap().permissions().mode() & 0o777, 0o760);
     assert_eq!(fs::read_to_string(&target).unwrap(), PLAN.replacen("[ ]", "[x]", 1));
 }
+
+#[test]
+fn tick_goes_on_after_a_plan_that_it_cannot_write() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    for file in ["a.md", "b.md"] {
+        fs::write(repository.root().join(file), "- [ ] Read\n").unwrap();
+        ann.data(&["tasks", "import", file]);
+        ann.data(&["tasks", "done", &claim(&ann)]);
+    }
+    fs::set_permissions(repository.root().join("a.md"), Permissions::from_mode(0o440)).unwrap();
+
+    let result = ann.run(&["tasks", "tick"]);
+    assert_eq!(result.exit, 1);
+    assert!(result.stdout.contains("ticked 1 item in b.md"), "{}", result.stdout);
+    assert!(result.stdout.contains("could not write a.md"), "{}", result.stdout);
+    assert_eq!(fs::read(repository.root().join("b.md")).unwrap(), b"- [x] Read\n");
+}

@@ -183,6 +183,30 @@ async fn edited_item_is_only_ticked_if_it_is_clearly_the_same() {
 }
 
 #[tokio::test]
+async fn new_plan_in_the_same_file_does_not_inherit_completed_tasks() {
+    let workspace = import_and_complete("- [ ] Test\n- [ ] Read\n- [ ] Write\n", &[0, 1, 2]).await;
+    let count_ticks = async |plan: &str| find_ticks(&workspace, plan).await.expect("ticks").ticked.len();
+
+    assert_eq!(count_ticks("- [ ] Test\n").await, 1);
+    assert_eq!(
+        count_ticks("- [ ] Test\n- [ ] Export\n# Done\n- [x] Read\n- [x] Write\n").await,
+        1
+    );
+
+    let new_plan = "- [ ] Export\n- [ ] Paginate\n- [ ] Test\n";
+    let ticks = find_ticks(&workspace, new_plan).await.expect("ticks");
+    assert_eq!(ticks.ticked, []);
+    assert_eq!(ticks.skipped[0].1, Obstacle::PlanReplaced);
+
+    workspace.import(new_plan).await;
+    let key = workspace.task("Export").await.key;
+    workspace.run(SettleTask { key, note: None }).await;
+
+    let ticks = find_ticks(&workspace, new_plan).await.expect("ticks");
+    assert_eq!(Vec::from_iter(ticks.ticked.iter().map(|task| task.line)), [Some(1)]);
+}
+
+#[tokio::test]
 async fn nested_items_are_ticked_and_nothing_is_unticked() {
     let workspace = import_and_complete("1. [ ] Login\n   - [ ] Form\n   - [ ] Tests\n", &[0]).await;
 

@@ -14,7 +14,7 @@ use crate::diff::Plan;
 use crate::error::PlanError;
 use crate::import::Import;
 use crate::item::{Item, ItemState};
-use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, find_imported_tasks};
+use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, Turnover, find_imported_tasks};
 use crate::order::Phases;
 use crate::progress::Progress;
 use crate::source::Source;
@@ -55,6 +55,8 @@ pub enum Obstacle {
     Ambiguous,
     /// The plan marks the item as cancelled, deferred or blocked.
     NotOpen,
+    /// Most of the plan has been replaced since the task completed, so the item may stand for new work.
+    PlanReplaced,
 }
 
 impl Ticks {
@@ -107,6 +109,7 @@ impl Ticks {
     /// Works out what to do for each completed task.
     fn sort_out(&mut self, items: &[Item], matches: &Matches) {
         let rater = MatchRater::new(items, matches);
+        let turnover = Turnover::new(items, matches);
         let is_completed = |task: &&ImportedTask| task.progress() == Progress::Completed;
 
         let titles = |is_ticked: bool| -> HashSet<&str> {
@@ -134,6 +137,9 @@ impl Ticks {
                 }
                 _ if checkbox.is_ticked => self.already_ticked += 1,
                 Certainty::Certain if is_set_aside => self.skipped.push((completed, Obstacle::NotOpen)),
+                Certainty::Certain if turnover.is_replaced_since(task) => {
+                    self.skipped.push((completed, Obstacle::PlanReplaced));
+                }
                 Certainty::Certain => self.ticked.push(completed),
                 Certainty::Ambiguous | Certainty::Guessed => self.skipped.push((completed, Obstacle::NotFound)),
             }

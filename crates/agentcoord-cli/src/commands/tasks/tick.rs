@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, with_locks};
 use crate::output::text::{count, task_label};
 use crate::output::{Page, Render, Tone};
@@ -39,6 +40,8 @@ pub(crate) struct View {
     /// Plans that have completed tasks, but can't be ticked. If the plan was named, that's an error instead.
     skipped_plans: Vec<SkippedPlan>,
     dry_run: bool,
+    #[serde(skip)]
+    has_failed_write: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -85,11 +88,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let tick = async || {
         let (mut plans, skipped_plans) = find_ticks(context, args.file.as_deref()).await?;
         plans.retain(|plan| plan.ticks.ticked.is_empty() || changed.contains(&plan.path));
-
-        for plan in &plans {
-            plan.ticks.write()?;
-        }
-        Ok(View::new(plans, skipped_plans, false))
+        write_plans(plans, skipped_plans)
     };
 
     // A file outside the worktree can't be locked, by us or by anyone else.
@@ -104,6 +103,29 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return tick().await;
     }
     with_locks(context, request, async |_| tick().await).await
+}
+
+/// If there are several plans, one that can't be written doesn't stop the others, or hide that they were changed.
+fn write_plans(plans: Vec<PendingPlan>, mut skipped_plans: Vec<SkippedPlan>) -> Result<View, CliError> {
+    let total = plans.len();
+    let mut written = Vec::new();
+
+    for plan in plans {
+        match plan.ticks.write() {
+            Ok(()) => written.push(plan),
+            Err(error) if total == 1 => return Err(error.into()),
+            Err(error) => skipped_plans.push(SkippedPlan {
+                file: plan.file,
+                completed: plan.ticks.ticked.len() + plan.ticks.skipped.len() + plan.ticks.already_ticked,
+                message: error.to_string(),
+            }),
+        }
+    }
+
+    Ok(View {
+        has_failed_write: written.len() < total,
+        ..View::new(written, skipped_plans, false)
+    })
 }
 
 /// Spells a plan's path so that it can be locked from the current directory.
@@ -176,6 +198,7 @@ impl View {
             plans: plans.into_iter().map(view_plan).collect(),
             skipped_plans,
             dry_run,
+            has_failed_write: false,
         }
     }
 }
@@ -200,6 +223,14 @@ impl Render for View {
     fn ids(&self) -> Vec<String> {
         let tasks = self.plans.iter().flat_map(|plan| &plan.ticked);
         tasks.map(|task| task.id.clone()).collect()
+    }
+
+    fn exit(&self) -> Exit {
+        if self.has_failed_write {
+            Exit::Failed
+        } else {
+            Exit::Done
+        }
     }
 }
 
@@ -226,6 +257,7 @@ fn print_plan(plan: &PlanView, dry_run: bool, page: &mut Page) {
             Obstacle::NotFound => "its item was reworded, moved or removed",
             Obstacle::Ambiguous => "several items could be the one",
             Obstacle::NotOpen => "its item is marked as cancelled, deferred or blocked",
+            Obstacle::PlanReplaced => "the task seems to belong to an earlier plan in this file",
         };
         let place = task.line.map(|line| format!(" (see line {line})")).unwrap_or_default();
         let label = task_label(&task.id, &task.title);
