@@ -50,14 +50,14 @@ const GIT_CONFIG: &str = "[user]\nname = t\nemail = t@example.invalid\n[init]\nd
                           [protocol \"file\"]\nallow = always\n[maintenance]\nauto = false\n";
 
 /// A repository with main checked out in `repo`. Its first commit, `start`, has the file `f`.
-pub(super) struct Project {
+pub(crate) struct Project {
     repository: Repository,
     terminal: Terminal,
 }
 
 impl Project {
     /// Creates a project whose check always passes, and runs `script` in `repo`.
-    pub(super) fn new(script: &str) -> Self {
+    pub(crate) fn new(script: &str) -> Self {
         Self::without_check(script).with_check("true")
     }
 
@@ -97,12 +97,12 @@ impl Project {
     }
 
     /// Returns a person's terminal in `dir`.
-    pub(super) fn person(&self, dir: &str) -> Terminal {
+    pub(crate) fn person(&self, dir: &str) -> Terminal {
         self.terminal.clone().directory(self.path(dir))
     }
 
     /// Returns the terminal of the agent that works in `dir` and is named after it.
-    pub(super) fn agent(&self, dir: &str) -> Terminal {
+    pub(crate) fn agent(&self, dir: &str) -> Terminal {
         self.person(dir).agent(dir.rsplit('/').next().unwrap())
     }
 
@@ -125,7 +125,7 @@ impl Project {
 
     /// Runs a script that must succeed, and returns its output without the final newline.
     #[track_caller]
-    pub(super) fn sh(&self, dir: &str, script: &str) -> String {
+    pub(crate) fn sh(&self, dir: &str, script: &str) -> String {
         self.expect(dir, 0, script).0.stdout.trim_end_matches('\n').to_owned()
     }
 

@@ -5,7 +5,7 @@ mod commits;
 mod conflicts;
 mod dependencies;
 mod estimate;
-mod fixture;
+pub(crate) mod fixture;
 mod git_settings;
 mod history;
 mod main_branch;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use agentcoord_testkit::released;
 use serde_json::Value;
 
+use crate::land::fixture::Project;
 use crate::terminal::{Repository, Terminal, hook};
 
 /// The shapes of the answers of commands.
@@ -113,6 +114,7 @@ fn fields_of_answers_and_exit_codes_stay() {
     all.of(&ann, "tasks wait", &[&first, &second, "--timeout", "0"]);
     std::fs::write(repository.root().join("plan.jsonl"), "{\"title\": \"Later\"}\n").unwrap();
     all.of(&ann, "tasks import", &["plan.jsonl"]);
+    all.of(&ann, "tasks graph", &["--all"]);
 
     let thread = all.id(
         &ann,
@@ -183,7 +185,39 @@ fn fields_of_answers_and_exit_codes_stay() {
     all.of(&person, "init", &["--host", "claude-code", "--dry-run"]);
     all.of(&person, "demo", &["--agents", "1", "--tasks", "1"]);
     all.of(&person, "nonsense", &[]);
+    note_ticks(&mut all);
+    note_report(&mut all);
     released::check("answers", all.0);
+}
+
+/// Ticks one item, and fails to find another.
+fn note_ticks(all: &mut Answers) {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    let plan = repository.root().join("plan.md");
+    std::fs::write(&plan, "- [ ] Parse dates\n- [ ] Print totals\n").unwrap();
+    ann.data(&["tasks", "import", "plan.md"]);
+    for _ in 0..2 {
+        let id = ann.run(&["-o", "id", "tasks", "claim"]).stdout;
+        ann.data(&["tasks", "done", id.trim()]);
+    }
+
+    std::fs::write(&plan, "- [ ] Parse dates\n").unwrap();
+    all.of(&ann, "tasks tick", &[]);
+}
+
+/// Fills in the report's lists, since an empty list has no fields.
+fn note_report(all: &mut Answers) {
+    let project = Project::new("branch ann; agentcoord tasks add one; agentcoord tasks add two");
+    project.sh(
+        "ann",
+        "agentcoord tasks fail $(agentcoord tasks claim -o id) -m red; agentcoord tasks claim; change f new; land",
+    );
+
+    project.agent("ann").data(&["locks", "acquire", "a.rs"]);
+    let person = project.person("repo");
+    assert_eq!(person.agent("bob").run(&["locks", "acquire", "a.rs"]).exit, 4);
+    all.of(&person, "report", &[]);
 }
 
 #[test]
