@@ -8,6 +8,7 @@ use agentcoord::core::agent::{Agent, AgentState, SessionKind};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, LockRecord, SessionRecord, TaskRecord};
 use agentcoord::core::store::Backend;
 use agentcoord::outcome::{self, Outcome, Record, Refusal};
@@ -151,8 +152,12 @@ fn has_moved_on(name: &str, events: &[Event]) -> bool {
 
     since_refusal.any(|event| {
         let now = Some(event.at);
-        let took_lock =
-            written_records::<LockRecord>(event).any(|lock| is_work_of(&lock, name) && lock.since == event.at);
+        // A hook asks for the lock before every edit, even if the agent already has it.
+        let is_asked_for = |lock: &LockRecord| {
+            event.verb == "lock/acquire" && matches!(&event.actor, Actor::Session(id) if *id == lock.session)
+        };
+        let took_lock = written_records::<LockRecord>(event)
+            .any(|lock| is_work_of(&lock, name) && (lock.since == event.at || is_asked_for(&lock)));
         let changed_task = written_records::<TaskRecord>(event)
             .any(|task| task.name.as_deref() == Some(name) && (task.claimed_at == now || task.completed_at == now));
         let left = written_records::<SessionRecord>(event)

@@ -90,3 +90,19 @@ fn agent_that_has_moved_on_is_not_blocked() {
         "the rest of the lock isn't in its way"
     );
 }
+
+#[test]
+fn agent_that_goes_back_to_a_file_it_holds_is_not_blocked() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let holder = coding_agent(&repository, &person, "one");
+    let waiter = coding_agent(&repository, &person, "two");
+    holder.write("src/a.rs", "new\n");
+    waiter.write("src/b.rs", "new\n");
+
+    refused(&waiter.edit("src/a.rs"));
+    assert_eq!(blocker_of(&person, &waiter.name()), holder.name());
+
+    waiter.write("src/b.rs", "newer\n");
+    assert_eq!(blocker_of(&person, &waiter.name()), Value::Null);
+}
