@@ -9,10 +9,10 @@ use crate::error::CliError;
 #[derive(Debug, Default, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct AgentFilter {
-    /// Only show your own locks
+    /// Only show your own entries
     #[arg(long)]
     mine: bool,
-    /// Only show this agent's locks
+    /// Only show this agent's entries
     #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
     name: Option<String>,
 }
