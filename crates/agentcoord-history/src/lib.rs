@@ -14,4 +14,4 @@ mod timeline;
 
 pub use history::History;
 pub use internal_locks::is_internal_lock;
-pub use timeline::{BackendSwitch, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};
+pub use timeline::{BackendSwitch, Delegation, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -12,6 +12,7 @@ use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
 use agentcoord_caller::is_agent;
 use agentcoord_hooks::install::{Gap, find_gaps};
+use agentcoord_land::Custody;
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -21,7 +22,7 @@ use super::land::listing::{Landing, landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events::{self, Detail};
+use crate::events::{self, COMMAND_ROLE, Detail};
 use crate::exit::Exit;
 use crate::operations::blocked::{find_blocks, view_needs};
 use crate::output::needs::{self, NeedView};
@@ -253,6 +254,8 @@ async fn look(context: &Context) -> Result<View, CliError> {
         agents: view::by_urgency(
             agents
                 .into_iter()
+                // The merge queue has a line of its own.
+                .filter(|agent| !Custody::is_holder_name(&agent.name) || agent.role != COMMAND_ROLE)
                 .map(|agent| {
                     let block = blocks.get(&agent.name).cloned();
                     AgentView::new(agent, stuck_after).with_block(block)

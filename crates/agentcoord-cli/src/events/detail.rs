@@ -2,11 +2,15 @@
 
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::record::SessionRecord;
+use agentcoord::core::op::Actor;
+use agentcoord::core::record::{Event, SessionRecord, ThreadRecord};
 use agentcoord_history::is_internal_lock;
+use agentcoord_history::records::written_records;
 
 /// The role of the session that a command opens for itself when no agent runs it.
-const COMMAND_ROLE: &str = "command";
+pub(crate) const COMMAND_ROLE: &str = "command";
+/// The tag of the thread that puts a failed landing in the inbox.
+const FAILED_LANDING_TAG: &str = "failed-landing";
 
 /// How much of the event log is described.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,6 +26,17 @@ impl Detail {
     /// Interprets a command's `--all` flag.
     pub(crate) fn from_flag(all: bool) -> Self {
         if all { Self::All } else { Self::Normal }
+    }
+
+    pub(super) fn shows_action(self, event: &Event) -> bool {
+        let is_bookkeeping = match event.verb.as_str() {
+            "lock/renew" | "task/extend" | "board/read" | "task/delegate" => true,
+            // This thread only repeats what the landing's own entry says.
+            "board/open" | "board/update" if event.actor == Actor::System => written_records::<ThreadRecord>(event)
+                .any(|thread| thread.tags.iter().any(|tag| tag == FAILED_LANDING_TAG)),
+            _ => false,
+        };
+        self == Self::All || !is_bookkeeping
     }
 
     pub(super) fn shows_lock(self, paths: &[LockPath]) -> bool {

@@ -9,13 +9,14 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::escape::escape_line;
 use agentcoord::outcome::{Outcome, Record};
+use agentcoord_land::Custody;
 use serde::Serialize;
 
 use super::detail::Detail;
 use super::name_cache::NameCache;
 use super::outcomes::Repeats;
 use super::sentences::describe_event;
-use super::subjects::find_subject_session;
+use super::subjects::{find_claimant, find_subject_session};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Format, Stamp, json};
@@ -126,10 +127,19 @@ impl<'a> EventFormatter<'a> {
 
     async fn describe_in_detail(&mut self, event: &Event, detail: Detail) -> Result<Description, CliError> {
         self.names.prepare_for_event(self.context, event).await?;
-        let actor = match Record::from_event(event) {
+        let mut actor = match Record::from_event(event) {
             Some(record) => record.who,
             None => self.names.actor_name(&event.actor),
         };
+
+        // The merge queue completes or gives up a task in its agent's name.
+        if detail == Detail::Normal
+            && actor.strip_prefix("agent:").is_some_and(Custody::is_holder_name)
+            && let Some(name) = find_claimant(event)
+        {
+            actor = format!("agent:{name}");
+        }
+
         let sentence = describe_event(event, &actor, &self.names, detail);
         self.names.finish_event(event);
 

@@ -8,7 +8,7 @@ mod outcomes;
 mod sentences;
 mod subjects;
 
-pub(crate) use self::detail::Detail;
+pub(crate) use self::detail::{COMMAND_ROLE, Detail};
 pub(crate) use self::follow::{next_event, print_events, retry_while_unavailable};
 pub(crate) use self::formatter::{Description, EventFormatter, Line};
 pub(crate) use self::outcomes::Repeats;

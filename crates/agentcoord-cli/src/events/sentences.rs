@@ -33,7 +33,7 @@ pub(super) fn describe_event(event: &Event, actor: &str, names: &NameCache, deta
 }
 
 fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) -> Option<String> {
-    if detail != Detail::All && matches!(event.verb.as_str(), "lock/renew" | "task/extend" | "board/read") {
+    if !detail.shows_action(event) {
         return None;
     }
 

@@ -5,7 +5,9 @@
 
 use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
-use agentcoord::core::record::{ApprovalRecord, Event, LockRecord, MessageRecord, SessionRecord, TaskRecord};
+use agentcoord::core::record::{
+    ApprovalRecord, Event, FailedAttemptRecord, LockRecord, MessageRecord, SessionRecord, TaskRecord,
+};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
 use agentcoord::outcome::{Outcome, Record};
@@ -29,6 +31,22 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
 
     let keys = keys.unwrap_or_default();
     written_records(event).filter(|task| keys.contains(&task.key)).collect()
+}
+
+/// Finds the name of the agent whose attempt at a task a request completed or failed.
+pub(super) fn find_claimant(event: &Event) -> Option<String> {
+    let verb = event
+        .verb
+        .strip_prefix("task/")
+        .filter(|verb| matches!(*verb, "complete" | "fail"))?;
+    let task = find_subject_tasks(event, verb).pop()?;
+
+    // A task that goes back to the queue no longer names its agent.
+    let attempt = FailedAttemptRecord::key(&task.key, task.failed_attempts.unwrap_or_default());
+    match written_records::<FailedAttemptRecord>(event).find(|failure| failure.key == attempt) {
+        Some(failure) => failure.record.name,
+        None => task.record.name,
+    }
 }
 
 /// Finds the session that an `agent/…` request was about.
@@ -55,7 +73,9 @@ pub(crate) fn affects_agent(event: &Event, name: &str) -> bool {
         ("lock", "revoke") => {
             reply::<RevokeLock>(event).is_some_and(|revoked| revoked.grants.iter().any(|grant| grant.name == name))
         }
-        ("task", _) => find_subject_tasks(event, verb).iter().any(is_own_task),
+        ("task", _) => {
+            find_subject_tasks(event, verb).iter().any(is_own_task) || find_claimant(event).as_deref() == Some(name)
+        }
         ("board", _) => {
             written_records::<MessageRecord>(event).any(|message| message.to.iter().flatten().any(|to| is_agent(to)))
         }

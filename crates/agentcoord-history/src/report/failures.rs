@@ -1,6 +1,6 @@
 //! What went wrong, and whether it was put right later.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::LandingResult;
@@ -68,9 +68,20 @@ impl Failure {
 }
 
 pub(super) fn list(timeline: &Timeline, titles: &Titles<'_>) -> Vec<Failure> {
-    let of_tasks = timeline.tasks.iter().filter_map(|task| from_task(task, titles));
     let of_spans = timeline.spans().filter_map(|(who, span)| from_span(who, span, titles));
-    let mut failures: Vec<_> = of_tasks.chain(of_spans).collect();
+    let of_spans: Vec<_> = of_spans.collect();
+
+    // If the agent has left by the time its landing fails, the task is retried. That's still only one failure.
+    let failed_delegations = find_failed_delegations(timeline, &of_spans);
+    let is_repeat = |task: &TaskOutcome| {
+        matches!(task.result, TaskResult::Failed { will_retry: true, .. })
+            && failed_delegations.contains(&(task.id.as_str(), task.at))
+    };
+    let of_tasks = timeline.tasks.iter().filter(|task| !is_repeat(task));
+    let mut failures: Vec<_> = of_tasks
+        .filter_map(|task| from_task(task, titles))
+        .chain(of_spans)
+        .collect();
 
     let successes = find_latest_successes(timeline);
     for failure in &mut failures {
@@ -80,6 +91,22 @@ pub(super) fn list(timeline: &Timeline, titles: &Titles<'_>) -> Vec<Failure> {
 
     failures.sort_by_key(|failure| failure.at);
     failures
+}
+
+/// Finds the delegations during which the task's landing failed, and returns the task and the end of each.
+fn find_failed_delegations<'a>(timeline: &'a Timeline, failures: &[Failure]) -> HashSet<(&'a str, WallMs)> {
+    let mut times: HashMap<&str, Vec<WallMs>> = HashMap::new();
+    for failure in failures {
+        if let Some(task) = &failure.task {
+            times.entry(&task.id).or_default().push(failure.at);
+        }
+    }
+
+    let failed = timeline.delegations.iter().filter(|held| {
+        let mut times = times.get(held.task.as_str()).into_iter().flatten();
+        times.any(|at| (held.start..=held.end).contains(at))
+    });
+    failed.map(|held| (held.task.as_str(), held.end)).collect()
 }
 
 fn from_task(task: &TaskOutcome, titles: &Titles<'_>) -> Option<Failure> {

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::timeline::{Lane, Span, SpanKind, Timeline, Wait};
+use agentcoord::core::time::WallMs;
+
+use crate::timeline::{Lane, SpanKind, Timeline, Wait};
 
 /// How an agent spent its time. Working and waiting never overlap, and the rest of the range is neither.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,26 +45,42 @@ pub enum WaitCause {
     Task,
 }
 
-pub(super) fn measure_agents(timeline: &Timeline) -> Vec<AgentTime> {
-    let mut landings: HashMap<&str, Vec<&Span>> = HashMap::new();
-    for (_, span) in timeline.spans() {
-        if let SpanKind::Landing { landing, .. } = &span.kind
-            && let Some(task) = &landing.task
-        {
-            landings.entry(task).or_default().push(span);
-        }
+/// When each task was in the merge queue, by its ID. A task's times are sorted, and can overlap.
+type QueuedTimes<'a> = HashMap<&'a str, Vec<(WallMs, WallMs)>>;
+
+fn find_queued_times(timeline: &Timeline) -> QueuedTimes<'_> {
+    let landings = timeline.spans().filter_map(|(_, span)| match &span.kind {
+        SpanKind::Landing { landing, .. } => Some((landing.task.as_deref()?, span.start, span.end)),
+        _ => None,
+    });
+    let delegations = timeline
+        .delegations
+        .iter()
+        .map(|held| (held.task.as_str(), held.start, held.end));
+
+    let mut queued = QueuedTimes::new();
+    for (task, start, end) in landings.chain(delegations) {
+        queued.entry(task).or_default().push((start, end));
     }
+    for times in queued.values_mut() {
+        times.sort_unstable();
+    }
+    queued
+}
+
+pub(super) fn measure_agents(timeline: &Timeline) -> Vec<AgentTime> {
+    let queued = find_queued_times(timeline);
 
     timeline
         .lanes
         .iter()
         .filter(|lane| lane.who.starts_with("agent:"))
-        .map(|lane| measure(lane, &landings))
+        .map(|lane| measure(lane, &queued))
         .filter(|time| time.working > 0 || !time.waits.is_empty())
         .collect()
 }
 
-fn measure(lane: &Lane, landings: &HashMap<&str, Vec<&Span>>) -> AgentTime {
+fn measure(lane: &Lane, queued: &QueuedTimes<'_>) -> AgentTime {
     let mut edges = Vec::new();
     for span in &lane.spans {
         let Some(state) = State::from_span(&span.kind) else {
@@ -71,9 +89,12 @@ fn measure(lane: &Lane, landings: &HashMap<&str, Vec<&Span>>) -> AgentTime {
         edges.extend([(span.start, state, 1), (span.end, state, -1)]);
 
         if let SpanKind::Task { id, .. } = &span.kind {
-            for landing in landings.get(id.as_str()).into_iter().flatten() {
-                let start = landing.start.clamp(span.start, span.end);
-                let end = landing.end.clamp(span.start, span.end);
+            // A claim is only queued once, even where its times overlap.
+            let mut counted_until = span.start;
+            for &(start, end) in queued.get(id.as_str()).into_iter().flatten() {
+                let start = start.clamp(counted_until, span.end);
+                let end = end.clamp(start, span.end);
+                counted_until = end;
                 edges.extend([(start, State::Queued, 1), (end, State::Queued, -1)]);
             }
         }

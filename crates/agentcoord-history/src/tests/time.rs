@@ -4,8 +4,9 @@ use agentcoord::activity::Activity;
 use agentcoord::core::agent::Register;
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::history::PruneHistory;
+use agentcoord::core::task::DelegateTask;
 use agentcoord::outcome::Outcome;
-use agentcoord_testkit::actor::{queued, registration, waiting};
+use agentcoord_testkit::actor::{Player, queued, registration, waiting};
 
 use super::team::{MINUTE, Team, assert_time, landed, landing, landing_result, record, refusal, set_activity, shell};
 use crate::report::WaitCause;
@@ -231,6 +232,37 @@ async fn task_in_the_merge_queue_is_neither_work_nor_a_wait_unless_the_agent_blo
     }
 
     assert_time(&team.report().await, "ada", 7, &[(WaitCause::Landing, 2)]);
+}
+
+#[tokio::test]
+async fn task_that_the_merge_queue_holds_is_not_work_even_if_its_landing_is_interrupted() {
+    let team = Team::new().await;
+    let (ada, queue) = (team.join("ada").await, team.join("merge-queue").await);
+    let first = landing("first", Some(&ada.create_titled("First").await));
+    ada.create_titled("Second").await;
+    let claim = ada.claim().await;
+    let delegate = |to: &Player, lease| DelegateTask {
+        key: claim.key.clone(),
+        token: claim.token,
+        to: to.session().clone(),
+        lease,
+        note: None,
+    };
+
+    ada.ask(delegate(&queue, None)).await.expect("delegated");
+    record(&ada, Outcome::LandingStarted(first.clone())).await;
+    let second_claim = ada.claim().await;
+    team.minutes(3).await;
+    ada.complete(&second_claim).await.expect("completed");
+
+    // The landing ends, but its worker is killed before it has dealt with the task.
+    record(&ada, landing_result(first, landed(), 3 * MINUTE)).await;
+    team.minutes(20).await;
+    assert_time(&team.report().await, "ada", 3, &[]);
+
+    queue.ask(delegate(&ada, Some(60 * MINUTE))).await.expect("given back");
+    team.minutes(2).await;
+    assert_time(&team.report().await, "ada", 5, &[]);
 }
 
 #[tokio::test]

@@ -103,6 +103,7 @@ impl TimelineBuilder {
             complete_since: self.complete_since,
             lanes: spans.into_lanes(until),
             tasks: self.tasks.outcomes.clone(),
+            delegations: self.tasks.delegations.list(until),
             switches: self.switches.clone(),
         }
     }

@@ -2,6 +2,7 @@
 
 mod approvals;
 mod builder;
+mod delegations;
 mod locks;
 mod model;
 mod outcomes;
@@ -11,4 +12,4 @@ mod switches;
 mod tasks;
 
 pub(crate) use builder::TimelineBuilder;
-pub use model::{BackendSwitch, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};
+pub use model::{BackendSwitch, Delegation, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -17,6 +17,8 @@ pub struct Timeline {
     pub lanes: Vec<Lane>,
     /// The tasks that finished and the attempts that failed, oldest first.
     pub tasks: Vec<TaskOutcome>,
+    /// The times when the merge queue held a task for its agent.
+    pub delegations: Vec<Delegation>,
     /// The switches between Redis and SQLite, oldest first.
     pub switches: Vec<BackendSwitch>,
 }
@@ -137,6 +139,17 @@ pub enum TaskResult {
         /// Who cancelled it, and why.
         reason: String,
     },
+}
+
+/// A time when the merge queue held a task for its agent. If the landing is interrupted, this outlasts it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delegation {
+    /// The task's short ID.
+    pub task: String,
+    /// When the merge queue took the task, which may be before the range.
+    pub start: WallMs,
+    /// When it let go of the task, or the end of the range if it still has it.
+    pub end: WallMs,
 }
 
 /// A failover, a failback, or another change to the backend, such as a Redis restart.

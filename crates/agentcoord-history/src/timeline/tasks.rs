@@ -10,6 +10,7 @@ use agentcoord::core::table::Keyed;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::core::time::WallMs;
 
+use super::delegations::Delegations;
 use super::model::{SpanKind, TaskOutcome, TaskResult, Wait};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};
 use crate::records::{deleted_keys, written_records};
@@ -18,6 +19,7 @@ use crate::records::{deleted_keys, written_records};
 #[derive(Debug, Default)]
 pub(super) struct Tasks {
     pub(super) outcomes: Vec<TaskOutcome>,
+    pub(super) delegations: Delegations,
     /// The tasks that were just completed or cancelled. Updating their dependents writes them again, possibly within
     /// the same millisecond.
     finished: HashSet<String>,
@@ -38,6 +40,8 @@ impl Tasks {
             if is_repeat {
                 continue;
             }
+
+            self.delegations.follow(&task, event, at, spans.since());
 
             let mut outcome = find_outcome(&task, &failures, event, at);
             follow_claim(spans, &task, outcome.as_mut(), at, earliest);

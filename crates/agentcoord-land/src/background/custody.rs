@@ -43,6 +43,14 @@ pub struct Custody<'a> {
 }
 
 impl Custody<'_> {
+    /// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
+    #[must_use]
+    pub fn is_holder_name(name: &str) -> bool {
+        let is_number = |suffix: &str| suffix.strip_prefix('-').is_some_and(|rest| rest.parse::<u32>().is_ok());
+        name.strip_prefix(AGENT_NAME)
+            .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
+    }
+
     /// Opens the session that will hold a task. Returns `None` if the task isn't claimed.
     pub async fn open_holder(self, task: &Task) -> Result<Option<HeldTask>> {
         let Some((agent_session, token)) = task.session.clone().zip(task.token) else {

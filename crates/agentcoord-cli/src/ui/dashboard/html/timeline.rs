@@ -250,6 +250,7 @@ mod tests {
             complete_since: None,
             lanes: lanes.into_iter().enumerate().map(to_lane).collect(),
             tasks: Vec::new(),
+            delegations: Vec::new(),
             switches: Vec::new(),
         }
     }

@@ -4,3 +4,4 @@ mod claims;
 mod failures;
 mod hearing;
 mod scene;
+mod story;
