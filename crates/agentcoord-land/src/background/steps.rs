@@ -19,17 +19,22 @@ pub fn list_steps(root: &Path, queue: &Queue, entry: &Entry, handoff: &Handoff) 
         return Ok(handoff.task_key().map(done).into_iter().collect());
     }
 
-    let checkout = Checkout::open(&entry.root).map_or_else(|| Checkout::discover(root), Ok)?;
     let mut steps = Vec::new();
-    if checkout.root != root {
-        let directory = checkout.root.display().to_string();
-        steps.push(format!("Go to its worktree: `cd {}`", shell_quote(&directory)));
-    }
+    if let Some(checkout) = Checkout::open(&entry.root) {
+        if checkout.root != root {
+            let directory = checkout.root.display().to_string();
+            steps.push(format!("Go to its worktree: `cd {}`", shell_quote(&directory)));
+        }
 
-    let (there, back) = plan_detour(&checkout, queue, entry)?;
-    steps.extend(there);
-    steps.push(describe_retry(entry, handoff));
-    steps.extend(back);
+        let (there, back) = plan_detour(&checkout, queue, entry)?;
+        steps.extend(there);
+        steps.push(describe_retry(entry, handoff));
+        steps.extend(back);
+    } else {
+        // The checkout that the agent has moved to may be someone else's, so leave it alone.
+        steps.push(plan_new_worktree(&Checkout::discover(root)?, queue, entry)?);
+        steps.push(describe_retry(entry, handoff));
+    }
 
     let numbered = steps
         .iter()
@@ -51,6 +56,24 @@ pub fn find_free_branch(git: &Git, queue: &Queue, base: &str) -> Result<String> 
     Ok(name)
 }
 
+/// Returns the step that brings back an entry's worktree after it was removed.
+fn plan_new_worktree(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<String> {
+    let name = find_free_branch(&checkout.git, queue, &format!("{}-fix", entry.branch))?;
+    let directory = entry.root.display().to_string();
+    let start = if entry.is_rewritten(checkout)? {
+        shell_quote(&entry.branch)
+    } else {
+        entry.tip.short().to_owned()
+    };
+
+    // Git needs `--force` if the directory was deleted without its knowledge.
+    Ok(format!(
+        "Recreate its worktree: `git worktree add --force -b {name} {directory} {start} && cd {directory}`",
+        name = shell_quote(&name),
+        directory = shell_quote(&directory)
+    ))
+}
+
 /// Returns the steps that lead to the failed commits without any newer work, and the step that leads back.
 fn plan_detour(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<(Vec<String>, Option<String>)> {
     let git = &checkout.git;
@@ -60,9 +83,13 @@ fn plan_detour(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<(Vec
 
     let operation = checkout.operation_in_progress();
     let is_dirty = operation.is_none() && !git.uncommitted_files(&[])?.is_empty();
+    // Work that's set aside on the target would be published, and picking it up would take a landed commit off instead.
+    let needs_branch = current
+        .as_ref()
+        .is_none_or(|branch| is_dirty && *branch == entry.target.branch);
     if let Some(operation) = operation {
         steps.push(format!("Finish the {operation} that's in progress."));
-    } else if current.is_none() {
+    } else if needs_branch {
         let name = find_free_branch(git, queue, "wip")?;
         steps.push(format!(
             "Put your current work on a branch: `git switch --create {name}`"

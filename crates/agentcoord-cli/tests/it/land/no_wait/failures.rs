@@ -45,6 +45,40 @@ fn steps_resolve_a_conflict() {
 }
 
 #[test]
+fn steps_never_set_work_aside_on_main() {
+    let scene = Scene::new("put f new; change bad x");
+    scene.sh("repo", "git switch -q --detach");
+    scene.sh("ann", "git switch -q main; put h untracked");
+    scene.finish();
+
+    scene.follow_steps(&scene.hear(), "ann", FIX_CHECK);
+    scene.wait_for_workers();
+
+    assert_eq!(scene.sh("ann", "git branch --show-current"), "wip");
+    assert_eq!(scene.log(), "start, bad, fix");
+    assert_eq!(scene.sh("ann", "git status --porcelain"), "?? h");
+}
+
+#[test]
+fn steps_recreate_a_removed_worktree_and_leave_the_main_checkout_alone() {
+    let scene = Scene::new("put f new; change bad x");
+    scene.sh("repo", "rm -r ../ann; put h untracked");
+    scene.finish();
+
+    let report = scene.person("repo").agent("ann").run(&["locks"]).stderr;
+    let recreate = report.split('`').find(|step| step.starts_with("git ")).unwrap();
+    let retry = format!("land --task {}", scene.id("one"));
+    scene.sh(
+        "repo",
+        &format!("export AGENTCOORD_AGENT=ann; {recreate}; {FIX_CHECK}; {retry}"),
+    );
+
+    assert_eq!(scene.log(), "start, bad, fix");
+    assert_eq!(scene.statuses(), ["completed", "claimed"]);
+    assert_eq!(scene.sh("repo", "git status --porcelain"), "?? h");
+}
+
+#[test]
 fn stacked_branch_does_not_land_the_commits_that_failed() {
     for (start, stacked) in [("git switch -qc next", "next"), ("true", "ann-2")] {
         let scene = Scene::new("put f new; change bad x");
