@@ -70,6 +70,16 @@ pub enum LandError {
     #[error("this branch undoes {0}, which is still in the merge queue")]
     UndoesQueuedBranch(String),
 
+    #[error(
+        "this branch was created just as {target} moved, so it got outdated files and would undo someone's changes to {}",
+        list(paths)
+    )]
+    UndoesLanding {
+        target: String,
+        before: CommitId,
+        paths: Vec<RepoPath>,
+    },
+
     #[error("it's on top of commits from {branch}, which have to land first")]
     StackedOnUnlanded {
         branch: String,

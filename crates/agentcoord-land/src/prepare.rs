@@ -8,7 +8,7 @@ use crate::auto_merge::AutoMerge;
 use crate::conflict::{self, Conflicts, Record};
 use crate::deliver::{ensure_not_busy, record_later_merges};
 use crate::error::{LandError, Result};
-use crate::history::{LandedCommits, Replay, Series, replay};
+use crate::history::{LandedCommits, Replay, Series, ensure_fresh_start, replay};
 use crate::queue::{Entry, Options, Outcome, Queue};
 use crate::target::{Delivery, Target};
 
@@ -86,7 +86,7 @@ pub fn prepare(
 
     // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
     let defers_conflicts = request.is_stacked || request.snapshot.is_some();
-    let branch = request.snapshot.take().unwrap_or(current);
+    let branch = request.snapshot.take().unwrap_or_else(|| current.clone());
 
     if let Some(mut earlier) = queue.find(&branch)?.filter(is_unfinished) {
         if earlier.is_in_doubt() {
@@ -125,6 +125,7 @@ pub fn prepare(
             &base,
             target.upstream(git)?.as_ref(),
         )?;
+        ensure_fresh_start(git, &current, &target.branch, &series)?;
 
         let tree = match replay(checkout, &series, &branch, request.options.is_squashed)? {
             Replay::Done(replayed) if replayed.commit == base => {

@@ -96,6 +96,19 @@ impl From<LandError> for CliError {
                 format!("wait for {branch} to land, or cancel it in its worktree"),
                 "agentcoord land --cancel",
             ),
+            LandError::UndoesLanding { before, .. } => refused
+                .next(
+                    "keep only your own changes, as one commit",
+                    format!(
+                        "git reset --soft {} && git commit --reuse-message ORIG_HEAD",
+                        before.short()
+                    ),
+                )
+                .next(
+                    "or, if you meant to undo them, say so",
+                    "git commit --amend --message 'Revert WHAT'",
+                )
+                .next("then try again", "agentcoord land"),
             LandError::StackedOnUnlanded {
                 branch,
                 tip,

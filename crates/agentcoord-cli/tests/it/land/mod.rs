@@ -16,5 +16,6 @@ mod reinstall;
 mod scratch_worktree;
 mod setup;
 mod slots;
+mod stale_start;
 mod waits;
 mod while_queued;
