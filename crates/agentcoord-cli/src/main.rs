@@ -121,7 +121,7 @@ async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
         if let Some(agent) = context.invocation().agent_name() {
             context.invocation().mark_messages_announced(agent, receipt.up_to).await;
         }
-    } else {
+    } else if has_reader {
         context.invocation().announce_new_messages().await;
     }
 

@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use agentcoord::core::ids::{Id, Token};
+use agentcoord::core::task::Task;
 use agentcoord::escape::quote_excerpt;
 use agentcoord_git::{CommitId, common_dir_of};
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,11 @@ pub struct HeldTask {
 }
 
 impl HeldTask {
+    /// Returns whether this is still the claim on `task`. A person may have cancelled or reassigned it.
+    pub fn is_claim_on(&self, task: &Task) -> bool {
+        task.key == self.key && task.session.as_ref() == Some(&self.holder)
+    }
+
     /// Names the task within a sentence, by its ID and its quoted title.
     pub fn label(&self) -> String {
         format!("{} {}", self.key, quote_excerpt(&self.title))

@@ -98,7 +98,7 @@ async fn wait_for_worker(
         return Err(error
             .notes(last_lines(&log))
             .retryable()
-            .next("to continue", "agentcoord land"));
+            .next("resume the landing", "agentcoord land"));
     };
     Ok(Some((entry, outcome)))
 }
@@ -107,7 +107,7 @@ async fn wait_for_worker(
 async fn interrupt(queue: &Queue, entry: &Entry, signal: Signal) -> Result<CliError, CliError> {
     let error = |message| CliError::new(Exit::from(signal), "INTERRUPTED", message);
     if signal != Signal::INT {
-        return Ok(error("the landing continues").next("to keep waiting", "agentcoord land"));
+        return Ok(error("the landing continues").next("keep waiting", "agentcoord land"));
     }
 
     queue.request_cancel(&entry.branch)?;
@@ -123,7 +123,7 @@ async fn interrupt(queue: &Queue, entry: &Entry, signal: Signal) -> Result<CliEr
         queue.mark_reported(&entry.id)?;
         return Ok(error("the landing was cancelled"));
     }
-    Ok(error("it may have been too late to cancel the landing").next("to see the outcome", "agentcoord land"))
+    Ok(error("it may have been too late to cancel the landing").next("show the outcome", "agentcoord land"))
 }
 
 fn show_new_output(log: &Path, shown_bytes: &mut u64) {

@@ -267,7 +267,7 @@ fn apply_late_options(queue: &Queue, entry: &Entry, options: Options, mode: Mode
             entry.branch
         );
         let again = format!("agentcoord land --cancel && agentcoord land {flag}");
-        return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to change that", again));
+        return Err(CliError::new(Exit::Refused, "REFUSED", message).next("queue it again with that flag", again));
     }
 
     if let Some(task) = options.task.filter(|_| !is_handed_off) {

@@ -235,7 +235,7 @@ impl View {
                     entry.branch
                 );
                 let retry = format!("git switch {} && agentcoord land", shell_quote(&entry.branch));
-                return Err(CliError::new(Exit::Refused, "REFUSED", message).next("to land the new version", retry));
+                return Err(CliError::new(Exit::Refused, "REFUSED", message).next("land the new version", retry));
             }
             Outcome::Error(error) => {
                 let failure = CliError::with_output(Exit::Code(error.exit), "LANDING", &error.message);

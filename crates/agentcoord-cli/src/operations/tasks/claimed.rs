@@ -72,8 +72,8 @@ impl From<FindClaimError> for CliError {
             FindClaimError::Queued { label, branch } => {
                 let message = format!("task {label} is in the merge queue, and is completed once {branch} has landed");
                 Self::new(Exit::Refused, "REFUSED", message)
-                    .next("to wait for that", "agentcoord land")
-                    .next("to take it back", "agentcoord land --cancel")
+                    .next("wait for the landing", "agentcoord land")
+                    .next("or take the task back", "agentcoord land --cancel")
             }
         }
     }
@@ -126,7 +126,7 @@ impl ClaimedTask {
             (None, Some(current)) if is_ours => current,
             (None, _) => {
                 let mut queued = list_queued_tasks(context, &caller.name).into_iter();
-                return Err(match queued.find(|(held, _)| held.key == task.key) {
+                return Err(match queued.find(|(held, _)| held.is_claim_on(&task)) {
                     Some((held, branch)) => FindClaimError::Queued {
                         label: held.label(),
                         branch,

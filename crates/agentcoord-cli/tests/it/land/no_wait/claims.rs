@@ -146,6 +146,33 @@ fn cancelling_gives_the_task_back() {
 }
 
 #[test]
+fn task_that_is_cancelled_while_queued_stays_cancelled_and_the_agent_is_told() {
+    let scene = Scene::new("change f new");
+    scene.person("repo").data(&["tasks", "cancel", &scene.id("one")]);
+
+    scene.finish();
+
+    let report = scene.hear();
+    assert!(
+        report.contains("not completed") && !report.contains("is in the merge queue"),
+        "{report}"
+    );
+    assert_eq!(scene.statuses(), ["cancelled", "claimed"]);
+}
+
+#[test]
+fn status_lists_the_landing_but_not_the_holder_of_its_task() {
+    let scene = Scene::new("change f new");
+
+    let status = scene.person("repo").data(&["status"]);
+    scene.finish();
+
+    let agents = status["agents"].as_array().unwrap();
+    assert_eq!(agents.iter().map(|agent| &agent["name"]).collect::<Vec<_>>(), ["ann"]);
+    assert_eq!(status["landing"][0]["branch"], "ann");
+}
+
+#[test]
 fn amended_branch_replaces_the_queued_one_and_keeps_its_task() {
     let scene = Scene::new("change f new");
 
