@@ -74,7 +74,7 @@ fn graph_of_a_long_chain_takes_few_round_trips() {
     let graph = terminal.data(&["tasks", "graph"]);
     let round_trips = proxy.round_trips() - before;
 
-    assert_eq!(graph["items"][99]["step"], 100);
+    assert_eq!(graph["items"][99]["stage"], 100);
     assert_eq!(graph["omitted"]["over_limit"], 500);
     assert!(round_trips <= 8, "{round_trips} round trips");
 }

@@ -50,7 +50,7 @@ struct NodeView {
     title: Option<String>,
     state: NodeState,
     /// One more than the length of the longest chain of dependencies before it.
-    step: usize,
+    stage: usize,
     claimed_by: Option<String>,
     percent: Option<u8>,
     /// Only the dependencies that are in `items`.
@@ -112,7 +112,7 @@ impl NodeView {
             id: node.key.clone(),
             title: node.task.as_ref().map(|task| task.title.clone()),
             state: node.state,
-            step: node.layer + 1,
+            stage: node.layer + 1,
             claimed_by: node.agent().map(str::to_owned),
             percent: node.percent(),
             depends_on: Vec::from_iter(node.dependencies.iter().map(|&from| graph.nodes[from].key.clone())),
@@ -134,7 +134,7 @@ impl Render for View {
 
         for layer in self.graph.layers() {
             page.gap();
-            page.toned(Tone::Strong, format!("step {}", layer[0].layer + 1));
+            page.toned(Tone::Strong, format!("stage {}", layer[0].layer + 1));
             for node in layer {
                 print_node(node, &self.graph, page);
             }
