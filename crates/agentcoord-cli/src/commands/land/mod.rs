@@ -12,7 +12,7 @@ mod older;
 mod project;
 pub(crate) mod recording;
 mod submit;
-mod view;
+pub(crate) mod view;
 pub(crate) mod worker;
 
 use std::time::Duration;

@@ -546,7 +546,7 @@ pub(super) fn describe_position(position: &Position, onto: &str) -> String {
 }
 
 /// Formats an estimate, rounded to the nearest minute once it's longer than one.
-pub(super) fn format_estimate(seconds: u64) -> String {
+pub(crate) fn format_estimate(seconds: u64) -> String {
     if seconds < 60 {
         format!("{seconds}s")
     } else {

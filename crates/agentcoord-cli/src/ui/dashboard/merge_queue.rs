@@ -15,7 +15,7 @@ use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::{Store, duration};
 use agentcoord_git::Checkout;
 use agentcoord_history::{Span, SpanKind, Timeline};
-use agentcoord_land::{Entry, Position, Queue};
+use agentcoord_land::{Entry, Queue};
 use futures_util::future::join_all;
 
 use super::range::HOUR;
@@ -57,6 +57,8 @@ pub(super) struct Attempt {
     pub(super) state: State,
     /// When it ended, or when it joined the queue if that's all we know.
     pub(super) at: WallMs,
+    /// Roughly how much longer it will take, if it's in the queue and recent checks give a basis for that.
+    pub(super) estimated_wait: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -160,6 +162,7 @@ fn list_finished(timeline: &Timeline, since: WallMs) -> Vec<Attempt> {
             who: Some(who.to_owned()),
             task_title: None,
             at: span.end,
+            estimated_wait: None,
         }),
         _ => None,
     };
@@ -207,22 +210,18 @@ fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
     };
     let queue = Queue::open(&checkout, settings.value(LAND_ONTO))?;
 
-    // Each target has its own queue. The position of its first branch says what's being checked.
-    let mut heads: HashMap<String, Position> = HashMap::new();
     let mut attempts = Vec::new();
 
     for entry in queue.entries()? {
+        let mut estimated_wait = None;
         let state = match &entry.outcome {
             None if queue.is_active(&entry) => {
-                let is_head = !heads.contains_key(&entry.target.branch);
-                if is_head {
-                    heads.insert(entry.target.branch.clone(), queue.position(&entry)?);
-                }
+                let position = queue.position(&entry)?;
+                estimated_wait = position.estimated_wait;
 
-                let head = &heads[&entry.target.branch];
-                match &head.checking {
-                    Some((branches, elapsed)) if branches.contains(&entry.branch) => State::Checking(*elapsed),
-                    _ if is_head && head.is_waiting_for_slot => State::WaitingForSlot,
+                match position.checking {
+                    Some((branches, elapsed)) if branches.contains(&entry.branch) => State::Checking(elapsed),
+                    _ if position.ahead.is_empty() && position.is_waiting_for_slot => State::WaitingForSlot,
                     _ => State::Waiting,
                 }
             }
@@ -241,6 +240,7 @@ fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
             },
             task_title: None,
             state,
+            estimated_wait,
         });
     }
     Ok(attempts)

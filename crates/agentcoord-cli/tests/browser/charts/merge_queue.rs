@@ -1,7 +1,10 @@
 //! Tests of the merge queue's view.
 
+use std::time::Duration;
+
+use agentcoord::cache_file;
 use agentcoord::outcome::LandingResult;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{add_task, landing, texts};
 use crate::assert_nothing_is_wider_than_the_screen;
@@ -33,12 +36,19 @@ fn branches_wait_get_checked_and_fail_until_they_are_fixed() {
     browser.find("//ol/li[2][*[.='Waiting']][contains(., 'Fix the login')][*[.='bob']]");
     assert_eq!(texts(&browser, ".rank"), json!(["1", "2"]));
     assert_eq!(texts(&browser, "#queued code"), json!(["ann → main", "bob → main"]));
+
+    // An estimate needs an earlier check to go by, and one that was slow enough not to be overtaken by this test.
+    let durations = json!({"main": [Duration::from_secs(600)]});
+    let file = project.path("repo/.git/agentcoord/land/check-durations");
+    cache_file::update(&file, |stored: &mut Value| *stored = durations);
+    browser.find("//ol/li[1][contains(., 'Checking for')][contains(., 'm left')]");
+    browser.find("//ol/li[2][contains(., 'Waiting, about')]");
     assert_nothing_is_wider_than_the_screen(&browser);
 
     gate.open();
     expect_exit(ann, 0);
     expect_exit(bob, 8);
-    browser.find("//*[@id='failed']//li[contains(., 'Check failed')][*[.='bob']]");
+    browser.find("//*[@id='failed']//li[contains(., 'Check failed')][*[.='bob']][*[@class='outcome']/code]");
     browser.find("//*[@id='queued']/*[@class='empty']");
 
     project.sh("bob", "git rm --quiet bug; change fix yes; land");

@@ -4,8 +4,10 @@ use agentcoord::duration;
 use maud::{Markup, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
+use super::prose::render_code_spans;
 use super::style::render_agent;
 use crate::clock::Stamp;
+use crate::commands::land::view::format_estimate;
 use crate::ui::dashboard::merge_queue::{Attempt, Listing, MergeQueue, State};
 use crate::ui::dashboard::range::TimeRange;
 use crate::ui::dashboard::timeline::{Kind, describe_landing_result, format_length};
@@ -92,7 +94,11 @@ fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Markup {
                 code { (clip(&landing.branch)) " → " (clip(&landing.target)) }
             }
             div.who { @if let Some(who) = &attempt.who { (render_agent(who)) } }
-            div.outcome { (clip(&state)) }
+            div.outcome {
+                // The reason quotes the check's command. In a conflict's paths, a backtick is only a backtick.
+                @if kind == Kind::FailedCheck { (render_code_spans(&clip(&state))) } @else { (clip(&state)) }
+                @if let Some(wait) = attempt.estimated_wait { ", about " (format_estimate(wait.as_secs())) " left" }
+            }
             div.when { (time) }
         }
     }
