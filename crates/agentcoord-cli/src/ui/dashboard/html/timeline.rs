@@ -44,17 +44,22 @@ pub(in crate::ui::dashboard) fn render_timeline(chart: &Chart<'_>, params: &View
 
 fn render_totals(chart: &Chart<'_>) -> Markup {
     let totals = [
-        (Kind::Task, chart.completed_tasks, "Tasks completed"),
-        (Kind::Landed, chart.count(Kind::Landed), "Landings"),
-        (Kind::Refused, chart.count(Kind::Refused), "Refusals"),
-        (Kind::Conflict, chart.count(Kind::Conflict), "Conflicts"),
-        (Kind::FailedCheck, chart.count(Kind::FailedCheck), "Failed checks"),
+        (Kind::Task, chart.completed_tasks, "Task completed", "Tasks completed"),
+        (Kind::Landed, chart.count(Kind::Landed), "Landing", "Landings"),
+        (Kind::Refused, chart.count(Kind::Refused), "Refusal", "Refusals"),
+        (Kind::Conflict, chart.count(Kind::Conflict), "Conflict", "Conflicts"),
+        (
+            Kind::FailedCheck,
+            chart.count(Kind::FailedCheck),
+            "Failed check",
+            "Failed checks",
+        ),
     ];
 
     html! {
         ul.totals {
-            @for (kind, total, name) in totals {
-                li class=(kind_class(kind)) { b { (total) } " " span { (name) } }
+            @for (kind, total, singular, plural) in totals {
+                li class=(kind_class(kind)) { b { (total) } " " span { (if total == 1 { singular } else { plural }) } }
             }
         }
     }
