@@ -78,7 +78,16 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
     terminal.run(&["tasks", "add", "secret-title"]);
     let mut server = Server::start(&terminal, &[]);
     let host = server.host();
-    for path in ["/", "/tasks", "/log", "/metrics", "/tasks/1"] {
+    for path in [
+        "/",
+        "/tasks",
+        "/log",
+        "/metrics",
+        "/tasks/1",
+        "/timeline",
+        "/graph",
+        "/merge-queue",
+    ] {
         for header in [
             "X: y",
             "Authorization: Bearer wrong",
