@@ -21,7 +21,7 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     command::run(cargo_test().args(arguments))
 }
 
-/// Retakes the dashboard screenshot and the terminal recording.
+/// Retakes the dashboard screenshots and the terminal recording.
 pub(crate) fn take_pictures() -> Result<()> {
     prepare()?;
 

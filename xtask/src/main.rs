@@ -45,7 +45,7 @@ cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them under target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)
 cargo xtask browser [ARG...]           tests the dashboard in Chromium, passing ARGs to the tests
-cargo xtask pictures                   retakes the README's dashboard screenshot and terminal recording
+cargo xtask pictures                   retakes the README's dashboard screenshots and terminal recording
 cargo xtask setup                      installs redis-server and Chromium if they're missing
 cargo xtask tidy                       checks the house rules
 cargo xtask lua                        checks the syntax of the Lua scripts

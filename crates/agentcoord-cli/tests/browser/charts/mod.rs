@@ -46,7 +46,7 @@ fn refusal(path: &str, holder: &str) -> Outcome {
 }
 
 /// Returns the text of each element that matches a CSS selector.
-fn texts(browser: &Chromium, selector: &str) -> Value {
+pub(crate) fn texts(browser: &Chromium, selector: &str) -> Value {
     browser.script(&format!(
         "return [...document.querySelectorAll('{selector}')].map(element => element.textContent)"
     ))

@@ -4,9 +4,13 @@
 
 mod recording;
 
-use std::path::Path;
+use std::path::PathBuf;
+
+use rustix::process::Signal;
+use serde_json::json;
 
 use self::recording::Recording;
+use crate::charts::texts;
 use crate::chromium::Chromium;
 use crate::http::Server;
 use crate::terminal::{Repository, Terminal};
@@ -16,12 +20,16 @@ const MAX_PICTURE_BYTES: usize = 300_000;
 
 const MIGRATION: &str = "@@ -4 +4 @@\n-  api_key TEXT\n+  api_key_hash TEXT NOT NULL\n";
 
-/// Writes a picture to the directory that `AGENTCOORD_PICTURES` names, if any.
+/// Returns the directory that `AGENTCOORD_PICTURES` names. Without it, the pictures are thrown away.
+fn output_directory() -> Option<PathBuf> {
+    std::env::var_os("AGENTCOORD_PICTURES").map(PathBuf::from)
+}
+
 fn save(name: &str, picture: &[u8]) {
     assert!(picture.len() < MAX_PICTURE_BYTES, "{name} has {} bytes", picture.len());
 
-    if let Some(directory) = std::env::var_os("AGENTCOORD_PICTURES") {
-        std::fs::write(Path::new(&directory).join(name), picture).unwrap();
+    if let Some(directory) = output_directory() {
+        std::fs::write(directory.join(name), picture).unwrap();
     }
 }
 
@@ -89,6 +97,43 @@ fn dashboard() {
     browser.script("document.activeElement.blur()");
 
     save("dashboard.png", &browser.screenshot());
+}
+
+#[test]
+fn timeline() {
+    let repository = Repository::new();
+    let mut demo = vec!["demo", "--serve", "--address", "127.0.0.1:0"];
+    // The bars are only wide enough to read at the demo's normal pace, which takes two minutes.
+    let is_paced = output_directory().is_some();
+    if !is_paced {
+        demo.push("--fast");
+    }
+
+    let mut server = Server::run(&repository.bare(), &demo);
+    server.read_all_up_to("is waiting for you");
+    let browser = Chromium::open_scaled(&mut server, 1200, 704, 2);
+    browser.visit(&format!("http://{}/timeline", server.address));
+
+    for total in [
+        "6 Tasks completed",
+        "3 Landings",
+        "1 Refusal",
+        "1 Conflict",
+        "1 Failed check",
+    ] {
+        browser.find(&format!("//li[.='{total}']"));
+    }
+    assert_eq!(
+        texts(&browser, ".lane .who"),
+        json!(["finch", "heron", "robin", "tern", "wren"])
+    );
+
+    if is_paced {
+        // The last task has only just started, so let its bar grow.
+        browser.wait_until("document.querySelector('.mark.is-task.ongoing').offsetWidth > 84");
+    }
+    save("timeline.png", &browser.screenshot());
+    assert_eq!(server.stop(Signal::INT), 0);
 }
 
 #[test]
