@@ -82,7 +82,7 @@ commands! {
         Reject(reject),
         /// Read, write and verify the audit log
         Audit(audit),
-        /// List agents that are unresponsive or stuck
+        /// List agents that are silent or stuck
         Hung(hung),
         /// List and manage agents
         #[command(alias = "agent")]

@@ -30,6 +30,7 @@ mod error;
 mod events;
 mod exit;
 mod flags;
+mod number;
 mod operations;
 mod output;
 mod process;

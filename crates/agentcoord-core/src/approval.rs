@@ -3,18 +3,16 @@
 mod record;
 
 use async_trait::async_trait;
+pub use record::ApprovalRecord;
 use serde::{Deserialize, Serialize};
 
-use crate::check;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
-use crate::limits;
 use crate::op::{Blob, Verb, sha256};
 use crate::table::Keyed;
 use crate::time::WallMs;
 use crate::words::words;
-
-pub use record::ApprovalRecord;
+use crate::{check, limits};
 
 words! {
     /// The status of an approval. All but `Pending` are terminal, and a timeout is distinct from a rejection.
@@ -163,7 +161,7 @@ impl Verb for RequestApproval {
             return Err(Error::invalid(
                 "quorum",
                 self.quorum.to_string(),
-                "at most the number of eligible voters",
+                format!("no more than {}, the number of eligible voters", self.eligible.len()),
             ));
         }
         check::duration("timeout", Some(self.expires_in))?;

@@ -18,7 +18,10 @@ pub(crate) struct Args {
 /// Always.
 pub(crate) async fn run(_: &Context, _: Args) -> Result<Exit, CliError> {
     let error = CliError::invalid("this command isn't included in this build of agentcoord");
-    Err(error.next("build with all commands", "cargo install --path crates/agentcoord-cli"))
+    Err(error.next(
+        "build with all commands",
+        "cargo install --locked --path crates/agentcoord-cli",
+    ))
 }
 
 /// The same stand-in for a user interface, which takes one more argument.

@@ -38,8 +38,8 @@ const AGES: Duration = Duration::from_secs(10);
 /// Whether to show the status once or continuously.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Keep the overview up to date until you press `q`. Without a terminal, print a line for each event, or a new
-    /// object for each update in JSON formats
+    /// Keep the overview up to date until you press `q`. If the output isn't a terminal, print one line per event
+    /// (or, with JSON output, one object per update)
     #[arg(long)]
     watch: bool,
 }

@@ -21,7 +21,7 @@ pub(crate) struct Args {
     /// Only show events of this kind (can be repeated); `history` covers refusals, landings, checks and builds
     #[arg(long = "noun", value_name = "NOUN", value_parser = ["lock", "agent", "task", "board", "approval", "audit", "history"])]
     nouns: Vec<String>,
-    /// Also show internal locks, helper sessions, renewals and every repeat of a refusal, as JSON always does
+    /// Also show internal locks, helper sessions, renewals and repeated refusals. JSON output always includes these
     #[arg(long)]
     all: bool,
 }

@@ -9,10 +9,10 @@ use crate::error::CliError;
 #[derive(Debug, Default, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct AgentFilter {
-    /// Only show your own entries
+    /// Only show results for the current agent
     #[arg(long)]
     mine: bool,
-    /// Only show this agent's entries
+    /// Only show results for this agent
     #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
     name: Option<String>,
 }

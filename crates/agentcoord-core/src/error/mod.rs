@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use self::wording::{describe_invalid, describe_new_owner, describe_reused_key, describe_state};
+use self::wording::{describe_invalid, describe_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
 use crate::words::words;
 
@@ -165,7 +165,7 @@ pub enum Error {
         reason: String,
     },
     /// The caller's lease, claim or session is no longer valid. Nothing was written.
-    #[error("{noun} `{id}` is no longer yours{}", describe_new_owner(owner.as_deref()))]
+    #[error("{noun} `{id}` {}", describe_owner(*noun, owner.as_deref()))]
     Stale {
         /// The kind of record that the caller lost.
         noun: Noun,

@@ -11,7 +11,7 @@ pub(super) fn describe_invalid(field: &str, given: &str, allowed: &str) -> Strin
         return format!("no {field} is set: expected {allowed}");
     }
     if given == "``" {
-        return format!("the {} can't be empty: expected {allowed}", field_in_prose(field));
+        return format!("the {} can't be empty", field_in_prose(field));
     }
 
     match as_description(given) {
@@ -70,9 +70,13 @@ pub(super) fn describe_state(noun: Noun, actual: &str, expected: &str) -> String
     }
 }
 
-/// Builds the end of a `Stale` error's message, which is empty if nobody holds the record now.
-pub(super) fn describe_new_owner(owner: Option<&str>) -> String {
-    owner.map(|owner| format!("; {owner} has it now")).unwrap_or_default()
+/// Builds the part of a `Stale` error's message that follows the record's ID.
+pub(super) fn describe_owner(noun: Noun, owner: Option<&str>) -> String {
+    match (noun, owner) {
+        (Noun::Approval, Some(owner)) => format!("was requested by {owner}, not by you"),
+        (_, Some(owner)) => format!("now belongs to {owner}, not to you"),
+        (_, None) => "is no longer yours".to_owned(),
+    }
 }
 
 /// Builds the message for a reused idempotency key. Keys are stored with a prefix, as in `task/KEY`.

@@ -78,7 +78,7 @@ impl Gap {
         Self {
             part: Protection::Command,
             reason: "`agentcoord` is not on your PATH, so the hooks do nothing".to_owned(),
-            fix: Some("cargo install --path crates/agentcoord-cli"),
+            fix: Some("cargo install --locked --path crates/agentcoord-cli"),
         }
     }
 }

@@ -21,7 +21,7 @@ const MAGIC_NUMBERS: &[(&[u8], &str)] = &[
     (b"SQLite format 3\0", "an SQLite database"),
 ];
 
-const TABLE: &str = "a table, such as CSV";
+const TABLE: &str = "a CSV file or similar table";
 
 /// The extensions of text formats that could pass for Markdown, and what to call each format.
 const EXTENSIONS: &[(&[&str], &str)] = &[

@@ -1,4 +1,4 @@
-//! The dependency graph of a workspace's tasks: what blocks what, and how far the work has come.
+//! The dependency graph of a workspace's tasks: what blocks what, and the overall progress.
 
 mod build;
 mod load;

@@ -31,7 +31,7 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
         }
         (None, None) => {
             return Err(refused(
-                "nothing to explain: none of the entries sealed on this machine are missing".to_owned(),
+                "nothing to explain: this machine hasn't detected any missing audit entries".to_owned(),
             ));
         }
     };

@@ -118,7 +118,8 @@ keys! {
     HOOKS_ON_ERROR = "hooks.on_error", NeedsApproval, Choice(&["open", "closed"]),
         "whether hooks allow edits (`open`) or block them (`closed`) while the backend is unavailable";
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
-        "how long a permission prompt waits as an approval request; 0 turns this off";
+        "turn a coding agent's permission prompts into approval requests, and wait this long for an answer; 0 turns \
+         this off";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),

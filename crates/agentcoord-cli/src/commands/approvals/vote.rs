@@ -17,8 +17,8 @@ use crate::error::CliError;
 use crate::output::{Page, Render, items};
 
 /// Help text shared by both commands.
-pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell. That check \
-    won't stop a process running under your user account, which can change its own environment. To prevent that, \
+pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell. However, \
+    any process running as you can get around this check by changing its environment. To prevent that, \
     require signed votes.";
 
 /// The approvals, the voter, and the signature.

@@ -8,6 +8,7 @@ use super::view::{self, EntryView};
 use crate::clock::moment;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::output::{Grid, Page, Render, Stamp, Tone, items};
 
 /// How many entries to read at a time. Pages grow up to `LARGEST_PAGE`, because each read is a round trip to Redis.
@@ -28,7 +29,7 @@ pub(crate) struct Args {
     #[arg(long = "type", value_name = "TYPE")]
     decision_type: Option<String>,
     /// Maximum number of entries to show
-    #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]
     limit: u16,
     /// Show older entries, starting from the cursor printed by the previous page
     #[arg(long, value_name = "CURSOR")]

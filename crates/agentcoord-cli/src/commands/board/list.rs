@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::view::{ThreadView, grid};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::output::{Page, Render, Total, items};
 
 /// Which threads to list.
@@ -27,7 +28,7 @@ pub(crate) struct Args {
     #[arg(long = "agent", alias = "by", value_name = "NAME")]
     by: Option<String>,
     /// Show at most this many threads
-    #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]
     limit: u16,
     /// Continue from the cursor printed with the previous page
     #[arg(long, value_name = "CURSOR")]

@@ -13,6 +13,7 @@ use super::view::MessageView;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::number;
 use crate::output::{Page, Receipt, Render, Tone, ago, items};
 
 /// Arguments for `board read`.
@@ -23,7 +24,7 @@ pub(crate) struct Args {
     #[arg(long)]
     peek: bool,
     /// Show at most this many messages, oldest first
-    #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u16).range(1..=500))]
+    #[arg(long, value_name = "N", default_value = "20", value_parser = number::between::<u16>(1, 500))]
     limit: u16,
     /// Wait up to this long if there are no unread messages
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]

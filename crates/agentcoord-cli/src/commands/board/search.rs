@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::view::ThreadView;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::output::{Grid, Page, Render, Tone, items};
 
 /// The maximum number of pages that one call reads. The next call can continue from there.
@@ -22,7 +23,7 @@ pub(crate) struct Args {
     /// The text to find
     text: String,
     /// Show at most this many threads
-    #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value = "20", value_parser = number::between::<u16>(1, 1000))]
     limit: u16,
     /// Continue from the cursor printed by the previous search
     #[arg(long, value_name = "CURSOR")]

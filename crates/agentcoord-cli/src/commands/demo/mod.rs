@@ -23,6 +23,7 @@ use self::team::{Team, failed};
 use self::view::{Agent, Check, View};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::output::{Answer, IntoAnswer};
 use crate::process::search::is_installed;
 
@@ -39,10 +40,10 @@ pub(crate) struct Args {
     #[command(flatten)]
     live: live::Options,
     /// Number of agents, each in its own process
-    #[arg(long, value_name = "N", default_value = "8", value_parser = clap::value_parser!(u16).range(2..=64))]
+    #[arg(long, value_name = "N", default_value = "8", value_parser = number::between::<u16>(2, 64))]
     agents: u16,
     /// Number of tasks, each of which edits a file
-    #[arg(long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u16).range(1..=10_000))]
+    #[arg(long, value_name = "N", default_value = "200", value_parser = number::between::<u16>(1, 10_000))]
     tasks: u16,
     /// Has no effect, like the next two; scripts written for the first release may pass them
     #[arg(long, hide = true)]

@@ -12,7 +12,7 @@ Each setting comes from the first of these sources that sets it. `agentcoord con
 
 1. A [flag](cli.md#global-options), such as `--backend sqlite`.
 2. An environment variable: `AGENTCOORD_` followed by the name in uppercase, with dots replaced by underscores, such \
-as `AGENTCOORD_HOOKS_MODE`. Lists, such as `hooks.heavy`, and `machine.NAME` have no variable. `REDIS_URL` and `NO_COLOR` also work.
+as `AGENTCOORD_HOOKS_MODE`. There are no variables for `machine.NAME`, or for lists such as `hooks.heavy`. `REDIS_URL` and `NO_COLOR` also work.
 3. The repository's `.agentcoord/config.toml`. The nearest one between the working directory and the root is used.
 4. Your user config file: `~/.config/agentcoord/config.toml`, or `agentcoord/config.toml` in `XDG_CONFIG_HOME`.
 5. The default.
@@ -38,8 +38,8 @@ const AFTER: &str = "\
 off | a whole number up to 64 | 1; for `build`, it depends on cores and memory | no |
 
 The last column shows whether a repository's config file can set the value. `yes` means that it applies in every \
-clone, `after agentcoord trust` that it only applies for people who have \
-[approved it](security.md#a-hostile-repository), and `no` that it never applies.
+clone. `after agentcoord trust` means that it only applies for people who have \
+[approved it](security.md#a-hostile-repository). `no` means that it never applies.
 
 Paths in a repository's file are relative to the repository, and paths in your user config file are relative to that \
 file's directory. If your version doesn't recognize a key, it's ignored, and every command warns about it.
@@ -64,7 +64,7 @@ still needs `agentcoord trust`, it fails to open with `Refused`.
 | `AGENTCOORD_FENCING_TOKEN` | `locks run` and `tasks work`: the lock's or claim's token, for fencing other resources |
 | `AGENTCOORD_LOCK` | `locks run`: the lock that guards writes by nested `agentcoord` commands |
 | `AGENTCOORD_OWNER` | `run`, `locks run` and `tasks work`: the [owner](semantics/locks.md#owners) of any locks the command takes |
-| `AGENTCOORD_PERMIT` | `locks run --slots`: the command's permit number, starting at 1 |
+| `AGENTCOORD_PERMIT` | `locks run --slots`: the command's slot number, starting at 1 |
 | `AGENTCOORD_SESSION` | `run` and `tasks work`: the session that the command acts in |
 | `AGENTCOORD_TASK`, `AGENTCOORD_TASK_ID` | [`tasks work`](cli.md#agentcoord-tasks-work): the task as JSON, and its ID |
 | `AGENTCOORD_SLOT_TOKENS` | `locks run @machine/NAME` and checks: lets nested commands use the same slot |

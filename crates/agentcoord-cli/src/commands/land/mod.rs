@@ -62,7 +62,7 @@ pub(crate) struct Args {
     /// otherwise no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Queue the branch and return at once; you'll be told the outcome by your next command
+    /// Queue the branch and return at once; a later command will report the outcome
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
     /// Also complete this task [default: your claimed task, if you have exactly one]

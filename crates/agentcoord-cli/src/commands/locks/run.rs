@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, OnLoss, with_locks};
-use crate::process;
+use crate::{number, process};
 
 /// What to lock, and what to run.
 #[derive(Debug, clap::Args)]
@@ -29,7 +29,7 @@ pub(crate) struct Args {
     #[arg(long)]
     shared: bool,
     /// Let up to N commands (1 to 64) share one @name; each gets its slot number in AGENTCOORD_PERMIT
-    #[arg(long, value_name = "N", conflicts_with = "shared", value_parser = clap::value_parser!(u8).range(1..=64))]
+    #[arg(long, value_name = "N", conflicts_with = "shared", value_parser = number::between::<u8>(1, 64))]
     slots: Option<u8>,
     /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]

@@ -17,9 +17,9 @@ use crate::output::text::count;
 /// What to keep.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Deletes completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended \
-     sessions, as well as the hook state of ended conversations and any copy of the database left by an upgrade or a \
-     loss of Redis. An agent is deleted with its last session. A task is kept until the tasks that depend on it are \
+    after_help = "Deletes finished tasks, resolved threads, decided approvals and ended sessions. It also deletes \
+     hook data from past conversations, and database copies left behind by an upgrade or a Redis \
+     failure. An agent is deleted with its last session. A task is kept until the tasks that depend on it are \
      completed or deleted, and the audit log is always kept. While agents, hooks, `mcp` or a dashboard are running, old \
      records are pruned automatically, according to the `retention` and `retained` settings."
 )]

@@ -22,8 +22,8 @@ const NAMED_BY: &str = "--namespace";
 /// Whether the deletion is confirmed.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The namespace must be given with --namespace; one from the environment or a config file is never \
-        deleted. This deletes the namespace's keys in Redis, leaving all other keys alone, and its folder in this \
+    after_help = "You must pass --namespace; a namespace in the environment or a config file is ignored. The \
+        command deletes the namespace's keys in Redis, leaving all other keys alone, and its folder in this \
         machine's state directory. It can't be undone, so make a backup first if you want a copy. It's refused while \
         any agent has a live session. If a purge is interrupted, the namespace is unusable until you run it again."
 )]

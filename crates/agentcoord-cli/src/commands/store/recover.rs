@@ -12,7 +12,8 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    after_help = "This only works if the database is missing or empty and an earlier epoch is on record. The workspace \
+    after_help = "This only works if the workspace used to have a database, and it's now missing or empty. \
+        The workspace \
         starts out empty, unless Redis was the last active backend, in which case the data there is kept. New fencing \
         tokens are higher than all earlier ones, so an agent with an old lock can't overwrite newer work. To keep the \
         old data, restore agentcoord.db from a backup instead."

@@ -13,12 +13,12 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Agents keep their locks and tasks. Once the workspace is shared, commands fail on every host \
-        whenever Redis is down. Run this on the host that uses the workspace. If that host is gone for good, run it on \
+        whenever Redis is down. Run this on the host that uses the workspace. If that host is permanently offline, run it on \
         another one with --owner-is-gone. Make sure that it really is gone: if it's still running on SQLite, two \
         agents could hold the same lock."
 )]
 pub(crate) struct Args {
-    /// Share and join the workspace of a host that's gone for good
+    /// Take over the workspace from a host that's permanently offline, and share it
     #[arg(long)]
     owner_is_gone: bool,
 }

@@ -1,10 +1,11 @@
-//! `tasks graph`: shows what blocks what, and how far the work has come.
+//! `tasks graph`: shows task dependencies and overall progress.
 
 use agentcoord_plan::{GraphProgress, Node, NodeState, Omitted, TaskGraph};
 use serde::Serialize;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::operations::tasks::lookup::resolve_task_ids;
 use crate::output::text::{count, task_label};
 use crate::output::{Page, Render, Tone, items};
@@ -28,7 +29,7 @@ pub(crate) struct Args {
     #[arg(long)]
     all: bool,
     /// Show at most this many tasks, keeping those closest to the current work [default: 100]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = number::positive::<u32>)]
     limit: Option<u32>,
 }
 

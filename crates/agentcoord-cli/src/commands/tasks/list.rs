@@ -6,6 +6,7 @@ use super::listing::TaskList;
 use crate::context::Context;
 use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
+use crate::number;
 
 /// Which tasks to list.
 #[derive(Debug, clap::Args)]
@@ -23,7 +24,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TEXT")]
     text: Option<String>,
     /// Show at most this many tasks
-    #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]
     limit: u16,
     /// Continue from the cursor printed with the previous page
     #[arg(long, value_name = "CURSOR")]

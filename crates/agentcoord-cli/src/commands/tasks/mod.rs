@@ -34,7 +34,7 @@ super::noun! {
         Import(import),
         /// Tick the items of completed tasks in the plan they were imported from
         Tick(tick),
-        /// Show what blocks what, and how far the work has come
+        /// Show task dependencies and overall progress
         Graph(graph),
         /// Claim the next task, or a specific one
         Claim(claim),

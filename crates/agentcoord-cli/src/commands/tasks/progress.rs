@@ -5,6 +5,7 @@ use agentcoord::core::task::ProgressTask;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::number;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Arguments for `tasks progress`.
@@ -17,7 +18,7 @@ pub(crate) struct Args {
     #[arg(short = 'm', long = "note", value_name = "NOTE")]
     note: Option<String>,
     /// Percent complete, from 0 to 100
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(0..=100))]
+    #[arg(long, value_name = "N", value_parser = number::between::<u8>(0, 100))]
     #[arg(allow_negative_numbers = true)]
     percent: Option<u8>,
 }

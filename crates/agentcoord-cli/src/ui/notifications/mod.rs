@@ -49,7 +49,8 @@ pub(crate) struct Args {
     /// Post to this webhook instead, such as a Slack or Discord one (no buttons)
     #[arg(long, value_name = "URL", value_parser = parse_url, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Include payloads, diffs, commands and prompts. Otherwise, requests that have them can't be approved by phone
+    /// Include payloads, diffs, commands and prompts. Without this flag, you can't approve a request from your phone
+    /// if it includes any of these
     #[arg(long)]
     details: bool,
     /// Only show the Approve button for this type of action (can be repeated) [default: all types]

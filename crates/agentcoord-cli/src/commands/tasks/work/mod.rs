@@ -20,6 +20,7 @@ use self::job::{Crew, Order};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::number;
 use crate::operations::session::close_session;
 use crate::output::{self, Page, Render};
 use crate::process::{self, Signals};
@@ -34,8 +35,8 @@ the results of the tasks it depends on. CMD also gets these environment variable
 - AGENTCOORD_TASK_ID: the task's ID, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"halfway\"`
 - AGENTCOORD_FENCING_TOKEN: the claim's fencing token, for resources that check tokens
 - AGENTCOORD_SESSION: the worker's session, which `agentcoord` uses when CMD calls it
-- AGENTCOORD_OWNER: makes the claim the owner of any locks that CMD takes, so they block all other tasks and are \
-released with the claim
+- AGENTCOORD_OWNER: ties CMD's locks to this task, so other tasks can't take them, and they're released \
+when the task finishes or is handed back
 
 CMD's exit code determines the outcome. 0 completes the task. The --fatal code fails it without a retry, and a \
 --snooze code returns it to the queue later without using up an attempt. Any other code, or a signal, fails the \
@@ -56,7 +57,7 @@ pub(crate) struct Args {
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
     /// Run up to this many tasks at once
-    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value = "1", value_parser = number::between::<u16>(1, 1000))]
     concurrency: u16,
     /// Declare a capability that tasks can require (repeatable)
     #[arg(long = "capability", value_name = "WORD")]
@@ -66,16 +67,16 @@ pub(crate) struct Args {
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Stop after this many tasks
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = number::positive::<u64>)]
     limit: Option<u64>,
-    /// Stop once there's nothing to claim and no task that this worker failed or snoozed is due to return
+    /// Stop when there's nothing left to claim, but first wait to retry any tasks that this worker failed or snoozed
     #[arg(long)]
     until_empty: bool,
     /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text
     #[arg(long)]
     result: bool,
     /// Fail the task without retrying if CMD exits with this code
-    #[arg(long, value_name = "CODE", default_value_t = 65, value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(long, value_name = "CODE", default_value_t = 65, value_parser = number::between::<u8>(1, 255))]
     fatal: u8,
     /// Snooze the task for DURATION if CMD exits with CODE, as in 75=5m (repeatable)
     #[arg(long = "snooze", value_name = "CODE=DURATION")]
