@@ -195,12 +195,19 @@ impl Replayer<'_> {
         let attributes = [self.attributes.git(), branch_attributes.git()];
 
         let mut entries = Vec::new();
+        let mut unresolved = Vec::new();
         for file in &merged.conflicts {
-            let Some((entry, auto_merge)) = auto_merge::resolve(self.checkout, &attributes, head, file)? else {
-                return Ok(Err(merged.conflicts.into_iter().map(|file| file.path).collect()));
-            };
-            entries.push(entry);
-            auto_merge.add_to(&mut self.auto_merged);
+            match auto_merge::resolve(self.checkout, &attributes, head, file)? {
+                Some((entry, auto_merge)) => {
+                    entries.push(entry);
+                    auto_merge.add_to(&mut self.auto_merged);
+                }
+                None => unresolved.push(file.path.clone()),
+            }
+        }
+
+        if !unresolved.is_empty() {
+            return Ok(Err(unresolved));
         }
         Ok(Ok(self.attributes.replace_in_tree(&merged.tree, &entries)?))
     }

@@ -177,6 +177,13 @@ async fn land(
             }
             if let Outcome::Landed { commit, .. } = &outcome {
                 catch_up(checkout, &entry, commit);
+            } else if is_here && is_for_older_commit {
+                // They could be the fix or the next task's work, and only the agent knows which.
+                context.note(&format!(
+                    "your newer commits on {} haven't been queued. If they fix this failure, skip to the step that \
+                     queues the branch again",
+                    entry.branch
+                ));
             }
             return describe(context, checkout, queue, entry, outcome).await;
         }

@@ -453,7 +453,7 @@ impl Render for MaybeTask {
             None if !self.left.as_ref().is_some_and(RemainingTasks::may_become_available) => {
                 page.line("no task to claim");
             }
-            None if self.waited => page.line("no task to claim within the wait time"),
+            None if self.waited => page.line("no task to claim yet"),
             None => {
                 page.line("no task to claim   (to wait for one: agentcoord tasks claim --until-empty --wait 10m)");
             }

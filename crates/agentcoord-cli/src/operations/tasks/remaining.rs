@@ -95,7 +95,7 @@ impl fmt::Display for RemainingTasks {
             parts.push(format!("{owner} has {}", task_label(&task.id, &task.title)));
         }
         if self.claimed.len() > MAX_CLAIMS_NAMED {
-            parts.push(format!("{} more are claimed", self.claimed.len() - MAX_CLAIMS_NAMED));
+            parts.push(format!("{} more in progress", self.claimed.len() - MAX_CLAIMS_NAMED));
         }
         if self.scheduled > 0 {
             parts.push(format!("{} scheduled for later", count(self.scheduled, "task")));

@@ -139,3 +139,35 @@ fn plain_land_fails_if_an_earlier_landing_does() {
 
     assert_eq!(scene.hear(), "");
 }
+
+#[test]
+fn commits_made_before_hearing_of_a_failure_are_not_taken_for_the_fix() {
+    let scene = Scene::new("change bad x");
+    scene.finish();
+
+    let output = scene.sh("ann", &format!("{FIX_CHECK}; agentcoord land --no-wait 2>&1 || true"));
+
+    assert!(
+        output.contains("your newer commits on ann haven't been queued"),
+        "{output}"
+    );
+    assert_eq!(scene.log(), "start");
+}
+
+#[test]
+fn conflict_only_names_the_files_that_need_resolving() {
+    let scene = Scene::new("change f mine");
+    scene.sh("repo", "change f theirs");
+    scene.finish();
+    scene.hear();
+
+    let add = |item: &str| format!("echo '- {item}' >> NEWS.md; put code {item}; save {item}");
+    scene.sh("repo", "put NEWS.md '- start'; put code old; save news");
+    scene.sh("ann", &format!("git switch -qc other main; {}", add("apples")));
+    scene.sh("repo", &add("pears"));
+    scene.sh("ann", "agentcoord land --no-wait");
+    scene.finish();
+
+    let report = scene.hear();
+    assert!(report.contains("code") && !report.contains("NEWS.md"), "{report}");
+}
