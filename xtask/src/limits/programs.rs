@@ -182,10 +182,12 @@ fn value_of(text: &str, name: &str) -> Option<String> {
         .1
         .split_once(';')?
         .0;
-    let seconds = value
-        .strip_prefix("Duration::from_secs(")
-        .and_then(|rest| rest.strip_suffix(')'));
-    Some(seconds.map_or_else(|| value.to_owned(), |seconds| format!("{seconds} * 1_000")))
+
+    let argument_of = |constructor: &str| value.strip_prefix(constructor)?.strip_suffix(')');
+    Some(match argument_of("Duration::from_secs(") {
+        Some(seconds) => format!("{seconds} * 1_000"),
+        None => argument_of("Duration::from_millis(").unwrap_or(value).to_owned(),
+    })
 }
 
 #[cfg(test)]

@@ -75,8 +75,19 @@ impl CliError {
     /// Creates an error for a command line that couldn't be parsed.
     pub(crate) fn usage(error: &clap::Error) -> Self {
         let text = error.to_string();
-        let first = text.lines().next().unwrap_or_default();
-        Self::new(Exit::Invalid, "USAGE", first.strip_prefix("error: ").unwrap_or(first))
+
+        // The first paragraph is the error, which may list the missing arguments on lines of their own.
+        let lines: Vec<&str> = text
+            .lines()
+            .map(str::trim)
+            .take_while(|line| !line.is_empty())
+            .collect();
+        let message = lines.join(" ");
+        Self::new(
+            Exit::Invalid,
+            "USAGE",
+            message.strip_prefix("error: ").unwrap_or(&message),
+        )
     }
 
     /// Sets the machine-readable details.

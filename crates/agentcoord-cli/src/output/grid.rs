@@ -138,6 +138,13 @@ impl Grid {
         &self.rows
     }
 
+    /// Returns a row's cell in the column with this name, or an empty string if there's no such column.
+    #[cfg(feature = "serve")]
+    pub(crate) fn cell<'a>(&self, row: &'a Row, column: &str) -> &'a str {
+        let index = self.header.iter().position(|name| *name == column);
+        index.map_or("", |index| &row.cells[index])
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }

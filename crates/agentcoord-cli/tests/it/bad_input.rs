@@ -136,7 +136,7 @@ fn a_machine_without_git_or_a_home_directory_gets_advice() {
         .directory(repository.root().parent().unwrap());
     let said = homeless.run(&["status"]);
     assert_eq!(
-        (said.exit, said.stderr.contains("so set AGENTCOORD_STATE_DIR")),
+        (said.exit, said.stderr.contains("a directory in AGENTCOORD_STATE_DIR")),
         (2, true),
         "{}",
         said.stderr

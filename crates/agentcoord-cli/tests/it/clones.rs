@@ -286,7 +286,7 @@ fn name_in_the_url_is_the_only_one() {
         .variable("AGENTCOORD_NAMESPACE", "other")
         .run(&["locks"]);
     assert!(
-        said.exit == 2 && said.stderr.contains("`shop`, which the Redis URL names"),
+        said.exit == 2 && said.stderr.contains("`shop`, the namespace in the Redis URL"),
         "{}",
         said.stderr
     );

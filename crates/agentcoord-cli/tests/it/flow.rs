@@ -176,7 +176,7 @@ fn until_empty_never_gives_up_on_a_task_that_can_be_claimed() {
 
     for number in 0..10 {
         let agent = terminal.agent(&format!("agent-{number}"));
-        agent.data(&["tasks", "claim", "--until-empty", "--wait", "1h"]);
-        agent.data(&["tasks", "complete"]);
+        let claimed = agent.data(&["tasks", "claim", "--until-empty", "--wait", "1h"]);
+        agent.data(&["tasks", "complete", claimed["task"]["id"].as_str().unwrap()]);
     }
 }

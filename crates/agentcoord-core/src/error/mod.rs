@@ -1,55 +1,21 @@
 //! Errors. Outcomes that a caller should expect (a contended lock, nothing to claim, a stale token in `verify`) are
 //! returned as values instead.
 
-use std::fmt;
+mod noun;
+mod wording;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::noun::Noun;
 use self::wording::{describe_invalid, describe_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
 use crate::words::words;
-
-mod wording;
 
 /// The result type of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Any source error, boxed.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
-
-/// The kinds of record that an error can refer to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Noun {
-    /// A file lock.
-    Lock,
-    /// An agent.
-    Agent,
-    /// An agent's session.
-    Session,
-    /// A task.
-    Task,
-    /// A board thread.
-    Thread,
-    /// An approval.
-    Approval,
-    /// An audit entry.
-    Audit,
-}
-
-impl fmt::Display for Noun {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Lock => "lock",
-            Self::Agent => "agent",
-            Self::Session => "session",
-            Self::Task => "task",
-            Self::Thread => "thread",
-            Self::Approval => "approval",
-            Self::Audit => "audit entry",
-        })
-    }
-}
 
 /// What an error implies about the operation, which determines whether and how to retry it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -376,7 +342,7 @@ words! {
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     Policy::word {
-        /// Only people can vote on approvals or evict agents.
+        /// Only people can do this. It applies to voting, evicting and snoozing agents, assigning tasks, and pruning.
         HumansOnly = "humans_only",
         /// A person can't vote on their own request.
         OwnRequest = "own_request",

@@ -1,6 +1,6 @@
 //! Turns an error's fields into a sentence. Callers also read the fields as data, so special cases are worded here.
 
-use super::Noun;
+use super::noun::Noun;
 
 /// What an `Invalid` error shows in place of a value that wasn't given. Real values are quoted, so they can't match it.
 pub(super) const NOT_GIVEN: &str = "none";

@@ -11,7 +11,8 @@ const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
 /// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
-const BOOKKEEPING: &str = "Every change also logs an event, and saves its reply so that a retry is safe.";
+const BOOKKEEPING: &str =
+    "For every write, AgentCoord also logs an event and stores the response, so that retries are safe.";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;

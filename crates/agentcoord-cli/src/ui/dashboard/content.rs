@@ -117,7 +117,7 @@ impl ContentLoader<'_> {
 
         let body = render_with_search(list.as_ref(), params, |grid, rows| match pane {
             Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
-            Pane::Locks => locks::render_locks(&rows),
+            Pane::Locks => locks::render_locks(grid, &rows),
             Pane::Tasks => lists::render_tasks(list.as_ref(), grid, rows),
             Pane::Inbox | Pane::Board => table::render_table(grid, &rows),
         });

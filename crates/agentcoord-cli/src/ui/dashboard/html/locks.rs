@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use super::prose::render_prose;
 use super::style::render_agent;
 use crate::output::grid::Row;
-use crate::output::text;
+use crate::output::{Grid, text};
 use crate::ui::dashboard::view::details_url;
 
 /// A group's files beyond this many are folded away.
@@ -25,14 +25,14 @@ struct LockRow<'a> {
 }
 
 impl<'a> LockRow<'a> {
-    fn new(row: &'a Row) -> Self {
+    fn new(grid: &Grid, row: &'a Row) -> Self {
         Self {
-            path: &row.cells[0],
-            holder: &row.cells[1],
-            worktree: &row.cells[2],
-            expires: &row.cells[4],
-            waiters: &row.cells[5],
-            intent: &row.cells[6],
+            path: grid.cell(row, "PATH"),
+            holder: grid.cell(row, "HOLDER"),
+            worktree: grid.cell(row, "WORKTREE"),
+            expires: grid.cell(row, "ENDS"),
+            waiters: grid.cell(row, "WAITING"),
+            intent: grid.cell(row, "INTENT"),
         }
     }
 
@@ -42,9 +42,9 @@ impl<'a> LockRow<'a> {
 }
 
 /// Renders one entry for each holder and intent, starting with those that other agents are waiting for.
-pub(in crate::ui::dashboard) fn render_locks(rows: &[&Row]) -> Markup {
+pub(in crate::ui::dashboard) fn render_locks(grid: &Grid, rows: &[&Row]) -> Markup {
     let mut groups: Vec<Vec<LockRow<'_>>> = Vec::new();
-    for lock in rows.iter().map(|row| LockRow::new(row)) {
+    for lock in rows.iter().map(|row| LockRow::new(grid, row)) {
         match groups.iter_mut().find(|group| group[0].belongs_with(&lock)) {
             Some(group) => group.push(lock),
             None => groups.push(vec![lock]),
@@ -115,7 +115,7 @@ fn common_directory<'a>(locks: &[LockRow<'a>]) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::{Grid, Tone};
+    use crate::output::Tone;
 
     #[test]
     fn files_with_one_reason_are_one_entry_and_awaited_ones_come_first() {
@@ -132,7 +132,7 @@ mod tests {
             );
         }
 
-        let html = render_locks(&grid.rows().iter().collect::<Vec<_>>()).0;
+        let html = render_locks(&grid, &grid.rows().iter().collect::<Vec<_>>()).0;
         assert_eq!(html.matches("<li>").count(), 3, "{html}");
         assert!(
             html.contains(">src/a/</span>") && html.contains(">y.rs</a>") && html.contains("2 files"),
