@@ -32,7 +32,7 @@ class Message:
     def posted_at(self) -> datetime: ...
     @property
     def number(self) -> int:
-        """Its sequence number among all messages."""
+        """The message's sequence number, counted across all threads."""
 
 class Lock:
     @property

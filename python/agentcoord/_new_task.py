@@ -27,7 +27,7 @@ class NewTask:
     depends_on: str | Iterable[str] = ()
     """The IDs of up to 256 tasks that have to complete first."""
     key: str | None = None
-    """An idempotency key. For the next day, creating a task with the same key returns the existing task's ID."""
+    """An idempotency key. If you reuse it within 24 hours, you get the existing task's ID instead of a new task."""
     touches: str | Iterable[str] = ()
     """The paths that the work will change. Agents prefer to claim tasks whose paths nobody else is using."""
     requires: str | Iterable[str] = ()

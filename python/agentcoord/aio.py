@@ -89,9 +89,9 @@ class CoordinationClient:
     ) -> CoordinationClient:
         """Opens a session.
 
-        Without Redis, the agents on this machine share a SQLite database. `redis_url`, `backend`, `namespace` and
-        `state_dir` default to the environment variables that the `agentcoord` command reads, such as
-        `AGENTCOORD_REDIS_URL`.
+        Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
+        `namespace` or `state_dir`, its value comes from the same environment variable that the `agentcoord` command
+        reads, such as `AGENTCOORD_REDIS_URL`.
 
         With `use_settings=True`, the session follows the same settings as the command and the hooks. They come from
         your own settings file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
@@ -149,8 +149,9 @@ class CoordinationClient:
         """Locks one or more files. Either all of them are locked, or none are.
 
         A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
-        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is how long until the
-        lock expires. `shared` locks don't conflict with each other.
+        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is the number of
+        seconds until the lock expires. Pass `shared=True` for a shared lock, which doesn't conflict with other shared
+        locks.
 
         Raises `LockHeld` if there's a conflicting lock, even one that this session holds. Raises `Deadlock` if waiting
         would block forever.
@@ -162,7 +163,7 @@ class CoordinationClient:
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
         """Returns a decorator that keeps the files locked while a function runs. It's meant for an agent's tools.
 
-        `{name}` in a path is replaced with the function's `name` argument.
+        A path can refer to the function's arguments. For example, `{name}` is replaced with the argument called `name`.
         """
 
         def decorate(tool: Tool[P, T]) -> Tool[P, T]:
@@ -183,7 +184,7 @@ class CoordinationClient:
         return await run(_native.list_locks(self._session))
 
     def semaphore(self, name: str, permits: int) -> Semaphore:
-        """Returns the semaphore called `name`, which up to `permits` callers (1 to 64) can hold at once.
+        """Returns the semaphore with this name. `permits` is how many callers can hold it at once (1 to 64).
 
         You don't have to create or delete a semaphore. If callers pass different values for `permits`, the largest
         value applies.
@@ -210,9 +211,10 @@ class CoordinationClient:
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
-        `payload` can be any JSON-serializable value. The task waits until the tasks in `depends_on` have completed.
-        Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths that the work will
-        change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other options.
+        `payload` can be any JSON-serializable value. `depends_on` lists the tasks that must complete before this one
+        can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
+        that the work will change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other
+        options.
         """
         task = NewTask(
             title,
@@ -268,7 +270,7 @@ class CoordinationClient:
         await run(self._session.redrive_task(task_id))
 
     async def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
-        """Waits up to `timeout` seconds for a task to finish, and returns its outcome."""
+        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait, in seconds."""
         [outcome] = await self.wait_tasks([task_id], timeout=timeout)
         return outcome
 
@@ -294,15 +296,16 @@ class CoordinationClient:
         grace: float = math.inf,
         lease: float | None = None,
     ) -> Worked:
-        """Runs `handler` for each task that has any of the tags, up to `concurrency` (1 to 1,000) at a time.
+        """Claims tasks that have any of the given tags, and calls your handler for each one.
 
-        The handler's return value is the task's result. If the handler raises `Fatal`, the task fails without a retry.
-        If it raises `Snooze`, the task is postponed. Any other exception counts as a failed attempt.
+        `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
+        result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
+        postponed. Any other exception counts as a failed attempt.
 
-        The worker stops claiming tasks when the `until` event is set, or after `limit` claims. With `until_empty=True`,
-        it also stops when there's nothing left to claim or retry. Once `until` is set, running handlers have `grace`
-        seconds to finish before their tasks are released. If this call is interrupted, the tasks are released
-        immediately.
+        `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when there's nothing
+        left to claim or retry. To stop the worker yourself, pass an event object as the `until` argument. When you set
+        that event, the worker stops claiming tasks. `grace` is how many seconds the running handlers then have to
+        finish before their tasks are released. If this call is interrupted, the tasks are released immediately.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
@@ -322,8 +325,8 @@ class CoordinationClient:
     ) -> Task | None:
         """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
-        Returns `None` if no task becomes available within `wait` seconds. The claim lasts for `lease` seconds. By
-        default, it lasts as long as the session.
+        `wait` is how many seconds to wait for a task. Returns `None` if no task becomes available in that time. `lease`
+        is how many seconds the claim lasts. By default, it lasts as long as the session.
         """
         task = await run(self._session.claim_task(words(tags), wait=wait, lease=lease))
         return None if task is None else Task(self._session, task)
@@ -376,9 +379,9 @@ class CoordinationClient:
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
-        Approvers are shown `payload` and `diff`, and their votes apply to exactly those values. `quorum` is how many
-        people must approve, and `expires_in` is how many seconds they have (an hour by default). If you repeat a
-        request with the same `key`, even after a restart, you get the existing approval.
+        Approvers are shown `payload` and `diff`, and their votes apply to exactly those values. `quorum` is the number
+        of people who must approve. `expires_in` is how many seconds they have to decide (an hour by default). If you
+        repeat a request with the same `key`, even after a restart, you get the existing approval.
         """
         call = self._session.request_approval(
             action_type,
@@ -397,7 +400,7 @@ class CoordinationClient:
 
     @pending
     async def events(self, since: int | None = None) -> EventStream:
-        """Returns a stream of the workspace's new events. To resume after an event, pass its number as `since`."""
+        """Returns a stream of the workspace's new events. To resume after an event, set `since` to its number."""
         return EventStream(await run(_native.follow_events(self._session, since)))
 
 
@@ -422,7 +425,7 @@ class Lock(WarnsIfUnused):
         await run(self._lock.release())
 
     async def renew(self, ttl: float) -> None:
-        """Sets the lock to expire `ttl` seconds from now."""
+        """Renews the lock. `ttl` is the number of seconds from now until it expires."""
         self._mark_used()
         await run(self._lock.renew(ttl))
 
@@ -496,7 +499,7 @@ class Task:
         await run(self._task.end(Ending.fail(reason, retry)))
 
     async def snooze(self, delay: float, reason: str = "snoozed") -> None:
-        """Puts the task back in the queue after `delay` seconds, without using up an attempt."""
+        """Postpones the task without using up an attempt. `delay` is how many seconds to postpone it for."""
         await run(self._task.end(Ending.snooze(delay, reason)))
 
     async def release(self) -> None:
@@ -508,7 +511,7 @@ class Task:
         await run(self._task.progress(note, percent))
 
     async def extend(self, lease: float) -> None:
-        """Sets the claim to expire `lease` seconds from now."""
+        """Extends the claim. `lease` is the number of seconds from now until it expires."""
         await run(self._task.extend(lease))
 
     @pending
@@ -551,8 +554,8 @@ class Approval:
     async def wait(self, timeout: float = math.inf) -> None:
         """Waits for a decision, and returns normally if the action is approved.
 
-        Raises `Denied` if the action isn't approved, or if there's no decision within `timeout` seconds. An approval
-        can only be used once, so a second call also raises `Denied`.
+        `timeout` is the maximum wait, in seconds. Raises `Denied` if the action isn't approved, or if the wait times
+        out. An approval can only be used once, so a second call also raises `Denied`.
         """
         status, by, note = await run(self._approval.decision(timeout))
         if status != "approved":

@@ -50,7 +50,7 @@ class Denied(AgentCoordError):
     """The action wasn't approved."""
 
     status: str
-    """`rejected`, `expired`, `cancelled`, `pending` (the wait timed out) or `used` (an earlier call used it up)."""
+    """`rejected`, `expired`, `cancelled`, `pending` (the wait timed out) or `used` (by an earlier call to `wait`)."""
     by: str | None
     """The person who cast the deciding vote."""
     note: str | None
@@ -110,7 +110,7 @@ class Fatal(Exception):
 
 
 class Snooze(Exception):
-    """Raise this in a handler to try its task again in `delay` seconds, without using up an attempt."""
+    """Raise this in a handler to postpone its task without using up an attempt. `delay` is in seconds."""
 
     delay: float
     reason: str

@@ -20,7 +20,7 @@ ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelle
 class TaskOutcome:
     """What happened to a task that you waited for.
 
-    A failed task doesn't raise an exception until you call `result`, so you can still read the other tasks' outcomes.
+    A failed task doesn't raise an exception until you call `result()`, so you can still read the other tasks' outcomes.
     """
 
     id: str
@@ -35,7 +35,7 @@ class TaskOutcome:
 
     @property
     def is_completed(self) -> bool:
-        """Whether `result` will return a value."""
+        """Whether the task completed, in which case `result()` returns its result."""
         return self.status == "completed"
 
     @property
@@ -153,7 +153,7 @@ class AgentInfo:
     working_on: str | None
     waiting_for: str | None
     busy_for: float | None
-    """If the agent announced a long job with `busy_for`, the number of seconds that remain."""
+    """How many seconds are left of a long job that the agent announced by calling `busy_for()`."""
     capabilities: list[str]
     host: str
     locks: list[str]
@@ -256,7 +256,7 @@ class AuditReport:
 
 @dataclass(frozen=True)
 class Change:
-    """A record that an event wrote or deleted."""
+    """Identifies one record, such as a task or a lock, that was created, updated or deleted as part of an `Event`."""
 
     table: str
     """The kind of record, such as `task`, `lock`, `thread` or `approval`."""
@@ -270,7 +270,7 @@ class Event:
     """One change to the workspace."""
 
     number: int
-    """The event's position in the log. To resume after this event, pass the number to `events` as `since`."""
+    """The event's position in the log. To resume after this event, call `events(since=number)`."""
     at: datetime
     verb: str
     """The operation that caused the event, such as `task/create`."""
@@ -288,7 +288,8 @@ class EventGap:
 
     reason: Literal["pruned", "lost", "ahead"]
     """Why the events are missing. `pruned` means that they were deleted because of their age. `lost` means that the
-    backend lost them after you saw them. `ahead` means that `since` is beyond the end of the log.
+    backend lost them after you saw them. `ahead` means that the event number you passed to `events` is beyond the end
+    of the log.
     """
     first: int
     last: int

@@ -7,21 +7,23 @@
 
 /// How long a process's session survives without a heartbeat.
 pub const SESSION_TTL: u64 = 30_000; // ms
-/// How long a shell agent's session survives without a call.
+/// How long the session of an agent that works from a shell survives between `agentcoord` commands.
 pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 /// How long an agent can hold a lock or task without progress before it counts as stuck (`stuck_after` setting).
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 
 // Waiting
 
-/// How long a waiter has to confirm an offered lock or task before it goes to the next waiter.
+/// How long a waiting agent has to accept a lock or task that's offered to it. After that, the next agent in line gets
+/// the offer.
 pub const OFFER: u64 = 2_000; // ms
-/// Grace period at the start of an epoch, during which offers don't expire so that clients can reconnect.
+/// Time allowed for clients to reconnect when a new epoch starts, such as after a failover. Offers don't expire during
+/// this time.
 pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
-/// Default lease for a task claimed from a shell, if neither the claim nor the task sets one.
+/// How long a claim made from a shell lasts, if `--ttl` wasn't given for the claim or the task.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
 /// Default number of attempts per task.
 pub const MAX_ATTEMPTS: u32 = 3;
@@ -45,8 +47,7 @@ pub const TOUCHES: usize = 16;
 pub const CLAIM_TAGS: usize = 32;
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
-/// Maximum tasks finished, and tasks claimed, per `task/turn` request. Larger batches would save little and hold up
-/// other steps.
+/// Maximum tasks that a worker can finish in one `task/turn` request. The same limit applies to the tasks it claims.
 pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
@@ -64,11 +65,11 @@ pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 
 // Requests and events
 
-/// How long repeating an idempotency key returns the original record.
+/// How long an idempotency key is remembered. Reusing the key within this time returns the original record.
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
-/// Minimum time that a client's replies are kept after its last write.
+/// Minimum time that responses are kept after a client's last write, in case the client resends a request.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
-/// Number of recent requests per client whose replies are kept.
+/// Number of recent responses that are kept for each client.
 pub const REPLAY_WINDOW: u64 = 256;
 /// Minimum number of events kept.
 pub const EVENT_WINDOW: u64 = 100_000;
@@ -81,9 +82,9 @@ pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
 pub const RETAINED: u64 = 100_000;
 /// How long an agent's latest outcome, such as a refused edit, is remembered in order to spot repeats.
 pub const OUTCOME_TTL: u64 = 3_600_000; // ms
-/// Identical refusals in a row that are added to the event log. Further repeats are dropped.
+/// Maximum times in a row that the same refusal is added to the event log. Further repeats are dropped.
 pub const OUTCOME_REPEATS: u32 = 20;
-/// Longest description of an outcome.
+/// Maximum size of the description of an outcome, such as a refused edit.
 pub const OUTCOME_BYTES: usize = 32_768; // bytes
 
 // Redis
@@ -95,29 +96,31 @@ pub const RETURN_AFTER: u64 = 10_000; // ms
 
 // Work per step
 
-/// Overdue items that a mutation processes before doing its own work.
+/// Maximum overdue items, such as expired locks, that a write cleans up before doing its own work.
 pub const REAP_PER_STEP: usize = 8;
-/// Records changed, and waiters checked, before a step defers the rest to later steps.
+/// Maximum records changed, and maximum waiters checked, in one step (one atomic write). Any remaining work is left for
+/// later steps.
 pub const WORK_PER_STEP: usize = 64;
-/// Capability combinations searched per claim, or per step across all the tasks that it makes ready.
+/// Maximum combinations of capabilities searched per claim. When a step makes several tasks ready, they share this
+/// limit.
 pub const SEEKS_PER_STEP: usize = 1_024;
-/// Tasks and dependents checked before a prune defers the rest to its next step.
+/// Maximum tasks and dependent tasks checked in one step while old records are being pruned.
 pub const PRUNE_READS: usize = 512;
 /// Ready tasks that a claim examines while searching for one whose paths are free.
 pub const TASKS_COMPARED: usize = 16;
-/// Claimed tasks examined during that search.
+/// Claimed tasks examined while searching for a task whose paths are free.
 pub const CLAIMS_COMPARED: usize = 64;
-/// Locks examined per ready task during that search.
+/// Locks examined for each ready task, to find out whether its paths are free.
 pub const LOCKS_COMPARED: usize = 256;
 
 // Internal
 
-/// Number of audit entries whose seals share one record.
+/// Number of audit entries whose seals (the hashes that reveal tampering) are stored together in one record.
 pub const SEAL_RUN: u64 = 256;
 
 // Locks
 
-/// Maximum nesting depth of owners (a session, its claims, the sessions of its commands, and so on).
+/// Maximum nesting depth of lock owners. For example, a claim is nested in the session that made it.
 pub const OWNER_DEPTH: usize = 16;
 /// Holders and waiters examined by deadlock detection.
 pub const LOCK_EDGES: usize = 4_096;

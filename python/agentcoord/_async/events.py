@@ -20,7 +20,7 @@ class EventStream:
         self._events: _native.Events | None = events
 
     async def next(self, timeout: float = math.inf) -> Event | EventGap | None:
-        """Returns the next item, or `None` if the stream is closed or nothing arrives within `timeout` seconds."""
+        """Returns the next item, or `None` if the stream is closed or the timeout (in seconds) expires first."""
         while (events := self._events) is not None:
             is_ready = await run(events.wait(timeout))
             if not is_ready:

@@ -53,7 +53,7 @@ class Semaphore:
     """Limits how many callers in the workspace can use something at once.
 
     `async with semaphore:` waits in line for a permit, and holds the permit until the block exits.
-    All threads and event loops in a process can share one `Semaphore`.
+    You can use the same `Semaphore` object from multiple threads and event loops.
     """
 
     name: str
@@ -68,7 +68,7 @@ class Semaphore:
 
     @pending
     async def acquire(self, *, wait: float = math.inf, intent: str | None = None) -> Permit:
-        """Waits in line for a permit. Raises `LockHeld` if none is free within `wait` seconds."""
+        """Waits in line for a permit. `wait` is the time limit in seconds. Raises `LockHeld` if time runs out."""
         try:
             permit = await run(self._session.acquire_permit(self.name, self.permits, wait=wait, intent=intent))
         except LockHeld as held:

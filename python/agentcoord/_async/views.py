@@ -42,8 +42,9 @@ class AgentRegistry:
     async def hung(self, threshold: float = 300) -> builtins.list[HungAgent]:
         """Lists the agents that seem to have stopped working.
 
-        An agent is listed if it hasn't sent a heartbeat for `threshold` seconds. It's also listed if it holds locks or
-        tasks, and hasn't made progress for that long.
+        An agent is listed if it has stopped sending heartbeats, or if it holds locks or tasks but has stopped making
+        progress. `threshold` is how many seconds must pass without a heartbeat, or without progress, before the agent
+        is listed.
         """
         return await run(self._agents.hung(threshold))
 
@@ -65,7 +66,8 @@ class TaskQueue:
     ) -> builtins.list[TaskInfo]:
         """Lists the tasks that match all the filters. They're grouped by status, in the order they'd be claimed.
 
-        If you pass several statuses or tags, a task only has to match one of each. `text` searches the tasks' titles.
+        If you pass several statuses or tags, a task only has to match one of each. `text` is a string to search for in
+        the tasks' titles.
         """
         return await run(self._tasks.list(words(status), words(tags), claimed_by, text, limit))
 
@@ -89,12 +91,12 @@ class Board:
     ) -> builtins.list[ThreadInfo]:
         """Lists threads, sorted by priority and then newest first.
 
-        Resolved threads are only included if you ask for them with `status`.
+        Resolved threads are only included if you ask for them in the `status` argument.
         """
         return await run(self._board.list(words(status), tag, limit))
 
     async def search(self, text: str, *, limit: int | None = None) -> builtins.list[ThreadInfo]:
-        """Lists the threads that have `text` in their title, tags or messages, including resolved ones."""
+        """Lists the threads whose title, tags or messages contain the given text. Resolved threads are included."""
         return await run(self._board.search(text, limit))
 
     async def get(self, thread: str) -> ThreadInfo:
@@ -131,7 +133,7 @@ class AuditLog:
         self._audit = _native.Audit(session)
 
     async def read(self, *, after: int = 0, limit: int | None = None) -> list[AuditEntry]:
-        """Returns the entries whose numbers are greater than `after`, oldest first."""
+        """Returns the log's entries, oldest first. To continue from an entry, set `after` to that entry's number."""
         return await run(self._audit.read(after, limit))
 
     async def verify(self) -> AuditReport:

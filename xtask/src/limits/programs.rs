@@ -30,9 +30,10 @@ const LIMITS: &str = "
 -hooks/src/state/cleanup.rs CONVERSATION_RETENTION; // ms
 /// How long a change that hasn't landed is included in trial merges.
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
-/// Maximum commits whose agent `log` remembers.
+/// Number of recent commits for which `agentcoord log` remembers which agent made them.
 -hooks/src/state/commit_credits.rs MAX_CREDITS;
-/// Maximum files that a shell command locks individually in one directory. Beyond that, it locks the directory.
+/// Maximum files in one directory that are locked individually for a shell command. If the command changes more, the
+/// whole directory is locked.
 -shell/src/summary.rs MAX_FILES_PER_DIR;
 /// Maximum files checked per shell command.
 -shell/src/summary.rs MAX_FILES;
@@ -50,7 +51,7 @@ const LIMITS: &str = "
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Reports and the timeline
-/// Minimum number of events read from before a range, to find what was in progress when it began.
+/// Minimum number of earlier events that are read to find out what was in progress at the start of a report's period.
 -history/src/history.rs LEAD_IN;
 /// How long a coding agent can go without an edit or a command before its turn counts as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
@@ -70,19 +71,19 @@ const LIMITS: &str = "
 -build-queue/src/capacity.rs MEMORY_BYTES_PER_BUILD; // bytes
 /// Maximum time a hook waits for a build slot.
 -build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
-/// How soon a command must start in order to keep its slot.
+/// How soon a command must start after getting a build slot, or it loses the slot.
 -build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
 /// How long an agent's command can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
-/// How long it can be idle if it's waiting for a build daemon.
+/// How long a command that's waiting for a build daemon can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
-/// Maximum branches landed by one check.
+/// Maximum branches that the merge queue checks and lands together.
 -land/src/queue/estimate.rs MAX_BATCH;
-/// How many recent checks the estimate of the wait is based on.
+/// Number of recent checks that are used to estimate the wait in the merge queue.
 -land/src/queue/estimate.rs MAX_SAMPLES;
-/// Maximum landings for which a checkout keeps a notice to reinstall dependencies.
+/// Maximum reminders to reinstall dependencies that are kept per checkout (one per landing).
 -land/src/reinstall/pending.rs MAX_CHANGES;
-/// How long that notice keeps being shown to other agents in a checkout, after its first reader.
+/// How long a reminder to reinstall is still shown to other agents in a checkout after one agent has seen it.
 -land/src/reinstall/pending.rs AGENT_NOTICE_PERIOD_MS; // ms
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
@@ -92,9 +93,9 @@ const LIMITS: &str = "
 -land/src/batch/head.rs MAX_ROUNDS;
 /// How long `land` waits in a coding agent's shell before continuing in the background.
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
-/// How long the merge queue keeps a task claimed after the worker of a `land --no-wait` was killed.
+/// How long a task stays claimed if the background process that `land --no-wait` started is killed.
 -land/src/background/custody.rs HOLDER_TTL; // ms
-/// Maximum failed background landings that are remembered, to keep other branches from landing their commits.
+/// Maximum failed background landings that are remembered, so that their commits don't land as part of another branch.
 -land/src/background/stacking.rs MAX_ABANDONED;
 
 // Commands
@@ -118,7 +119,7 @@ const LIMITS: &str = "
 /src/attention/tasks.rs MAX_FAILED_TASKS;
 /// Interval between background prunes.
 /src/leader/history.rs PRUNE_INTERVAL; // ms
-/// How often hooks and servers check for unsealed audit entries when there's no leader.
+/// How often hooks and servers check for unsealed audit entries when no process is acting as the leader.
 /src/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // HTTP servers
@@ -146,7 +147,7 @@ const LIMITS: &str = "
 /src/config.rs PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY; // ms
-/// Largest jump in the backend's wall clock that's trusted when the caller's clock disagrees.
+/// Largest jump in the backend's clock that's accepted even if the caller's clock doesn't show the same jump.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
 /// Largest database that a one-off command will move back to Redis.
 /src/failover/failback/timing.rs SMALL; // bytes

@@ -22,8 +22,8 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
 #[command(
     after_help = "The hooks lock each file that an agent edits, and block edits to files that another agent has \
         locked. The MCP server provides tools for tasks, messages and approvals. If the project has a check, such as \
-        `make test`, it's set up for `agentcoord try`. Everything else in your config files is left as it is. The \
-        hooks do nothing on machines without `agentcoord`, so they're safe to commit. Guide: \
+        `make test`, `agentcoord try` is set up to run it. Everything else in your config files is left as it is. It's \
+        safe to commit the hooks, because they do nothing on machines without `agentcoord`. Guide: \
         docs/guides/coding-agents.md"
 )]
 pub(crate) struct Args {

@@ -32,8 +32,8 @@ const TOKEN: &str = "AGENTCOORD_MCP_TOKEN";
 #[command(after_help = "Coding agents start this command. It speaks the Model Context Protocol on stdin and stdout.")]
 pub(crate) struct Args {
     /// Serve over HTTP at this address, such as 127.0.0.1:7700. Each agent appends its name to the URL
-    /// (http://127.0.0.1:7700/amber) and sends a bearer token, which is taken from AGENTCOORD_MCP_TOKEN or else printed
-    /// at startup
+    /// (http://127.0.0.1:7700/amber) and sends a bearer token. Set the token in AGENTCOORD_MCP_TOKEN, or use the one
+    /// that the server prints at startup
     #[arg(long, value_name = "ADDR")]
     http: Option<String>,
 }

@@ -15,10 +15,10 @@ use crate::output::Fact;
 #[group(skip)]
 #[command(
     after_help = "Some settings in a repository's .agentcoord/config.toml only take effect once a person has approved \
-        them with this command; `agentcoord help settings` lists them. The approval covers this repository and all its \
-        worktrees, but only these exact values and files. If they change, you'll be asked again, unless you've \
-        approved that content before. Approvals are stored in your user state directory, never in the repository. In \
-        CI, set AGENTCOORD_TRUST to the digest that this command prints."
+        them with this command; `agentcoord help settings` lists them. Your approval applies to this repository and \
+        all its worktrees. It only covers the exact values and files that you approved. If any of them change, you'll \
+        be asked again, unless you've already approved the new content. Approvals are stored in your user state \
+        directory, never in the repository. In CI, set AGENTCOORD_TRUST to the digest that this command prints."
 )]
 pub(crate) struct Args;
 

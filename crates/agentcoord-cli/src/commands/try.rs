@@ -13,8 +13,9 @@ use crate::output::Fact;
 /// What to check.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Runs the command in the `check` setting in a scratch worktree that contains the last commit plus \
-        only your changes. Use `agentcoord commit --try` to commit exactly what passed."
+    after_help = "The check is the command in the `check` setting. It runs in a scratch worktree that contains the \
+        last commit plus your changes, and nobody else's. Use `agentcoord commit --try` to commit exactly what \
+        passed."
 )]
 pub(crate) struct Args {
     /// Files and directories whose changes to check [default: the files you've locked]

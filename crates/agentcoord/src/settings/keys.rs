@@ -100,7 +100,7 @@ keys! {
     AGENT = "agent", NoFile, Text("a name or ID"),
         "the agent to run commands as";
     APPROVERS = "approvers", NeedsApproval, Text("a file"),
-        "an SSH allowed signers file; only votes signed with its keys count";
+        "an SSH allowed signers file; a vote only counts if it's signed with a key in this file";
     BACKEND = "backend", NeedsApproval, Choice(&["auto", "sqlite", "redis", "fallback"]),
         "the backend to use for a new workspace";
     CHECK = "check", NeedsApproval, Text("a command"),
@@ -127,13 +127,13 @@ keys! {
     LAND_TIMEOUT = "land.timeout", AnyFile, timeout(HOUR / 2),
         "the time limit for each check, setup command, fetch or push";
     NAMESPACE = "namespace", NeedsApproval, Text("a name"),
-        "the workspace's name, which lets several clones share it";
+        "the workspace's name, which lets several clones share one workspace";
     OUTPUT = "output", AnyFile, Choice(&["table", "json", "jsonl", "id"]),
         "the output format";
     REDIS_URL = "redis_url", NeedsApproval, Text("a URL"),
         "the Redis server to connect to";
     RETAINED = "retained", NeedsApproval, Number(limits::RETAINED),
-        "how many finished tasks, threads, approvals and sessions to keep (of each)";
+        "how many finished records of each kind to keep: tasks, threads, approvals and sessions";
     RETENTION = "retention", NeedsApproval, Kind::Duration { default: limits::RETENTION, min: 0, max: limits::DURATION },
         "how long to keep finished tasks, threads, approvals and sessions";
     RETURN_AFTER = "return_after", NeedsApproval, timeout(limits::RETURN_AFTER),
@@ -143,13 +143,13 @@ keys! {
     SCRATCH_CACHE = "scratch.cache", AnyFile, Patterns,
         "additional build caches to keep in the scratch worktree between checks";
     SCRATCH_COPY = "scratch.copy", AnyFile, Patterns,
-        "ignored files to copy into the scratch worktree";
+        "git-ignored files to copy into the scratch worktree";
     SCRATCH_LFS = "scratch.lfs", AnyFile, Choice(&["pointers", "content"]),
         "whether the merge queue's check sees Git LFS files as pointers or with their content";
     SCRATCH_LINK = "scratch.link", AnyFile, Patterns,
-        "ignored files to link into the scratch worktree";
+        "git-ignored files to link into the scratch worktree";
     SCRATCH_SKIP = "scratch.skip", AnyFile, Patterns,
-        "ignored files and submodules to leave out of the scratch worktree";
+        "submodules and git-ignored files to leave out of the scratch worktree";
     SETUP = "setup", NeedsApproval, Text("a command"),
         "the command that installs dependencies before the check runs";
     SIGNING_KEY = "signing_key", UserFile, Text("a file"),

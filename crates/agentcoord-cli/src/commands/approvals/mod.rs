@@ -21,7 +21,7 @@ super::noun! {
         List(list),
         /// Ask people to approve an action
         Request(request),
-        /// Wait for a decision. An approval can only be used once, by the first call that returns it
+        /// Wait for a decision. An approval can only be used once, so a second wait for it is refused
         Wait(wait),
         /// Show the exact action that needs approval
         Show(show),

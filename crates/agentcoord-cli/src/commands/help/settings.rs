@@ -47,8 +47,8 @@ file's directory. If your version doesn't recognize a key, it's ignored, and eve
 ## In Rust and Python
 
 A session follows these settings if it opts in: call `use_settings()` on the builder in Rust, or pass \
-`use_settings=True` in Python. Explicit arguments take the place of flags. If the session would use a value that \
-still needs `agentcoord trust`, it fails to open with `Refused`.
+`use_settings=True` in Python. Arguments that you pass explicitly take precedence, as flags do on the command line. If \
+the session would use a value that still needs `agentcoord trust`, it fails to open with `Refused`.
 
 ## Other variables
 

@@ -28,7 +28,8 @@ pub(crate) struct Args {
     /// Take shared locks, which only conflict with exclusive ones
     #[arg(long)]
     shared: bool,
-    /// Let up to N commands (1 to 64) share one @name; each gets its slot number in AGENTCOORD_PERMIT
+    /// Let up to N commands (1 to 64) hold the same @name at once. Each command gets its slot number in
+    /// AGENTCOORD_PERMIT
     #[arg(long, value_name = "N", conflicts_with = "shared", value_parser = number::between::<u8>(1, 64))]
     slots: Option<u8>,
     /// Why you need the files; shown to other agents that want them

@@ -21,10 +21,10 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 /// Which files, which agent, and since when.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The log keeps the workspace's last 100,000 events. Commits come from the current branch, and those \
-        made by an agent on this machine are credited to that agent. To credit agents in other clones too, set \
-        `commit.trailer`, which names the agent in the commit message. With --agent, the log shows what that \
-        agent did and what happened to it."
+    after_help = "The log keeps the workspace's last 100,000 events. It also shows the commits on the current branch. \
+        If an agent on this machine made a commit, the log names that agent. To see the names of agents in other \
+        clones too, set `commit.trailer`, which adds the agent's name to each commit message. With --agent, the log \
+        shows what that agent did and what happened to it."
 )]
 pub(crate) struct Args {
     /// Show the edits, commits, refusals and conflicts on these files or directories [default: show all activity]

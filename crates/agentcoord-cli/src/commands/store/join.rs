@@ -16,8 +16,8 @@ use crate::output::Fact;
 /// Whether to join.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Clones find the workspace by the repository's first commit, which anyone can copy, so check the list \
-        of hosts before you join. This clone's existing tasks and messages stay behind in its old namespace."
+    after_help = "A clone finds the workspace by the repository's first commit. Anyone can copy that commit, so check \
+        the list of hosts before you join. This clone's existing tasks and messages stay behind in its old namespace."
 )]
 pub(crate) struct Args {
     /// Confirm joining; without this flag, the command only lists the hosts that use the workspace

@@ -14,8 +14,8 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Agents keep working during the move. A workspace that you've moved to SQLite stays there until you move \
-     it back. One that uses Redis without a fallback (--backend redis) can only move while no session is live. If a \
-     move is interrupted, the next command finishes or undoes it."
+     it back. If a workspace uses Redis without a fallback (--backend redis), you can only move it while no agent has \
+     a live session. If a move is interrupted, the next command finishes or undoes it."
 )]
 pub(crate) struct Args {
     /// The backend to move to: redis or sqlite

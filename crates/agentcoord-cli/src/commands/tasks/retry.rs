@@ -12,7 +12,8 @@ use crate::operations::tasks::lookup::change_task;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    after_help = "If a blocked task depends on one that has been deleted, this lets it run without that dependency."
+    after_help = "You can also retry a task that's blocked because one of its dependencies was deleted. The task then \
+        runs without that dependency."
 )]
 pub(crate) struct Args {
     /// Task ID or unique prefix

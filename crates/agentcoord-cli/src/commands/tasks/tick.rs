@@ -18,8 +18,8 @@ use crate::output::{Page, Render, Tone};
 /// Which plan to tick.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Only the checkboxes change, and nothing is ever unticked. If an item has been reworded, moved to another section or \
-removed, or can't be told apart from another one, it's left alone and its task is reported.
+Only the checkboxes change, and nothing is ever unticked. An item is skipped if it has been reworded, moved to another \
+section or removed, or if it looks the same as another item. The command reports the tasks whose items it skipped.
 
 This works for Markdown plans with checkboxes. Task lists that belong to other tools, such as Task Master and Beads, \
 aren't changed.")]

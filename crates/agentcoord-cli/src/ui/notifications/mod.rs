@@ -35,9 +35,9 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Notifications go through an ntfy server, and the ntfy app doesn't need an account. They include the \
-                  action and its description. With --details, they also include its payload and diff, and coding \
-                  agents' commands and prompts. Each button works once, and can only approve an action that the \
-                  notification shows in full."
+                  action and its description. With --details, they also include the action's payload and diff, as well \
+                  as the commands and prompts of coding agents. Each button works once. The Approve button only \
+                  appears if the notification shows the whole action."
 )]
 pub(crate) struct Args {
     /// Other repositories to send notifications for

@@ -20,16 +20,17 @@ The format is detected from the content. Anything that's left out or can't be re
 
 Markdown: each item with an empty checkbox, such as `- [ ] title`, is a task. Its first sentence is the title, and the \
 rest is the description. Items in code blocks, quotes and comments are ignored, as are items marked cancelled, \
-deferred or blocked. If there are no checkboxes, numbered headings such as `### 2. Add a reader` become the tasks, or \
-failing that, list items.
+deferred or blocked. If there are no checkboxes, numbered headings such as `### 2. Add a reader` become the tasks. If \
+there are no numbered headings either, list items are used.
 
-A task waits for the items nested in it, for any it names, as in `(depends on T2)`, and for earlier phases, waves and \
-steps. A later import can't change the dependencies of an existing task, so check them with --dry-run first.
+A task waits for the items nested under it, and for any items that it names, as in `(depends on T2)`. If the plan is \
+divided into phases, waves or steps, the task also waits for the earlier ones. A later import can't change the \
+dependencies of an existing task, so check them with --dry-run first.
 
 After changing a plan, import it again: new items become tasks, changed items update their tasks, and tasks whose \
-items are no longer open are closed. Tasks that an agent has started are left alone. A plan is recognized by its path, \
-so text from stdin counts as a new plan unless it's unchanged or its items have IDs. Finished tasks are deleted after \
-7 days, so check off their items with `agentcoord tasks tick` before then.
+items are no longer open are closed. Tasks that an agent has started are left alone. A plan is recognized by its path. \
+Text from stdin has no path, so it counts as a new plan unless the text is unchanged or its items have IDs. Finished \
+tasks are deleted after 7 days. Before then, run `agentcoord tasks tick` to check off their items in the plan.
 
 Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`), Backlog.md and similar \
 tools work the same way, including their priorities and dependencies.

@@ -28,8 +28,8 @@ use crate::process::{self, Signals};
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. Its dependency_results field has \
-the results of the tasks it depends on. CMD also gets these environment variables:
+CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. The object's dependency_results \
+field has the results of the task's dependencies. CMD also gets these environment variables:
 
 - AGENTCOORD_TASK: the same object; above 100 KiB, dependency_results is dropped, then description and payload
 - AGENTCOORD_TASK_ID: the task's ID, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"halfway\"`
@@ -50,8 +50,8 @@ to requeue such a task.
 On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
 signal is forwarded to the commands. If they're still running 5 seconds later, or a third signal arrives, they're \
 killed and their tasks return to the queue. The exit code is then 128 plus the number of the first signal. A command \
-is also killed if it loses its claim, because the claim expired, the task was cancelled or the session was lost. Each \
-CMD runs in its own process group, and any processes left in the group are killed when CMD exits.")]
+is also killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD runs in its own \
+process group, and any processes left in the group are killed when CMD exits.")]
 pub(crate) struct Args {
     /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
