@@ -69,7 +69,9 @@ async fn measure_overhead(bench: &mut Bench) {
     let row = BULLMQ
         .row("Redis CPU time per task, with one slot", Seconds)
         .goal(1.2)
-        .reason("AgentCoord's script also encodes records, computes index entries, logs an event and stores the response.");
+        .reason(
+            "AgentCoord's script also encodes records, computes index entries, logs an event and stores the response.",
+        );
     bench.row("library-cpu", row, workers::measure_redis_cpu).await;
 
     let row = BULLMQ
