@@ -56,14 +56,14 @@ T = TypeVar("T")
 class CoordinationClient:
     """An agent's session in a workspace.
 
-    All threads in a process can share one session. It ends when the `with` block exits, you call
-    `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
+    All threads in a process can share one session. The session ends when the `with` block
+    exits, you call `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
     """
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
         self.name = session.name
-        """The agent's name. If the name you asked for was taken, it has a number appended."""
+        """The agent's name. If the name you asked for was already taken, a number is appended to it."""
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
         self.board = Board(session)
@@ -89,15 +89,16 @@ class CoordinationClient:
     ) -> CoordinationClient:
         """Opens a session.
 
-        Without Redis, the agents on this machine share a SQLite database. `redis_url`, `backend`, `namespace` and
-        `state_dir` default to the environment variables that the `agentcoord` command reads, such as
-        `AGENTCOORD_REDIS_URL`.
+        Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
+        `namespace` or `state_dir`, its value comes from the same environment variable that the `agentcoord` command
+        reads, such as `AGENTCOORD_REDIS_URL`.
 
-        With `use_settings=True`, the session also follows the approved settings in `.agentcoord/config.toml` and your
-        own settings file, as the command and the hooks do. Explicit arguments take precedence.
+        With `use_settings=True`, the session follows the same settings as the command and the hooks. They come from
+        your own settings file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
+        arguments take precedence.
 
-        `approvers` is an SSH allowed signers file. With it, `Approval.wait` only counts votes that are signed by those
-        keys, except for any in `revoked_approvers`.
+        `approvers` is the path of an SSH allowed signers file. If you pass it, `Approval.wait` only counts votes that
+        are signed with a key in that file. Keys in the `revoked_approvers` file don't count.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
         default = no_variable if use_settings else variable
@@ -138,7 +139,7 @@ class CoordinationClient:
         run(self._session.working_on(what))
 
     def busy_for(self, seconds: float) -> None:
-        """Announces a long job, so that the agent isn't reported as stuck while it makes no progress."""
+        """Announces a long job. The agent won't be reported as stuck for this many seconds."""
         run(self._session.busy_for(seconds))
 
     def lock_file(
@@ -147,20 +148,21 @@ class CoordinationClient:
         """Locks one or more files. Either all of them are locked, or none are.
 
         A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
-        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is how long until the
-        lock expires. `shared` locks don't conflict with each other.
+        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is the number of
+        seconds until the lock expires. Pass `shared=True` for a shared lock, which doesn't conflict with other shared
+        locks.
 
-        Raises `LockHeld` if there's a conflicting lock, even one held by this session, and `Deadlock` if waiting would
-        block forever.
+        Raises `LockHeld` if there's a conflicting lock, even one that this session holds. Raises `Deadlock` if waiting
+        would block forever.
         """
         return _lock(self._session, None, paths, intent, wait, ttl, shared)
 
     def locks(
         self, *paths: str, intent: str | None = None, wait: float = 0
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
-        """Returns a decorator for an agent's tools, which keeps the files locked while the function runs.
+        """Returns a decorator that keeps the files locked while a function runs. It's meant for an agent's tools.
 
-        `{name}` in a path is replaced with the function's `name` argument.
+        A path can refer to the function's arguments. For example, `{name}` is replaced with the argument called `name`.
         """
 
         def decorate(tool: Tool[P, T]) -> Tool[P, T]:
@@ -177,13 +179,14 @@ class CoordinationClient:
         return decorate
 
     def list_locks(self) -> list[LockInfo]:
-        """Lists the locks that are held in the workspace, by path."""
+        """Lists the locks that are held in the workspace, sorted by path."""
         return run(_native.list_locks(self._session))
 
     def semaphore(self, name: str, permits: int) -> Semaphore:
-        """Returns the semaphore called `name`, which lets up to `permits` holders (1 to 64) work at once.
+        """Returns the semaphore with this name. `permits` is how many callers can hold it at once (1 to 64).
 
-        There's nothing to create or delete. If callers disagree about the number of permits, the largest applies.
+        You don't have to create or delete a semaphore. If callers pass different values for `permits`, the largest
+        value applies.
         """
         return Semaphore(self._session, name, permits)
 
@@ -205,11 +208,12 @@ class CoordinationClient:
         delay: float | None = None,
         not_before: datetime | None = None,
     ) -> str:
-        """Creates a task and returns its ID. Priority 5 is claimed first, and 1 last.
+        """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
-        `payload` can be any JSON-serializable value. The task waits until the tasks in `depends_on` have completed.
-        Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths that the work will
-        change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other options.
+        `payload` can be any JSON-serializable value. `depends_on` lists the tasks that must complete before this one
+        can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
+        that the work will change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other
+        options.
         """
         task = NewTask(
             title,
@@ -231,10 +235,10 @@ class CoordinationClient:
         return task_id
 
     def create_tasks(self, tasks: Iterable[NewTask | str]) -> list[str]:
-        """Creates any number of tasks, and returns their IDs in the same order. A string is taken as a title.
+        """Creates any number of tasks, and returns their IDs in the same order. A string is treated as a title.
 
-        Large batches are written in chunks of up to 100 tasks. Give the tasks keys if you need to repeat a call that
-        failed halfway.
+        Large batches are written in chunks of up to 100 tasks, so a call can fail partway through. If you give each
+        task a `key`, you can repeat the call without creating duplicates.
         """
         batch = [tasks] if isinstance(tasks, str) else tasks
         return run(self._session.create_tasks([encode(task) for task in batch]))
@@ -257,25 +261,25 @@ class CoordinationClient:
         run(call)
 
     def cancel_task(self, task_id: str, reason: str | None = None) -> None:
-        """Cancels a task, even one that's running. Raises `Refused` if it has already finished."""
+        """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         run(self._session.cancel_task(task_id, reason))
 
     def redrive_task(self, task_id: str) -> None:
-        """Retries a failed, dead or cancelled task, with a full set of attempts."""
+        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset."""
         run(self._session.redrive_task(task_id))
 
     def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
-        """Waits up to `timeout` seconds for a task to finish, and returns its outcome."""
+        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait, in seconds."""
         [outcome] = self.wait_tasks([task_id], timeout=timeout)
         return outcome
 
     def wait_tasks(
         self, task_ids: str | Iterable[str], *, timeout: float = math.inf, any: bool = False
     ) -> list[TaskOutcome]:
-        """Waits for all the tasks to finish (or just one, with `any`), and returns every outcome in order.
+        """Waits for all the tasks to finish, and returns their outcomes in the same order as `task_ids`.
 
-        A timeout doesn't raise: the remaining tasks come back as `unfinished`. The tasks keep running if the wait is
-        interrupted.
+        With `any=True`, it returns as soon as one task finishes. A timeout doesn't raise an exception. Instead, tasks
+        that haven't finished have the status `unfinished`. If the wait is interrupted, the tasks keep running.
         """
         return run(self._session.wait_tasks(words(task_ids), timeout=timeout, any=any))
 
@@ -291,14 +295,16 @@ class CoordinationClient:
         grace: float = math.inf,
         lease: float | None = None,
     ) -> Worked:
-        """Runs `handler` for each task that has any of the tags, up to `concurrency` (1 to 1,000) at a time.
+        """Claims tasks that have any of the given tags, and calls your handler for each one.
 
-        The handler's return value is the task's result. An exception fails the attempt, `Fatal` fails the task
-        without a retry, and `Snooze` postpones it.
+        `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
+        result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
+        postponed. Any other exception counts as a failed attempt.
 
-        The worker stops claiming when `until` is set, after `limit` claims, or with `until_empty` when there's nothing
-        left to claim or retry. Once `until` is set, running handlers have `grace` seconds before their tasks are
-        released. If this call is interrupted, they're released immediately.
+        `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when there's nothing
+        left to claim or retry. To stop the worker yourself, pass an event object as the `until` argument. When you set
+        that event, the worker stops claiming tasks. `grace` is how many seconds the running handlers then have to
+        finish before their tasks are released. If this call is interrupted, the tasks are released immediately.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
@@ -318,14 +324,17 @@ class CoordinationClient:
     ) -> Task | None:
         """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
-        Returns `None` if no task becomes available within `wait` seconds. The claim lasts for `lease` seconds, or by
-        default as long as the session.
+        `wait` is how many seconds to wait for a task. Returns `None` if no task becomes available in that time. `lease`
+        is how many seconds the claim lasts. By default, it lasts as long as the session.
         """
         task = run(self._session.claim_task(words(tags), wait=wait, lease=lease))
         return None if task is None else Task(self._session, task)
 
     def claim_task_by_id(self, task_id: str) -> Task:
-        """Claims a particular task. Raises `Refused` if it isn't pending or needs a capability that you lack."""
+        """Claims a particular task.
+
+        Raises `Refused` if the task isn't pending, or if it requires a capability that this session doesn't have.
+        """
         return Task(self._session, run(self._session.claim_task_by_id(task_id)))
 
     def post_thread(
@@ -339,12 +348,13 @@ class CoordinationClient:
     ) -> str:
         """Posts a thread on the board, and returns its ID.
 
-        In `to`, `@ada` is an agent, `human:eve` is a person, and any other word is a role.
+        `to` lists the recipients, such as `agent:ada`, `role:reviewer` or `human:eve`. A plain name, such as `ada` or
+        `@ada`, means the agent with that name. If there's no such agent, it means the role with that name.
         """
         return run(self._session.post_thread(title, message, priority=priority, tags=words(tags), to=words(to)))
 
     def reply(self, thread: str, message: str, *, to: str | Iterable[str] = ()) -> None:
-        """Posts a message to a thread. All its participants receive it."""
+        """Posts a message to a thread. The thread's other participants all receive the message."""
         run(self._session.reply(thread, message, to=words(to)))
 
     def inbox(self, limit: int = 32) -> list[Message]:
@@ -368,9 +378,9 @@ class CoordinationClient:
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
-        Approvers see `payload` and `diff`, and that's exactly what they approve. `quorum` people must approve within
-        `expires_in` seconds (an hour by default). Requests with the same `key` share one approval, even across
-        restarts.
+        Approvers are shown `payload` and `diff`, and their votes apply to exactly those values. `quorum` is the number
+        of people who must approve. `expires_in` is how many seconds they have to decide (an hour by default). If you
+        repeat a request with the same `key`, even after a restart, you get the existing approval.
         """
         call = self._session.request_approval(
             action_type,
@@ -388,7 +398,7 @@ class CoordinationClient:
         return run(self._session.log_decision(decision_type, context, reason))
 
     def events(self, since: int | None = None) -> EventStream:
-        """Follows the workspace's events from now on, or from after the event numbered `since`."""
+        """Returns a stream of the workspace's new events. To resume after an event, set `since` to its number."""
         return EventStream(run(_native.follow_events(self._session, since)))
 
 
@@ -402,18 +412,18 @@ class Lock(WarnsIfUnused):
         self.paths = lock.paths
         """The locked paths, relative to the workspace root."""
         self.token = lock.token
-        """The fencing token. Any later lock on the same file has a higher one."""
+        """The lock's fencing token. Any later lock on the same file has a higher token."""
 
     def release(self) -> None:
         """Releases the lock.
 
-        Raises `LeaseLost` if you no longer held it, in which case another agent may have changed the files.
+        Raises `LeaseLost` if you had already lost the lock. In that case, another agent may have changed the files.
         """
         self._mark_used()
         run(self._lock.release())
 
     def renew(self, ttl: float) -> None:
-        """Sets the lock to expire `ttl` seconds from now."""
+        """Renews the lock. `ttl` is the number of seconds from now until it expires."""
         self._mark_used()
         run(self._lock.renew(ttl))
 
@@ -425,7 +435,7 @@ class Lock(WarnsIfUnused):
     def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Acquires a nested lock, which doesn't conflict with this one."""
+        """Acquires a nested lock. The new lock can cover files that this lock already covers, without a conflict."""
         self._mark_used()
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
@@ -449,8 +459,8 @@ FileLock = Lock
 class Task:
     """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
-    If you don't, its `with` block completes the task on a normal exit, fails it on an exception, and releases it
-    on an interruption.
+    You can also use the task in `with`, which finishes it for you if you haven't. The task is completed if the
+    block exits normally, fails if the block raises an exception, and is released if the block is interrupted.
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
@@ -466,7 +476,7 @@ class Task:
         self.attempt = task.attempt
         """The number of this attempt, starting at 1."""
         self.token = task.token
-        """The fencing token. Any later claim on the same task has a higher one."""
+        """The claim's fencing token. Any later claim on the same task has a higher token."""
 
     @property
     def is_lost(self) -> bool:
@@ -482,15 +492,15 @@ class Task:
         run(self._task.end(Ending.complete(as_json(result))))
 
     def fail(self, reason: str, *, retry: bool = True) -> None:
-        """Fails this attempt. With `retry`, the task is retried if it has attempts left."""
+        """Marks this attempt as failed. The task is retried if it has attempts left, unless you pass `retry=False`."""
         run(self._task.end(Ending.fail(reason, retry)))
 
     def snooze(self, delay: float, reason: str = "snoozed") -> None:
-        """Returns the task to the queue in `delay` seconds, without using up an attempt."""
+        """Postpones the task without using up an attempt. `delay` is how many seconds to postpone it for."""
         run(self._task.end(Ending.snooze(delay, reason)))
 
     def release(self) -> None:
-        """Returns the task to its place in the queue."""
+        """Gives up the claim, and puts the task back in its original place in the queue."""
         run(self._task.end(Ending.release()))
 
     def progress(self, note: str, percent: int | None = None) -> None:
@@ -498,7 +508,7 @@ class Task:
         run(self._task.progress(note, percent))
 
     def extend(self, lease: float) -> None:
-        """Sets the claim to expire `lease` seconds from now."""
+        """Extends the claim. `lease` is the number of seconds from now until it expires."""
         run(self._task.extend(lease))
 
     def lock_file(
@@ -531,16 +541,17 @@ class Task:
 
 
 class Approval:
-    """A requested approval. People vote on it with `agentcoord approve ID` or `agentcoord reject ID`."""
+    """A request for approval. People vote on it with `agentcoord approve ID` or `agentcoord reject ID`."""
 
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
         self.id = approval.id
 
     def wait(self, timeout: float = math.inf) -> None:
-        """Waits until the action is approved. Raises `Denied` if it isn't, or if `timeout` seconds pass first.
+        """Waits for a decision, and returns normally if the action is approved.
 
-        An approval can only be used once, so a second call raises `Denied`.
+        `timeout` is the maximum wait, in seconds. Raises `Denied` if the action isn't approved, or if the wait times
+        out. An approval can only be used once, so a second call also raises `Denied`.
         """
         status, by, note = run(self._approval.decision(timeout))
         if status != "approved":

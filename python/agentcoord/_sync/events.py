@@ -12,16 +12,16 @@ from ..records import Event, EventGap
 
 
 class EventStream:
-    """The workspace's events, in order. Iterate over it with `for`.
+    """The workspace's events, in order. Iterate over the stream with `for`.
 
-    After `Unavailable` or an interrupted wait, you can keep reading: the stream picks up where it left off.
+    If a read raises `Unavailable` or is interrupted, you can keep reading. The stream picks up where it left off.
     """
 
     def __init__(self, events: _native.Events) -> None:
         self._events: _native.Events | None = events
 
     def next(self, timeout: float = math.inf) -> Event | EventGap | None:
-        """Returns the next item, or `None` if there's none within `timeout` seconds or the stream is closed."""
+        """Returns the next item, or `None` if the stream is closed or the timeout (in seconds) expires first."""
         while (events := self._events) is not None:
             is_ready = run(events.wait(timeout))
             if not is_ready:
@@ -31,7 +31,7 @@ class EventStream:
         return None
 
     def close(self) -> None:
-        """Stops following the workspace."""
+        """Closes the stream."""
         self._events = None
 
     def __iter__(self) -> EventStream:

@@ -17,7 +17,9 @@ class Permit(WarnsIfUnused):
     """A semaphore permit. It's released when the `with` block exits, or when you call `release`."""
 
     slot: int
-    """A number, starting at 1, that no other holder has. It's handy for choosing a port or a database."""
+    """The permit's number, starting at 1. No other holder has the same number, so you can use it to pick a port or a
+    database.
+    """
 
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
         super().__init__(session, f"the permit for {name}")
@@ -49,9 +51,10 @@ class Permit(WarnsIfUnused):
 
 
 class Semaphore:
-    """A limit that the whole workspace shares. `with semaphore:` waits in line for a permit and holds it.
+    """Limits how many callers in the workspace can use something at once.
 
-    One object can be shared by all threads of its process.
+    `with semaphore:` waits in line for a permit, and holds the permit until the block exits.
+    You can use the same `Semaphore` object from multiple threads.
     """
 
     name: str
@@ -65,7 +68,7 @@ class Semaphore:
         self.permits = permits
 
     def acquire(self, *, wait: float = math.inf, intent: str | None = None) -> Permit:
-        """Waits in line for a permit. Raises `LockHeld` if none is free within `wait` seconds."""
+        """Waits in line for a permit. `wait` is the time limit in seconds. Raises `LockHeld` if time runs out."""
         try:
             permit = run(self._session.acquire_permit(self.name, self.permits, wait=wait, intent=intent))
         except LockHeld as held:

@@ -33,7 +33,7 @@ class AgentRegistry:
         self._agents = _native.Agents(session)
 
     def list(self, *, include_gone: bool = False) -> builtins.list[AgentInfo]:
-        """Lists the agents by name. With `include_gone`, that includes those whose sessions have ended."""
+        """Lists the agents, sorted by name. Pass `include_gone=True` to include agents whose sessions have ended."""
         return run(self._agents.list(include_gone))
 
     def get(self, name: str) -> AgentInfo:
@@ -41,7 +41,12 @@ class AgentRegistry:
         return run(self._agents.get(name))
 
     def hung(self, threshold: float = 300) -> builtins.list[HungAgent]:
-        """Lists the agents that have sent no heartbeat, or held work without progress, for `threshold` seconds."""
+        """Lists the agents that seem to have stopped working.
+
+        An agent is listed if it has stopped sending heartbeats, or if it holds locks or tasks but has stopped making
+        progress. `threshold` is how many seconds must pass without a heartbeat, or without progress, before the agent
+        is listed.
+        """
         return run(self._agents.hung(threshold))
 
 
@@ -60,9 +65,10 @@ class TaskQueue:
         text: str | None = None,
         limit: int | None = None,
     ) -> builtins.list[TaskInfo]:
-        """Lists the tasks that match all the filters, grouped by status and in the order they'd be claimed.
+        """Lists the tasks that match all the filters. They're grouped by status, in the order they'd be claimed.
 
-        A task matches if it has any of the statuses and any of the tags. `text` is matched against the title.
+        If you pass several statuses or tags, a task only has to match one of each. `text` is a string to search for in
+        the tasks' titles.
         """
         return run(self._tasks.list(words(status), words(tags), claimed_by, text, limit))
 
@@ -84,11 +90,14 @@ class Board:
         tag: str | None = None,
         limit: int | None = None,
     ) -> builtins.list[ThreadInfo]:
-        """Lists threads by priority, newest first. Resolved threads are left out unless `status` asks for them."""
+        """Lists threads, sorted by priority and then newest first.
+
+        Resolved threads are only included if you ask for them in the `status` argument.
+        """
         return run(self._board.list(words(status), tag, limit))
 
     def search(self, text: str, *, limit: int | None = None) -> builtins.list[ThreadInfo]:
-        """Lists the threads that have `text` in their title, tags or messages, including resolved ones."""
+        """Lists the threads whose title, tags or messages contain the given text. Resolved threads are included."""
         return run(self._board.search(text, limit))
 
     def get(self, thread: str) -> ThreadInfo:
@@ -96,14 +105,14 @@ class Board:
         return run(self._board.get(thread))
 
     def messages(self, thread: str, *, after: int = 0, limit: int | None = None) -> builtins.list[ThreadMessage]:
-        """Returns a thread's messages, oldest first, skipping the first `after`."""
+        """Returns a thread's messages, oldest first. `after` is the number of messages to skip."""
         return run(self._board.messages(thread, after, limit))
 
 
 class ApprovalWorkflow:
     """The workspace's approvals, available as `coord.approvals`.
 
-    This shows what's stored without verifying signatures. Use `Approval.wait` to decide whether to act.
+    This view doesn't verify the signatures on votes. To find out whether you may go ahead, use `Approval.wait`.
     """
 
     def __init__(self, session: _native.Session) -> None:
@@ -125,9 +134,13 @@ class AuditLog:
         self._audit = _native.Audit(session)
 
     def read(self, *, after: int = 0, limit: int | None = None) -> list[AuditEntry]:
-        """Returns the entries that follow number `after`, oldest first."""
+        """Returns the log's entries, oldest first. To continue from an entry, set `after` to that entry's number."""
         return run(self._audit.read(after, limit))
 
     def verify(self) -> AuditReport:
-        """Checks that no sealed entry has been changed or removed, and seals the newer ones."""
+        """Checks the log for tampering.
+
+        Entries are *sealed* with a hash shortly after they're added. This method checks that no sealed entry has been
+        changed or removed, and seals any entries that aren't sealed yet.
+        """
         return run(self._audit.verify())
