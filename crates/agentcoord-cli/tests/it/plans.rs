@@ -352,8 +352,14 @@ fn other_formats_get_one_error_that_names_them() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let files: [(&[u8], &str); 10] = [
-        (b"title,priority\nFix the login,1\nTest it,2\n", "a CSV file"),
-        (b"title;priority\nFix the login;1\nTest it;2\n", "a CSV file"),
+        (
+            b"title,priority\nFix the login,1\nTest it,2\n",
+            "a CSV file or similar table",
+        ),
+        (
+            b"title;priority\nFix the login;1\nTest it;2\n",
+            "a CSV file or similar table",
+        ),
         (
             b"tasks:\n  - title: Fix the login\n    priority: 1\n  - title: Test it\n",
             "YAML",

@@ -156,16 +156,10 @@ fn commits_made_before_hearing_of_a_failure_are_not_taken_for_the_fix() {
 
 #[test]
 fn conflict_only_names_the_files_that_need_resolving() {
-    let scene = Scene::new("change f mine");
-    scene.sh("repo", "change f theirs");
-    scene.finish();
-    scene.hear();
-
     let add = |item: &str| format!("echo '- {item}' >> NEWS.md; put code {item}; save {item}");
-    scene.sh("repo", "put NEWS.md '- start'; put code old; save news");
-    scene.sh("ann", &format!("git switch -qc other main; {}", add("apples")));
+    let start = "(cd ../repo; put NEWS.md '- start'; put code old; save news); git merge -q --ff-only main";
+    let scene = Scene::new(&format!("{start}; {}", add("apples")));
     scene.sh("repo", &add("pears"));
-    scene.sh("ann", "agentcoord land --no-wait");
     scene.finish();
 
     let report = scene.hear();
