@@ -16,7 +16,7 @@ pub(crate) struct Global {
     /// Act as this agent: a name, an ID, or a unique ID prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Only write to tasks, the board, approvals or the audit log while you still hold this lock. LOCK is the ID
+    /// Refuse writes to tasks, the board, approvals and the audit log if you no longer hold this lock. LOCK is the ID
     /// printed by `locks acquire -o id` [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,

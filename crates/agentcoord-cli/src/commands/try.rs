@@ -18,7 +18,7 @@ use crate::output::Fact;
         passed."
 )]
 pub(crate) struct Args {
-    /// Files and directories whose changes to check [default: the files you've locked]
+    /// Only check the changes in these files and directories [default: the files you've locked]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
 }

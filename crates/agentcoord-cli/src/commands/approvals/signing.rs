@@ -126,7 +126,7 @@ impl Key {
     /// or next to the file.
     fn file(key: PathBuf) -> Result<Self, CliError> {
         if !key.is_file() {
-            return Err(CliError::invalid(format!("there is no key file {}", key.display())));
+            return Err(CliError::invalid(format!("key file not found: {}", key.display())));
         }
         // `read_named` refuses pipes and devices, where a read could block forever.
         let line = agentcoord::read_named("signing_key", &public_of(&key))

@@ -47,7 +47,7 @@ const MAX_SUBMISSIONS: usize = 5;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Run this in the branch's worktree, and run it again after fixing a conflict or a failed check. The \
-        command in the `check` setting runs on exactly the tree that the main branch will get. With nothing new to land, this waits \
+                  `check` command runs on the merged result, exactly as it will appear on main. With nothing new to land, this waits \
         for the branches that you queued with --no-wait. Exit codes: 0 landed (or queued, with --no-wait), 5 refused, \
         6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
 )]

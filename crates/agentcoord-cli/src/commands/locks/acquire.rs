@@ -24,7 +24,8 @@ use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 /// What to lock, and how long to wait for it.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Shorthand: `agentcoord lock PATH`. For a file named like a subcommand: `agentcoord lock ./run`."
+    after_help = "Shorthand: `agentcoord lock PATH`. If a file has the same name as a subcommand, prefix it with ./, \
+        as in `agentcoord lock ./run`."
 )]
 pub(crate) struct Args {
     /// Files, directories or globs to lock, or @NAME for a resource that isn't a file. Globs only cover files that
