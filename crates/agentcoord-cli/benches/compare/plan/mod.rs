@@ -18,16 +18,18 @@ use crate::place::Place;
 use crate::{Outcome, Rounds};
 
 const TASKS_PER_AGENT: usize = 4;
-/// Rounds run concurrently to save time, with up to this many agents on each side.
-const MAX_CONCURRENT_AGENTS: usize = 30;
+/// Rounds run concurrently to save time, with up to this many agents on each side. More would saturate two cores.
+const MAX_CONCURRENT_AGENTS: usize = 15;
 
 /// The wall time in seconds, the share of the agents' time spent in `land`, and that share plus waiting for a task.
 type Figures = [f64; 3];
 
 pub(crate) fn measure(place: &Place, agents: usize) -> Outcome<[Rounds; 3]> {
-    let seeds: Vec<usize> = (0..place.rounds(5)).collect();
+    let rounds_at_once = MAX_CONCURRENT_AGENTS / agents;
+    let seeds: Vec<usize> = (0..place.rounds(rounds_at_once.max(3))).collect();
+
     let mut rounds = Vec::new();
-    for seeds in seeds.chunks(MAX_CONCURRENT_AGENTS / agents) {
+    for seeds in seeds.chunks(rounds_at_once) {
         rounds.extend(map_concurrently(seeds, |seed| run_round(place, agents, *seed))?);
     }
 
