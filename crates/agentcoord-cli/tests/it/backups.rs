@@ -216,7 +216,7 @@ fn verify_names_what_a_power_cut_took_until_a_person_explains_it() {
     );
     let said = terminal.run(&["audit", "explain", "once more"]);
     assert!(
-        said.exit == 5 && said.stderr.contains("none of the entries sealed"),
+        said.exit == 5 && said.stderr.contains("nothing to explain"),
         "{}",
         said.stderr
     );

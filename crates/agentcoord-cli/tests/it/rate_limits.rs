@@ -70,7 +70,7 @@ fn unclear_limits_are_refused_before_anything_runs() {
         ("tasks work --snooze 0=5m", "from 1 to 255"),
         ("tasks work --snooze 65=5m", "both fatal and a snooze"),
         ("tasks work --snooze 75=5m --snooze 75=1m", "twice"),
-        ("locks run @gpu --slots 65", "1..=64"),
+        ("locks run @gpu --slots 65", "from 1 to 64"),
         ("locks run src/a.rs --slots 2", "exactly one @name"),
         ("locks run @gpu @disk --slots 2", "exactly one @name"),
         ("locks run @machine/build --slots 2", "whole machine"),

@@ -40,7 +40,7 @@ fn file_is_refused_as_state_directory() {
     std::fs::write(&file, "x").unwrap();
     assert!(refused(&file).contains("this path is a file"));
     assert!(refused(&file.join("below")).contains("this path is a file"));
-    assert!(refused(Path::new("")).contains("a directory"));
+    assert!(refused(Path::new("")).contains("can't be empty"));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Follows the claims that the merge queue holds. A task's record goes on naming its agent all the while.
+//! Follows the claims that the merge queue holds. A task's record keeps naming its agent all the while.
 
 use std::collections::BTreeMap;
 

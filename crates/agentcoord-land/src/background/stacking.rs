@@ -88,6 +88,11 @@ impl Foundation {
             |one: &&Unlanded| !one.is_queued && find_entry(&one.handoff.id).is_none_or(|entry| entry.is_reported);
         let oldest = unlanded.iter().rev().filter(is_abandoned).skip(MAX_ABANDONED);
         settled.extend(oldest.map(|one| one.handoff.id.clone()));
+
+        // Without its handoff, a failed entry would pass its task on to the branch's next landing.
+        for id in &settled {
+            queue.update_entry(id, |entry| entry.options.task = None)?;
+        }
         queue.update_handoffs(|handoffs| handoffs.retain(|handoff| !settled.contains(&handoff.id)))?;
 
         Ok(Self {

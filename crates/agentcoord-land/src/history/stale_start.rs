@@ -67,6 +67,8 @@ fn find_racing_move(git: &Git, branch: &str, target: &str) -> Result<Option<(Com
     let racing = moves
         .windows(2)
         .find(|pair| pair[0].commit == creation.commit && pair[0].time.abs_diff(creation.time) <= MAX_GAP_SECONDS);
+    // A landing never moves the target with `git commit`, and scripts do commit and then branch at once.
+    let racing = racing.filter(|pair| !pair[0].reason.starts_with("commit"));
     Ok(racing.map(|pair| (pair[1].commit.clone(), creation.commit.clone())))
 }
 

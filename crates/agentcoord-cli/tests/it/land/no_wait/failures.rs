@@ -165,3 +165,17 @@ fn conflict_only_names_the_files_that_need_resolving() {
     let report = scene.hear();
     assert!(report.contains("code") && !report.contains("NEWS.md"), "{report}");
 }
+
+#[test]
+fn branch_completes_its_new_task_once_the_fix_for_its_earlier_one_has_landed() {
+    let scene = Scene::new("change f mine");
+    scene.sh("ann", "change g g");
+    scene.sh("repo", "put f theirs; save theirs");
+    scene.finish();
+    scene.follow_steps(&scene.hear(), "ann", RESOLVE);
+    scene.wait_for_workers();
+
+    scene.sh("ann", "agentcoord land --no-wait; land");
+
+    assert_eq!(scene.statuses(), ["completed", "completed"]);
+}
