@@ -12,7 +12,7 @@ async fn main() -> Result<()> {
 
 pub(crate) async fn schedule(coord: &CoordinationClient, name: &str, period: Duration) -> Result<()> {
     loop {
-        // Every scheduler arrives at the same start time, and so at the same key.
+        // Every process computes the same start time, so they all use the same key.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let run = now.as_millis() / period.as_millis() + 1;
         let start = Duration::from_millis((run * period.as_millis()) as u64);
