@@ -1,22 +1,52 @@
 #!/bin/sh
-# Installs the command and the Python package from the last commit of this repository, as users do from its address, and
-# runs both outside of a checkout. `cargo xtask dist --test` calls this.
+# Builds AgentCoord from source outside the checkout, and runs the quick starts. The source comes from the repository's
+# last commit, through a git URL, and from the crate packages. `cargo xtask dist --test` calls this.
 set -eu
 cd "$(dirname "$0")/.."
-repository=file://$PWD
-target=$PWD/target
+checkout=$PWD
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
+
+# These builds share a new target directory. In an existing one, cargo could reuse what it built for another commit.
+export CARGO_TARGET_DIR="$place/target" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+
+# Builds and runs the Rust quick start in a new project. The argument is TOML that completes its dependencies.
+run_rust_quick_start() {
+    rm -rf "$place/user"
+    cargo new --quiet --vcs none "$place/user"
+    cp "$checkout/examples/quick_start.rs" "$place/user/src/main.rs"
+    printf '%s\n' 'tokio = { version = "1", features = ["macros", "rt-multi-thread"] }' "$1" >>"$place/user/Cargo.toml"
+
+    cargo build --quiet --manifest-path "$place/user/Cargo.toml"
+    "$checkout/packaging/quick-start.sh" "$CARGO_TARGET_DIR/debug/user"
+}
+
+cargo package --quiet --workspace --exclude xtask --exclude agentcoord-testkit --exclude agentcoord-python \
+    --locked --allow-dirty --no-verify
 cd "$place"
 
-echo "cargo install --git"
-# In a target directory of its own, because cargo takes what another commit has left there. Fewer features are built sooner.
-cargo install --quiet --locked --profile dev --no-default-features --git "$repository" --root . agentcoord-cli
-bin/agentcoord demo
+echo "the CLI, from a git URL"
+cargo install --quiet --locked --profile dev --git "file://$checkout" --root cli agentcoord-cli
+PATH=$place/cli/bin:$PATH
+"$checkout/packaging/quick-start.sh"
 
-echo "pip install git+"
-python3 -m venv .
-CARGO_TARGET_DIR=$target AGENTCOORD_PROFILE=dev bin/pip install --quiet "git+$repository"
-bin/agentcoord demo
-bin/python -c 'from agentcoord import CoordinationClient as Client
-with Client.session(name="a") as coord, coord.lock_file("b"): print("locked from Python")'
+echo "the Rust crate, from a git URL"
+run_rust_quick_start "agentcoord = { git = \"file://$checkout\" }"
+
+echo "the Rust crate, from its package"
+mkdir crates
+for package in "$CARGO_TARGET_DIR"/package/*.crate; do tar -xzf "$package" -C crates; done
+patches=
+for name in agentcoord agentcoord-core agentcoord-fs agentcoord-redis agentcoord-system; do
+    patches="$patches
+$name.path = \"$(echo "$place/crates/$name"-[0-9]*)\""
+done
+run_rust_quick_start "agentcoord = \"*\"
+[patch.crates-io]$patches"
+
+echo "the Python package, from a git URL"
+python3 -m venv venv
+AGENTCOORD_PROFILE=dev venv/bin/pip install --quiet --disable-pip-version-check "git+file://$checkout"
+test -x venv/bin/agentcoord
+PATH=$place/venv/bin:$PATH
+"$checkout/packaging/quick-start.sh" python "$checkout/examples/quick_start.py"

@@ -1,16 +1,19 @@
 #!/bin/sh
-# Installs each package of dist/ that runs here into an empty home directory, and runs it there. `cargo xtask dist --test`
-# calls this.
+# Installs each package in dist/ that can run here into an empty home directory, and runs the demo and the quick starts.
+# `cargo xtask dist --test` and the release workflow call this.
+# shellcheck disable=SC2016
 set -eu
-cd "$(dirname "$0")/../dist"
-dist=$PWD
+cd "$(dirname "$0")/.."
+checkout=$PWD
+cd dist
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 
-# Runs a command in a new home directory, whose name has a space and an umlaut, without the settings of this shell.
+# Runs a command in a clean environment. Its new home directory has a space and a non-ASCII letter in its name.
 at_home() {
     home=$(mktemp -d "$place/Zoë's home.XXXXXX")
-    (cd "$home" && env -i HOME="$home" TMPDIR="$place" PATH="$home/.local/bin:$PATH" DIST="$dist" sh -euc "$1")
+    (cd "$home" && env -i HOME="$home" TMPDIR="$place" PATH="$home/.local/bin:$PATH" \
+        DIST="$checkout/dist" QUICK_START="$checkout/packaging/quick-start.sh" EXAMPLES="$checkout/examples" sh -euc "$1")
 }
 
 # Runs the shell installer with settings that it must refuse, and checks that it says why and leaves nothing.
@@ -24,7 +27,7 @@ refuses() {
 }
 
 echo "shell installer"
-at_home 'AGENTCOORD_DOWNLOADS=file://$DIST sh "$DIST/install.sh" && agentcoord demo'
+at_home 'AGENTCOORD_DOWNLOADS=file://$DIST sh "$DIST/install.sh" && agentcoord demo && "$QUICK_START"'
 
 for archive in *.tar.gz; do echo damaged >"$place/$archive"; done
 mkdir "$place/bin"
@@ -42,18 +45,33 @@ at_home 'mkdir old && cp "$TMPDIR/bin/uname" old/agentcoord && PATH=$HOME/old:$P
 
 echo "npm"
 at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")
-    npm install --silent --offline "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz && npx agentcoord demo'
+    npm install --loglevel error --engine-strict --offline "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz
+    npx agentcoord demo
+    PATH=$HOME/node_modules/.bin:$PATH "$QUICK_START"'
 
 echo "wheel"
-at_home 'python3 -m venv . && bin/pip install --quiet --no-index --find-links "$DIST" agentcoord && bin/agentcoord demo
-    bin/python -c "from agentcoord import CoordinationClient as Client
-with Client.session(name=\"a\") as coord, coord.lock_file(\"b\"): print(\"locked from Python\")"'
+at_home 'python3 -m venv .
+    bin/pip install --quiet --disable-pip-version-check --no-index --find-links "$DIST" agentcoord
+    bin/agentcoord demo
+    PATH=$HOME/bin:$PATH "$QUICK_START" python "$EXAMPLES/quick_start.py"'
 
 echo "cargo binstall"
-# Its data names the archive, so only the place of the program in it can be wrong.
-for archive in *.tar.gz; do tar -tzf "$archive" | grep -qx agentcoord; done
+# The archives are named after its metadata, so only the binary's path inside them can be wrong.
+for archive in *.tar.gz; do
+    case $archive in
+        *-windows-*) program=agentcoord.exe ;;
+        *) program=agentcoord ;;
+    esac
+    tar -tzf "$archive" | grep -Fqx "$program" || { echo "error: $archive has no $program" >&2 && exit 1; }
+done
 
 echo "homebrew"
-# The formula puts the name of a target together from the processor and the system.
-for target in $(sed -n 's/^ *"\([^"]*\)" => .*/\1/p' agentcoord.rb); do grep -q "\"${target#*-}\"" agentcoord.rb; done
+# The formula builds a target's name from the processor and the system, and then looks it up.
+for archive in *.tar.gz; do
+    case $archive in *-windows-*) continue ;; esac
+    target=$(echo "$archive" | sed -E 's/.*-((aarch64|x86_64)-.*)\.tar\.gz$/\1/')
+    for text in "\"$target\" => " "\"${target#*-}\""; do
+        grep -Fq "$text" agentcoord.rb || { echo "error: the formula can't select $target" >&2 && exit 1; }
+    done
+done
 if command -v ruby >/dev/null; then ruby -c agentcoord.rb; else echo "not checked: ruby is not installed"; fi

@@ -1,10 +1,11 @@
-# Builds the packages of a tagged version for all platforms, tries them on each, and collects them in a draft of a release.
+# Builds the packages for every platform, tries them on each, and collects them in a draft release. Each job's steps are
+# in a script, so that they can also run locally; see "Making a release" in CONTRIBUTING.md.
 name: release
 
 on:
   push:
     tags: ["v*"]
-  # Builds without a release.
+  # Running the workflow on a branch builds and tries the packages, but doesn't draft a release.
   workflow_dispatch:
 
 jobs:
@@ -12,7 +13,12 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v5
-      - run: cargo xtask dist --test
+        with:
+          # packaging/sources.sh installs from this clone, as if it were the remote repository.
+          fetch-depth: 0
+      - run: packaging/release/build.sh "$TAG"
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
       - uses: actions/upload-artifact@v5
         with:
           name: dist
@@ -23,7 +29,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        system: [macos-15, macos-15-intel, ubuntu-24.04-arm]
+        system: [macos-15, macos-15-intel, macos-26, ubuntu-24.04-arm]
     runs-on: ${{ matrix.system }}
     steps:
       - uses: actions/checkout@v5
@@ -38,13 +44,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - image: alpine:3
-            install: apk add curl nodejs npm python3
-          - image: debian:11
-            install: apt-get update && apt-get install -y curl nodejs npm python3-venv
-          - image: fedora:latest
-            install: dnf install -y curl nodejs npm python3
+        # The Python image is Debian 12, with the oldest supported versions of both Python (3.10) and Node (18).
+        image: ["alpine:3", "fedora:latest", "python:3.10-slim-bookworm"]
     runs-on: ubuntu-latest
     container: ${{ matrix.image }}
     steps:
@@ -53,11 +54,22 @@ jobs:
         with:
           name: dist
           path: dist/
-      - run: ${{ matrix.install }}
-      - run: packaging/test.sh
+      - run: packaging/release/distribution.sh
+
+  windows:
+    needs: build
+    runs-on: windows-latest
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v6
+        with:
+          name: dist
+          path: dist/
+      - run: packaging/release/windows.sh
+        shell: bash
 
   release:
-    needs: [machines, distributions]
+    needs: [machines, distributions, windows]
     if: github.ref_type == 'tag'
     runs-on: ubuntu-latest
     permissions:
@@ -68,6 +80,6 @@ jobs:
         with:
           name: dist
           path: dist/
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag dist/*
+      - run: packaging/release/draft.sh "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}

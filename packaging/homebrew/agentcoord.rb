@@ -1,5 +1,5 @@
 class Agentcoord < Formula
-  desc "@description@"
+  desc "File locks, tasks and a merge queue for AI agents that share a code base"
   homepage "@repository@"
   version "@version@"
   license "@license@"

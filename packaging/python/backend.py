@@ -39,7 +39,10 @@ def build_command() -> None:
         [*build, "--message-format", "json-render-diagnostics"], check=True, stdout=subprocess.PIPE, text=True
     )
     programs = [json.loads(line).get("executable") for line in messages.stdout.splitlines()]
-    shutil.copy2(next(filter(None, programs)), os.path.join(SCRIPTS, "agentcoord"))
+    # An earlier build may have left another platform's binary here, which would end up in the wheel too.
+    shutil.rmtree(SCRIPTS)
+    os.makedirs(SCRIPTS)
+    shutil.copy2(next(filter(None, programs)), SCRIPTS)
 
 
 def build_wheel(

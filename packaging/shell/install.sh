@@ -53,7 +53,8 @@ install_agentcoord() {
         "$sha256"*) ;;
         *) fail "checksum mismatch for $downloads/$archive" ;;
     esac
-    tar -xzf "$place/$archive" -C "$place" || fail "could not unpack $downloads/$archive"
+    # Without -o, root would give the binary to whichever user has the ID that's recorded in the archive.
+    tar -xzof "$place/$archive" -C "$place" || fail "could not unpack $downloads/$archive"
     version=$("$place/agentcoord" --version) || fail "the downloaded binary doesn't run on this system"
 
     mv -f "$place/agentcoord" "$bin/agentcoord"

@@ -20,12 +20,15 @@ use crate::{report, setup};
 /// Selects the cargo profile of the programs, also in packaging/python/backend.py.
 const PROFILE: &str = "AGENTCOORD_PROFILE";
 
-/// Templates of the files that are the same for all platforms, besides the main package of npm.
-const INDEXES: [&str; 4] = [
-    "homebrew/agentcoord.rb",
-    "mcp/server.json",
-    "shell/install.ps1",
-    "shell/install.sh",
+/// Selects platforms.
+type Filter = fn(&Platform) -> bool;
+
+/// The installers and package descriptions that list the archives, each with the platforms that it's for.
+const INDEXES: [(&str, Filter); 4] = [
+    ("homebrew/agentcoord.rb", |platform| !platform.is_windows()),
+    ("mcp/server.json", |_| true),
+    ("shell/install.ps1", Platform::is_windows),
+    ("shell/install.sh", |platform| !platform.is_windows()),
 ];
 
 /// The name of this machine's platform.
@@ -40,9 +43,25 @@ pub(crate) fn prepare() -> Result<()> {
     Tools::install("dev", &platforms(&[HERE])?).map(drop)
 }
 
-/// Builds the packages of this machine without optimisation, and tries them.
+/// Builds this machine's packages without optimization, and tries them.
+///
+/// Building for the other platforms would take half an hour. Their archives hold a placeholder instead of a binary, so
+/// that the installers and the checks still see every platform, as they do in a real release.
 pub(crate) fn check() -> Result<()> {
-    build_as("dev", &[HERE]).and_then(|()| test())
+    build_as("dev", &[HERE])?;
+
+    let (release, dist) = (Release::read()?, command::root().join("dist"));
+    for platform in PLATFORMS.iter().filter(|platform| !platform.is_here()) {
+        let placeholder = empty("target/dist/placeholder")?.join(platform.program_name());
+        fs::write(&placeholder, "")?;
+        write_archive(&placeholder, &dist.join(release.archive(platform)))?;
+    }
+    write_indexes(&release, &dist, &platforms(&[])?)?;
+
+    // Don't leave files behind that could be mistaken for a release.
+    let result = test();
+    fs::remove_dir_all(dist)?;
+    result
 }
 
 /// Builds the packages for these targets; for all when there are none.
@@ -76,14 +95,7 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
         report::stage(platform.target);
         platform.program(&tools)?;
         let path = platform.path();
-        let (folder, program) = path.rsplit_once('/').context("the program is in no folder")?;
-        let archive = dist.join(release.archive(platform));
-        command::run(
-            here("tar")
-                .arg("-czf")
-                .arg(archive)
-                .args(["LICENSE", "-C", folder, program]),
-        )?;
+        write_archive(&command::root().join(&path), &dist.join(release.archive(platform)))?;
         npm_package(
             "platform",
             &[&path],
@@ -94,19 +106,40 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
     }
     tools.check_macos_wheels(&dist)?;
     report::stage("index");
-    let archives = release.archives(&dist, &platforms)?;
-    for template in INDEXES {
-        let path = command::root().join("packaging").join(template);
-        let text = fill(&fs::read_to_string(&path)?, &release.values, &archives);
-        fs::write(dist.join(path.file_name().context("a template has no name")?), text)?;
-    }
-    fs::write(dist.join("SHA256SUMS"), fill("@sha256@  @archive@", &[], &archives))?;
+    write_indexes(&release, &dist, &platforms)?;
     npm_package(
         "agentcoord",
         &["packaging/npm/agentcoord/agentcoord.js", "README.md"],
         &release.values,
-        &archives,
+        &release.archives(&dist, &platforms)?,
     )
+}
+
+fn write_archive(program: &Path, archive: &Path) -> Result<()> {
+    let folder = program.parent().context("the binary has no directory")?;
+    let name = program.file_name().context("the binary has no name")?;
+
+    let mut tar = here("tar");
+    tar.arg("-czf").arg(archive).args(["LICENSE", "-C"]).arg(folder);
+    command::run(tar.arg(name))
+}
+
+/// Writes the files that refer to the archives in `dist`.
+fn write_indexes(release: &Release, dist: &Path, platforms: &[&Platform]) -> Result<()> {
+    for (template, is_for) in INDEXES {
+        let selected: Vec<&Platform> = platforms.iter().copied().filter(|platform| is_for(platform)).collect();
+        if selected.is_empty() {
+            continue;
+        }
+
+        let path = command::root().join("packaging").join(template);
+        let archives = release.archives(dist, &selected)?;
+        let text = fill(&fs::read_to_string(&path)?, &release.values, &archives);
+        fs::write(dist.join(path.file_name().context("a template has no name")?), text)?;
+    }
+
+    let checksums = fill("@sha256@  @archive@", &[], &release.archives(dist, platforms)?);
+    Ok(fs::write(dist.join("SHA256SUMS"), checksums)?)
 }
 
 /// Installs each package of `dist/` that runs here into an empty home directory, and runs it.

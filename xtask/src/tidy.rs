@@ -1,4 +1,4 @@
-//! `tidy`: checks the house rules that the compiler can't. ARCHITECTURE.md explains the reason for each.
+//! `tidy`: checks the house rules that the compiler can't.
 //!
 //! A rule is a function that takes the file tree and returns the problems in it. Each rule is tested against the
 //! repository, and against a fake tree that violates it.
@@ -9,6 +9,7 @@ mod dependencies;
 mod files;
 mod imports;
 mod links;
+mod release;
 mod sources;
 mod thin_cli;
 pub(crate) mod tree;
@@ -21,7 +22,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 20] = [
+const RULES: [Rule; 22] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -42,6 +43,8 @@ const RULES: [Rule; 20] = [
     ("changelog", files::changelog),
     ("no machine-specific paths or hosts", files::no_foreign_places),
     ("links", links::resolve),
+    ("crate packages", release::complete_crates),
+    ("release jobs", release::scripted_jobs),
 ];
 
 pub(crate) fn run() -> Result<()> {

@@ -1,8 +1,10 @@
 #!/usr/bin/env node
 // Runs the native binary, which npm installs as part of this platform's package.
+//
+// npm only warns when Node is too old, so this file avoids `??` and `node:` imports, which would crash there.
 
-const { spawn } = require("node:child_process");
-const { constants } = require("node:os");
+const { spawn } = require("child_process");
+const { constants } = require("os");
 
 const platform = `@agentcoord/${process.platform}-${process.arch}`;
 
@@ -20,7 +22,7 @@ try {
 
 const child = spawn(program, process.argv.slice(2), { stdio: "inherit" });
 child.on("error", (error) => fail(error.message));
-child.on("exit", (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));
+child.on("exit", (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));
 
 // The terminal sends SIGINT to both processes. Other signals reach only this one.
 process.on("SIGINT", () => {});

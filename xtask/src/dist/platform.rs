@@ -14,6 +14,9 @@ use crate::windows;
 /// The folder of the program, where maturin takes it from for the wheels.
 const SCRIPTS: &str = "target/agentcoord.data/scripts";
 
+/// These are pinned, so that a release is built with versions that have already built every platform.
+const BUILD_TOOLS: [&str; 3] = ["cargo-zigbuild==0.24.1", "maturin==1.17.0", "ziglang==0.17.1"];
+
 /// Placeholders of templates, and their values.
 pub(super) type Values = Vec<(&'static str, String)>;
 
@@ -104,20 +107,29 @@ impl Platform {
         ]
     }
 
-    /// Returns whether mingw-w64 links its programs. `zig` lacks libraries that they import.
-    fn is_windows(&self) -> bool {
+    /// Returns whether this is Windows. mingw-w64 links its binaries, because `zig` lacks libraries that they import.
+    pub(super) fn is_windows(&self) -> bool {
         self.os == "win32"
     }
 
-    /// Returns the program, from the root of the repository.
+    pub(super) fn program_name(&self) -> &'static str {
+        if self.is_windows() {
+            "agentcoord.exe"
+        } else {
+            "agentcoord"
+        }
+    }
+
+    /// Returns the binary's path, relative to the repository root.
     pub(super) fn path(&self) -> String {
-        format!("{SCRIPTS}/agentcoord{}", if self.is_windows() { ".exe" } else { "" })
+        format!("{SCRIPTS}/{}", self.program_name())
     }
 
     /// Builds the program, and puts it at its [`Platform::path`].
     pub(super) fn program(&self, tools: &Tools) -> Result<()> {
         let build = [
             if self.is_windows() { "build" } else { "zigbuild" },
+            "--locked",
             "--package",
             "agentcoord-cli",
             "--profile",
@@ -133,9 +145,8 @@ impl Platform {
             &tools.profile
         };
         let built = tools.target.join(self.target).join(folder);
-        let program = empty(SCRIPTS)?.join(self.path().rsplit('/').next().unwrap_or_default());
-        std::fs::copy(built.join(program.file_name().unwrap_or_default()), &program)
-            .context("cargo has left no program")?;
+        let program = empty(SCRIPTS)?.join(self.program_name());
+        std::fs::copy(built.join(self.program_name()), &program).context("cargo did not build the binary")?;
 
         if self.os == "darwin" {
             mach_o::check(&program)?;
@@ -152,7 +163,15 @@ impl Platform {
             .filter(|(target, _)| !here || !target.ends_with(other))
         {
             let mut maturin = tools.call(tools.environment.program("maturin"));
-            maturin.args(["build", "--quiet", "--profile", &tools.profile, "--target", target]);
+            maturin.args([
+                "build",
+                "--quiet",
+                "--locked",
+                "--profile",
+                &tools.profile,
+                "--target",
+                target,
+            ]);
             if !self.is_windows() {
                 maturin.arg("--zig");
             }
@@ -179,7 +198,7 @@ impl Tools {
             windows::prepare()?;
         }
         let environment = Environment(target.join("dist/tools"));
-        environment.install(false, &["cargo-zigbuild", "maturin", "ziglang"])?;
+        environment.install(false, &BUILD_TOOLS)?;
         let targets = platforms
             .iter()
             .flat_map(|p| p.modules.iter().map(|(target, _)| *target).chain([p.target]));
