@@ -100,11 +100,11 @@ keys! {
     AGENT = "agent", NoFile, Text("a name or ID"),
         "the agent to run commands as";
     APPROVERS = "approvers", NeedsApproval, Text("a file"),
-        "an SSH allowed signers file; a vote only counts if it's signed with a key in this file";
+        "an SSH `allowed_signers` file; a vote only counts if it's signed with a key in this file";
     BACKEND = "backend", NeedsApproval, Choice(&["auto", "sqlite", "redis", "fallback"]),
         "the backend to use for a new workspace";
     CHECK = "check", NeedsApproval, Text("a command"),
-        "the command that tests changes, for `land` and `try`";
+        "the command that `land` and `try` run to test your changes";
     COLOR = "color", AnyFile, Choice(&["auto", "always", "never"]),
         "when to use color in tables";
     COMMIT_TRAILER = "commit.trailer", AnyFile, Trailer,
@@ -116,24 +116,24 @@ keys! {
     HOOKS_MODE = "hooks.mode", AnyFile, Choice(&["auto", "warn", "off"]),
         "how hooks handle edits to locked files: `auto` blocks them, `warn` only warns, and `off` does nothing";
     HOOKS_ON_ERROR = "hooks.on_error", NeedsApproval, Choice(&["open", "closed"]),
-        "whether hooks allow edits (`open`) or block them (`closed`) while the backend is unavailable";
+        "what hooks do if the backend is unavailable: `open` allows edits, and `closed` blocks them";
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
-        "turn a coding agent's permission prompts into approval requests, and wait this long for an answer; 0 turns \
-         this off";
+        "how long you have to answer a coding agent's permission prompt with `approve` or `reject`; at 0, prompts \
+         aren't forwarded to your inbox";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),
-        "the remote that `land` pushes the target branch to";
+        "the remote that `land` pushes to after merging";
     LAND_TIMEOUT = "land.timeout", AnyFile, timeout(HOUR / 2),
         "the time limit for each check, setup command, fetch or push";
     NAMESPACE = "namespace", NeedsApproval, Text("a name"),
-        "the workspace's name, which lets several clones share one workspace";
+        "the workspace's name; clones that use the same name and backend share a workspace";
     OUTPUT = "output", AnyFile, Choice(&["table", "json", "jsonl", "id"]),
         "the output format";
     REDIS_URL = "redis_url", NeedsApproval, Text("a URL"),
         "the Redis server to connect to";
     RETAINED = "retained", NeedsApproval, Number(limits::RETAINED),
-        "how many finished records of each kind to keep: tasks, threads, approvals and sessions";
+        "how many finished tasks to keep; threads, approvals and sessions each have the same limit";
     RETENTION = "retention", NeedsApproval, Kind::Duration { default: limits::RETENTION, min: 0, max: limits::DURATION },
         "how long to keep finished tasks, threads, approvals and sessions";
     RETURN_AFTER = "return_after", NeedsApproval, timeout(limits::RETURN_AFTER),
@@ -145,7 +145,7 @@ keys! {
     SCRATCH_COPY = "scratch.copy", AnyFile, Patterns,
         "git-ignored files to copy into the scratch worktree";
     SCRATCH_LFS = "scratch.lfs", AnyFile, Choice(&["pointers", "content"]),
-        "whether the merge queue's check sees Git LFS files as pointers or with their content";
+        "whether the merge queue checks out Git LFS files in full or leaves them as pointers";
     SCRATCH_LINK = "scratch.link", AnyFile, Patterns,
         "git-ignored files to link into the scratch worktree";
     SCRATCH_SKIP = "scratch.skip", AnyFile, Patterns,
@@ -155,7 +155,7 @@ keys! {
     SIGNING_KEY = "signing_key", UserFile, Text("a file"),
         "the SSH key to sign your votes with";
     STATE_DIR = "state_dir", NeedsApproval, Text("a directory"),
-        "where to store the workspace's state; defaults to a folder in the git directory";
+        "where to store the workspace's state; defaults to `agentcoord/` in the git directory";
     STUCK_AFTER = "stuck_after", AnyFile, Kind::Duration { default: limits::HUNG_THRESHOLD, min: 1, max: limits::DURATION },
         "how long an agent can go without progress before it's reported as stuck";
 }
