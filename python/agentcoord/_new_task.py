@@ -29,9 +29,9 @@ class NewTask:
     key: str | None = None
     """An idempotency key. If you reuse it within 24 hours, you get the existing task's ID instead of a new task."""
     touches: str | Iterable[str] = ()
-    """The paths that the work will change. Agents prefer to claim tasks whose paths nobody else is using."""
+    """The paths that the work will change. AgentCoord tries not to hand out a task while its paths are in use."""
     requires: str | Iterable[str] = ()
-    """The capabilities that a session needs to claim the task. It must have all of them."""
+    """The task can only be claimed by a session that has all of these capabilities."""
     max_attempts: int = 3
     """How many times the task may be attempted."""
     backoff: float | None = None
@@ -39,7 +39,7 @@ class NewTask:
     lease: float | None = None
     """How long a claim lasts unless it's extended. By default, it lasts as long as the claiming session."""
     delay: float | None = None
-    """How long from now until the task can be claimed."""
+    """Seconds to wait before the task can be claimed."""
     not_before: datetime | None = None
     """The earliest time that the task can be claimed. This is an alternative to `delay`."""
 

@@ -50,7 +50,9 @@ class Denied(AgentCoordError):
     """The action wasn't approved."""
 
     status: str
-    """`rejected`, `expired`, `cancelled`, `pending` (the wait timed out) or `used` (by an earlier call to `wait`)."""
+    """`rejected`, `expired`, `cancelled`, `pending` (the wait timed out) or `used` (an earlier `wait` already used the
+    approval).
+    """
     by: str | None
     """The person who cast the deciding vote."""
     note: str | None
@@ -87,7 +89,7 @@ class Refused(AgentCoordError):
 class Unavailable(AgentCoordError):
     """The backend is unreachable or unusable. The message says why, and whether the operation may have taken effect.
 
-    This is also raised in a child process that was forked after its parent opened a session.
+    It's also raised if you use AgentCoord in a process that was forked after its parent opened a session.
     """
 
 

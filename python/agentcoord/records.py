@@ -20,13 +20,16 @@ ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelle
 class TaskOutcome:
     """What happened to a task that you waited for.
 
-    A failed task doesn't raise an exception until you call `result()`, so you can still read the other tasks' outcomes.
+    A failure only raises an exception when you call `result()`, so one failed task doesn't hide the other outcomes that
+    `wait_tasks` returns.
     """
 
     id: str
     title: str | None
     status: Literal["completed", "failed", "cancelled", "unreachable", "pruned", "unfinished"]
-    """`failed` includes tasks that ran out of attempts. `unreachable` means that a dependency didn't complete."""
+    """`failed` includes tasks that ran out of attempts. `unreachable` means that a dependency didn't complete, and
+    `pruned` means that the task has been deleted from the history.
+    """
     reason: str | None
     """Why there's no result."""
     dependency: str | None
@@ -40,7 +43,7 @@ class TaskOutcome:
 
     @property
     def is_finished(self) -> bool:
-        """Whether there's nothing left to wait for."""
+        """Whether the task has finished, successfully or not. An `unreachable` task counts as finished."""
         return self.status != "unfinished"
 
     def result(self) -> Any:
@@ -63,7 +66,7 @@ class Worked:
 
     completed: int
     retried: int
-    """Failed attempts whose tasks will be retried."""
+    """Attempts that failed and will be retried."""
     failed: int
     """Tasks that failed and won't be retried."""
     released: int
@@ -153,7 +156,7 @@ class AgentInfo:
     working_on: str | None
     waiting_for: str | None
     busy_for: float | None
-    """How many seconds are left of a long job that the agent announced by calling `busy_for()`."""
+    """Seconds remaining in the agent's `busy_for()` period."""
     capabilities: list[str]
     host: str
     locks: list[str]

@@ -15,9 +15,9 @@ PACKAGE = ROOT / "python/agentcoord"
 INTRODUCTION = """\
 # Python reference
 
-Everything here can be imported from `agentcoord`. The classes in `agentcoord.aio` have the same methods. You must await
-all of them except `locks`, `semaphore` and `EventStream.close`. Durations are in seconds, and `FileLock` is another
-name for `Lock`. The [guide](../guides/python.md) has examples.
+Everything here can be imported from `agentcoord`. For asyncio, use the classes in `agentcoord.aio`, and await every
+method except `locks`, `semaphore` and `EventStream.close`. Durations are in seconds, and `FileLock` is another name for
+`Lock`. The [guide](../guides/python.md) has examples.
 
 This page is generated from the package by `python/tests/test_reference.py`.
 """

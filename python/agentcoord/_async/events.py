@@ -11,7 +11,7 @@ from ..records import Event, EventGap
 
 
 class EventStream:
-    """The workspace's events, in order. Iterate over the stream with `async for`.
+    """The workspace's events, in order. Loop over the stream to read them: `async for event in stream`.
 
     If a read raises `Unavailable` or is interrupted, you can keep reading. The stream picks up where it left off.
     """
