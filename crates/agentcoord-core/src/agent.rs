@@ -155,7 +155,7 @@ pub struct Registered {
     pub resumed: bool,
 }
 
-/// Keeps a session and everything it holds alive. This is the only mutation that doesn't produce an event.
+/// Keeps a session alive, along with its locks and claims. This is the only verb that never produces an event.
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`: once the TTL expires, everything it holds is released.
@@ -233,7 +233,7 @@ pub struct Deregistered {
     pub settled: u64,
 }
 
-/// Forcibly ends sessions, releasing their locks, requeuing their tasks and refusing their late writes as stale.
+/// Forcibly ends sessions, releasing their locks and requeuing their tasks. Their later writes are rejected.
 ///
 /// This has the same effect as an expired TTL. People use it on hung agents, and AgentCoord uses it on sessions whose
 /// process has exited. The same step writes an audit entry with the actor and the reason.
@@ -289,7 +289,7 @@ pub struct Evicted {
     pub settled: u64,
 }
 
-/// Lets a person snooze an agent, so that it doesn't count as stuck for a while.
+/// Lets a person stop an agent from being reported as stuck for a while.
 ///
 /// # Behavior
 /// - `an_agent_that_a_person_leaves_alone_is_not_stuck`.
@@ -312,7 +312,7 @@ impl Verb for LeaveAgent {
     }
 }
 
-/// Processes whatever is due (expired sessions, deadlines, offers and waits) without doing any other work.
+/// Handles anything that has timed out or come due, such as sessions, leases, offers and waits, and does nothing else.
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`

@@ -22,7 +22,7 @@ use crate::time::WallMs;
 
 pub use record::{AuditRecord, Extent, SealRecord};
 
-/// Appends an entry to the audit log. The client encodes it once, and it's never re-encoded.
+/// Appends an entry to the audit log. The entry is stored byte for byte as the client sent it.
 ///
 /// # Behavior
 /// - `audit_sequence_has_no_gaps`.
@@ -48,7 +48,7 @@ pub struct Appended {
     pub seq: u64,
 }
 
-/// Seals audit entries. Only people and AgentCoord itself can do this.
+/// Adds audit entries to the tamper-evident hash chain. Only people and AgentCoord itself can do this.
 ///
 /// The backend only checks the seals' position in the log. [`verify`] checks the hashes.
 ///

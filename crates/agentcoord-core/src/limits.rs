@@ -5,29 +5,28 @@
 
 // Agents
 
-/// How long a process's session survives without a heartbeat.
+/// Session timeout between heartbeats, for long-running processes.
 pub const SESSION_TTL: u64 = 30_000; // ms
-/// How long the session of an agent that works from a shell survives between `agentcoord` commands.
+/// Session timeout between commands, for agents that use the CLI.
 pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 /// How long an agent can hold a lock or task without progress before it counts as stuck (`stuck_after` setting).
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 
 // Waiting
 
-/// How long a waiting agent has to accept a lock or task that's offered to it. After that, the next agent in line gets
-/// the offer.
+/// Time allowed for a waiting agent to accept a lock or task before it's offered to the next agent in line.
 pub const OFFER: u64 = 2_000; // ms
-/// Time allowed for clients to reconnect when a new epoch starts, such as after a failover. Offers don't expire during
-/// this time.
+/// Time allowed for clients to reconnect after a change of backend, or after Redis may have lost data. Offers don't
+/// expire during this time.
 pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
-/// How long a claim made from a shell lasts, if `--ttl` wasn't given for the claim or the task.
+/// How long a claim made with the CLI lasts, unless `--ttl` was given for the claim or the task.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
 /// Default number of attempts per task.
 pub const MAX_ATTEMPTS: u32 = 3;
-/// Number of times a task can lose its worker before it's marked dead.
+/// Number of worker crashes after which a task is marked as dead.
 pub const MAX_CRASHES: u32 = 3;
 /// Retry delay after a task's first failure. It doubles with each further failure.
 pub const BACKOFF_FIRST: u64 = 1_000; // ms
@@ -37,17 +36,17 @@ pub const BACKOFF_MOST: u64 = 600_000; // ms
 pub const BACKOFF_JITTER: u32 = 20; // %
 /// Default task priority. Priorities range from 1 to 5, and 5 is claimed first.
 pub const PRIORITY: u8 = 3;
-/// Maximum number of times the next ready task can be skipped because its paths are in use.
+/// Maximum number of times a task can be skipped because another agent is using its files.
 pub const PASSES: u32 = 16;
-/// Maximum tags per task or thread, and required capabilities per task.
+/// Maximum tags per task or thread. The same limit applies to a task's required capabilities.
 pub const TAGS: usize = 16;
 /// Maximum paths that a task can list in `touches`.
 pub const TOUCHES: usize = 16;
-/// Maximum tags per claim, and capabilities per agent.
+/// Maximum tags to filter by when claiming a task. The same limit applies to an agent's capabilities.
 pub const CLAIM_TAGS: usize = 32;
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
-/// Maximum tasks that a worker can finish in one `task/turn` request. The same limit applies to the tasks it claims.
+/// Maximum tasks that a worker can finish in one batch. The same limit applies to the tasks it claims.
 pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
@@ -58,18 +57,18 @@ pub const TASKS_PER_LOOK: usize = 10_000;
 
 /// Default time allowed for a decision.
 pub const APPROVAL_EXPIRY: u64 = 3_600_000; // ms
-/// Maximum quorum, and maximum eligible voters per request.
+/// Maximum eligible voters per request. The same limit applies to the quorum.
 pub const VOTERS: usize = 32;
-/// Maximum size of a vote's signature (twice what the largest RSA keys need).
+/// Maximum size of a vote's signature.
 pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 
 // Requests and events
 
 /// How long an idempotency key is remembered. Reusing the key within this time returns the original record.
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
-/// Minimum time that responses are kept after a client's last write, in case the client resends a request.
+/// Minimum time that responses are cached for retried requests, counted from the client's last write.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
-/// Number of recent responses that are kept for each client.
+/// Number of recent responses cached per client.
 pub const REPLAY_WINDOW: u64 = 256;
 /// Minimum number of events kept.
 pub const EVENT_WINDOW: u64 = 100_000;
@@ -80,37 +79,36 @@ pub const EVENT_WINDOW: u64 = 100_000;
 pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
 /// Maximum finished records kept of each kind (`retained` setting).
 pub const RETAINED: u64 = 100_000;
-/// How long an agent's latest outcome, such as a refused edit, is remembered in order to spot repeats.
+/// Time window for detecting a repeated event, such as the same edit being blocked again.
 pub const OUTCOME_TTL: u64 = 3_600_000; // ms
-/// Maximum times in a row that the same refusal is added to the event log. Further repeats are dropped.
+/// Maximum consecutive identical refusals that are logged. Further repeats are dropped.
 pub const OUTCOME_REPEATS: u32 = 20;
-/// Maximum size of the description of an outcome, such as a refused edit.
+/// Maximum size of the event log's description of a blocked edit, a landing or a similar event.
 pub const OUTCOME_BYTES: usize = 32_768; // bytes
 
 // Redis
 
-/// How long Redis can go without responding or accepting a write before failover to SQLite (`detection` setting).
+/// How long Redis can be unresponsive or reject writes before the workspace switches to SQLite (`detection` setting).
 pub const DETECTION: u64 = 1_000; // ms
 /// How long Redis must stay healthy before the workspace switches back to it (`return_after` setting).
 pub const RETURN_AFTER: u64 = 10_000; // ms
 
 // Work per step
 
-/// Maximum overdue items, such as expired locks, that a write cleans up before doing its own work.
-pub const REAP_PER_STEP: usize = 8;
-/// Maximum records changed, and maximum waiters checked, in one step (one atomic write). Any remaining work is left for
-/// later steps.
+/// Maximum records changed in one step (a single atomic write). The same limit applies to the waiting agents that a
+/// step checks. Any remaining work is left for later steps.
 pub const WORK_PER_STEP: usize = 64;
-/// Maximum combinations of capabilities searched per claim. When a step makes several tasks ready, they share this
-/// limit.
+/// Maximum expired items, such as locks, that a step cleans up before doing its own work.
+pub const REAP_PER_STEP: usize = 8;
+/// Maximum combinations of required capabilities that one step tries when matching tasks to agents.
 pub const SEEKS_PER_STEP: usize = 1_024;
-/// Maximum tasks and dependent tasks checked in one step while old records are being pruned.
+/// Maximum tasks examined in one pruning step, including the tasks that depend on them.
 pub const PRUNE_READS: usize = 512;
-/// Ready tasks that a claim examines while searching for one whose paths are free.
+/// Maximum ready tasks that a claim considers, looking for one whose files aren't in use.
 pub const TASKS_COMPARED: usize = 16;
-/// Claimed tasks examined while searching for a task whose paths are free.
+/// Maximum tasks in progress that a claim checks for overlapping files.
 pub const CLAIMS_COMPARED: usize = 64;
-/// Locks examined for each ready task, to find out whether its paths are free.
+/// Maximum locks that a claim checks for overlapping files, per task considered.
 pub const LOCKS_COMPARED: usize = 256;
 
 // Internal
@@ -120,17 +118,18 @@ pub const SEAL_RUN: u64 = 256;
 
 // Locks
 
-/// Maximum nesting depth of lock owners. For example, a claim is nested in the session that made it.
+/// Maximum depth of lock ownership. For example, a session owns a claim, which owns the session of a command that runs
+/// under it.
 pub const OWNER_DEPTH: usize = 16;
-/// Holders and waiters examined by deadlock detection.
+/// Maximum lock holders and waiting agents examined when checking for a deadlock.
 pub const LOCK_EDGES: usize = 4_096;
-/// Locks and waiters that one request is checked against.
+/// Maximum held or requested locks that a new request is checked against.
 pub const LOCK_ENTRIES: usize = 65_536;
 /// Maximum path length.
 pub const PATH_BYTES: usize = 4_096; // bytes
 /// Maximum components per path.
 pub const PATH_DEPTH: usize = 64;
-/// Maximum paths per request, and files matched per pattern.
+/// Maximum paths per request. The same limit applies to the files that a pattern matches.
 pub const PATHS: usize = 64;
 
 // Text, names and durations
@@ -139,7 +138,7 @@ pub const PATHS: usize = 64;
 pub const TITLE_BYTES: usize = 1_024; // bytes
 /// Maximum length of an agent name, role, tag, capability or type.
 pub const NAME_BYTES: usize = 128; // bytes
-/// Maximum length of an intent, note, reason, status or approval description.
+/// Maximum length of a lock's intent, a note, a reason, a status or an approval's description.
 pub const NOTE_BYTES: usize = 4_096; // bytes
 /// Maximum size of a payload, result, task description, message, diff or audit entry.
 pub const BLOB_BYTES: usize = 1 << 20; // bytes
@@ -150,13 +149,13 @@ pub const DURATION: u64 = 10 * 365 * 24 * 3_600_000; // ms
 
 // Board
 
-/// Maximum recipients per message, and mentions recognized in its text.
+/// Maximum recipients per message. The same limit applies to mentions in its text.
 pub const ADDRESSEES: usize = 16;
 /// Maximum participants per thread.
 pub const AUDIENCE: usize = 32;
 /// Threads scanned per page of a search or filtered listing.
 pub const THREADS_PER_LOOK: usize = 2_000;
-/// Maximum unanswered questions listed in the inbox. It shows the newest and counts the rest.
+/// Maximum unanswered questions listed in the inbox. Older ones are shown only as a count.
 pub const QUESTIONS: usize = 1_000;
 /// Messages scanned per page of a search.
 pub const MESSAGES_PER_LOOK: usize = 1_000;

@@ -318,7 +318,7 @@ impl Verb for WaitLock {
     }
 }
 
-/// Confirms a lock that was offered in a wake-up. The caller must do this before it relies on the lock.
+/// Accepts a lock that was offered to a waiting agent. The agent must do this before it relies on the lock.
 ///
 /// # Behavior
 /// - `release_grants_to_the_oldest_waiter`: the release itself offers the lock, and the waiter confirms it.
@@ -391,10 +391,10 @@ pub struct Released {
     pub paths: Vec<LockPath>,
 }
 
-/// Undoes an acquire that the caller has abandoned.
+/// Cancels a lock request that the caller is no longer waiting for.
 ///
-/// Depending on how far the acquire got, this removes it from the queue, releases the lock, or voids the request in
-/// case it arrives late.
+/// Depending on how far the request got, this removes it from the queue, releases the lock, or voids it in case it
+/// arrives late.
 ///
 /// # Behavior
 /// - `withdraw_leaves_the_queue`, `withdraw_gives_the_grant_back`, `withdraw_voids_a_late_request`.
@@ -415,7 +415,7 @@ impl Verb for WithdrawLock {
     }
 }
 
-/// Revokes a path from every lock that holds it. Only people can do this.
+/// Forcibly unlocks a path. Its holders keep any other paths that they've locked. Only people can do this.
 ///
 /// # Behavior
 /// - `only_people_revoke_locks`: an agent is refused.

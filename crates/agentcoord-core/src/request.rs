@@ -8,7 +8,7 @@ use crate::op::{Verb, encode_compact};
 use crate::table::{Entry, Record, Shape, Table, index, record};
 use crate::time::LeaseMs;
 
-/// Resolves a request that won't be retried, so that it has either already happened or never will.
+/// Gives up on a request whose result is unknown. If it hasn't been applied yet, this ensures that it never will be.
 ///
 /// A copy that arrives later finds its replay slot taken and does nothing. Only AgentCoord itself can send this.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

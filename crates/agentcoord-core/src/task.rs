@@ -132,7 +132,7 @@ claim_verb! {
 }
 
 claim_verb! {
-    /// Moves a claim to another session, which holds it on the agent's behalf and can pass it back the same way.
+    /// Hands a claim to another session, which holds it for the original agent and can delegate it back.
     ///
     /// It's still the same claim, with the same token, attempt and agent name, and the task is never up for grabs in
     /// between. The locks that were taken under the claim are released.
@@ -202,7 +202,7 @@ impl Verb for CompleteTask {
     }
 }
 
-/// Cancels a task, even if it's claimed. The claim's holder is notified through its ticket.
+/// Cancels a task, even if it's claimed. The agent that claimed it is notified.
 ///
 /// # Behavior
 /// - `a_cancelled_claim_is_over_and_its_holder_is_told`.

@@ -14,23 +14,23 @@ const LIMITS: &str = "
 // Coding agent hooks and tools
 /// How long a lock taken by a hook lasts after the agent's last action.
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
-/// How long a running command counts as progress.
+/// How long an agent can run one command before it can be reported as stuck.
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
-/// How long a hook waits for a refusal to be added to the event log.
+/// How long a hook waits for a blocked edit to be logged.
 -hooks/src/handler/outcomes.rs RECORDING_TIMEOUT; // ms
-/// Characters of a command shown to others.
+/// Maximum characters of an agent's command that other agents and people can see.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
-/// Characters of a prompt shown to others.
+/// Maximum characters of an agent's prompt that other agents and people can see.
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
-/// Minimum interval between trial merges of the same two worktrees.
+/// Minimum interval between checks for merge conflicts between the same two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
 /// How long hooks keep a conversation's state after its last event.
 -hooks/src/state/cleanup.rs CONVERSATION_RETENTION; // ms
-/// How long a change that hasn't landed is included in trial merges.
+/// Maximum age of unmerged changes that are checked for conflicts with other worktrees.
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
-/// Number of recent commits for which `agentcoord log` remembers which agent made them.
+/// Number of recent commits that `agentcoord log` can attribute to an agent.
 -hooks/src/state/commit_credits.rs MAX_CREDITS;
 /// Maximum files in one directory that are locked individually for a shell command. If the command changes more, the
 /// whole directory is locked.
@@ -43,19 +43,20 @@ const LIMITS: &str = "
 -shell/src/expansion/env.rs MAX_WORK; // bytes
 /// How long a hook spends working out what a shell command will change.
 -hooks/src/pipeline/handle.rs PREDICTION_TIMEOUT; // ms
-/// Maximum directories searched for checkouts when a command removes a directory.
+/// Maximum subdirectories searched for git checkouts, which may have locked files, before a command deletes a
+/// directory.
 -hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
 /// Maximum time an MCP tool waits, in seconds.
 -mcp/src/tools/arguments.rs WAIT;
-/// Maximum characters of other tasks' results in one tool response, or in one command's text output.
+/// Maximum characters of task results in an MCP tool's response or a command's text output.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Reports and the timeline
-/// Minimum number of earlier events that are read to find out what was in progress at the start of a report's period.
+/// Minimum events read from before the reporting period, to find work that was already under way.
 -history/src/history.rs LEAD_IN;
-/// How long a coding agent can go without an edit or a command before its turn counts as interrupted.
+/// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
-/// Recent events that are copied to Redis when a workspace returns to it.
+/// Number of recent events copied from SQLite when a workspace switches back to Redis.
 /src/failover/failback/copy.rs LOG;
 /// Maximum rows per section in the text output of `report`.
 -cli/src/commands/report/layout.rs MAX_ROWS;
@@ -71,7 +72,7 @@ const LIMITS: &str = "
 -build-queue/src/capacity.rs MEMORY_BYTES_PER_BUILD; // bytes
 /// Maximum time a hook waits for a build slot.
 -build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
-/// How soon a command must start after getting a build slot, or it loses the slot.
+/// Time allowed for a command to start before it loses its build slot.
 -build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
 /// How long an agent's command can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
@@ -81,25 +82,25 @@ const LIMITS: &str = "
 -land/src/queue/estimate.rs MAX_BATCH;
 /// Number of recent checks that are used to estimate the wait in the merge queue.
 -land/src/queue/estimate.rs MAX_SAMPLES;
-/// Maximum reminders to reinstall dependencies that are kept per checkout (one per landing).
+/// Maximum reminders to reinstall dependencies, per checkout. Each landing adds at most one.
 -land/src/reinstall/pending.rs MAX_CHANGES;
-/// How long a reminder to reinstall is still shown to other agents in a checkout after one agent has seen it.
+/// How long agents are reminded to reinstall dependencies, counted from the first reminder.
 -land/src/reinstall/pending.rs AGENT_NOTICE_PERIOD_MS; // ms
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
 /// Maximum time a landing waits for the merge queue's lock.
 -land/src/landing.rs MAX_QUEUE_WAIT; // ms
-/// Maximum rounds of checks per landing, if the target branch keeps moving.
+/// Maximum rounds of checks per landing, for example if others keep committing to the target branch.
 -land/src/batch/head.rs MAX_ROUNDS;
 /// How long `land` waits in a coding agent's shell before continuing in the background.
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
-/// How long a task stays claimed if the background process that `land --no-wait` started is killed.
+/// How long a task stays claimed if its background landing (`land --no-wait`) is killed.
 -land/src/background/custody.rs HOLDER_TTL; // ms
-/// Maximum failed background landings that are remembered, so that their commits don't land as part of another branch.
+/// Maximum failed background landings tracked. Tracking stops their commits from being merged through another branch.
 -land/src/background/stacking.rs MAX_ABANDONED;
 
 // Commands
-/// Grace period between signaling and killing a command started by `run` or `locks run`.
+/// Time allowed for a command to exit after SIGTERM, before `run` or `locks run` kills it.
 -cli/src/process/child.rs KILL_GRACE_PERIOD; // ms
 /// Maximum plan size for `tasks import`. JSON Lines input has no limit.
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
@@ -109,17 +110,17 @@ const LIMITS: &str = "
 -cli/src/commands/tasks/graph.rs DEFAULT_LIMIT;
 /// Maximum items in a plan range such as `T001-T020`.
 -plan/src/formats/prose/reference.rs MAX_RANGE_LABELS;
-/// Pages read per `tasks` command.
+/// Maximum pages of results fetched by one `tasks` command.
 -cli/src/commands/tasks/listing.rs MAX_PAGES;
-/// Pages read per `board search` command.
+/// Maximum pages of results fetched by one `board search` command.
 -cli/src/commands/board/search.rs PAGES;
-/// Maximum entries sealed per `audit` command.
+/// Maximum new audit entries that `audit list` or `audit log` seals (adds to the tamper-evident hash chain).
 -cli/src/commands/audit/view.rs SHARE;
-/// Maximum recent failures listed in the inbox. It shows the newest and counts the rest.
+/// Maximum failed tasks listed in the inbox. Older ones are shown only as a count, unless they block other tasks.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
-/// Interval between background prunes.
+/// How often old records are deleted in the background.
 /src/leader/history.rs PRUNE_INTERVAL; // ms
-/// How often hooks and servers check for unsealed audit entries when no process is acting as the leader.
+/// How often hooks and servers seal new audit entries, if no other process is doing so.
 /src/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // HTTP servers
@@ -127,19 +128,19 @@ const LIMITS: &str = "
 -http/src/token.rs MIN_TOKEN_LENGTH; // bytes
 /// Maximum idle connections per server. Beyond that, the one that has been idle the longest is closed.
 -http/src/server.rs MAX_IDLE_CONNECTIONS;
-/// How long a client has to start a request, send its body or read the response before it's disconnected.
+/// Time allowed for a client to start a request, send its body or read the response before it's disconnected.
 -http/src/server.rs IDLE_TIMEOUT; // ms
 /// Maximum request body size for `mcp --http`.
 -mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
 /// Maximum request body size for `serve`.
 -cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
-/// Maximum lanes in the dashboard's timeline. The most recently active agents are shown.
+/// Maximum agents in the dashboard's timeline. The most recently active ones are shown.
 -cli/src/ui/dashboard/timeline/chart.rs MAX_LANES;
-/// Maximum marks in the dashboard's timeline. The smallest are merged until they fit.
+/// Maximum items drawn on the dashboard's timeline. Beyond that, the shortest are grouped together.
 -cli/src/ui/dashboard/timeline/chart.rs MAX_MARKS;
 /// Maximum tasks in the dashboard's task graph.
 -cli/src/ui/dashboard/html/graph.rs MAX_CARDS;
-/// Maximum failures, and maximum recent landings, in the dashboard's merge queue.
+/// Maximum recent landings listed in the dashboard's merge queue. The same limit applies to failed landings.
 -cli/src/ui/dashboard/merge_queue.rs MAX_FINISHED_ROWS;
 
 // Backends
@@ -147,9 +148,9 @@ const LIMITS: &str = "
 /src/config.rs PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY; // ms
-/// Largest jump in the backend's clock that's accepted even if the caller's clock doesn't show the same jump.
+/// How far the backend's clock can jump forward and still be trusted, if the client's clock doesn't agree.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
-/// Largest database that a one-off command will move back to Redis.
+/// Largest SQLite database that a short-lived command will automatically copy back once Redis recovers.
 /src/failover/failback/timing.rs SMALL; // bytes
 /// Maximum length of a namespace name.
 -fs/src/layout.rs NAMESPACE_BYTES; // bytes

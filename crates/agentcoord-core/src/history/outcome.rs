@@ -13,7 +13,7 @@ use crate::table::Table;
 use crate::time::LeaseMs;
 use crate::{check, limits};
 
-/// Adds an outcome, such as a refused edit or a landing, to the event log.
+/// Records something that happened, such as a blocked edit or a landing, in the event log.
 ///
 /// Any actor may send it, even a session that has ended, and it doesn't count as progress.
 ///

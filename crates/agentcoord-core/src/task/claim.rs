@@ -18,7 +18,7 @@ pub(super) fn check_wish(tags: &[String], lease: Option<u64>, wait: Option<u64>)
     check::range("wait", wait.unwrap_or(0), 0, limits::DURATION)
 }
 
-/// Claims the best matching task, or a specific one.
+/// Claims the highest-priority task that matches, or a specific task.
 ///
 /// # Behavior
 /// - `claim_is_exclusive`: one claimer per attempt.
@@ -172,7 +172,7 @@ impl Claim {
     }
 }
 
-/// Confirms the claim on a task that was offered in a wake-up.
+/// Accepts a task that was offered to a waiting agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfirmTask {
     /// The ticket from [`Claim::Queued`].
@@ -192,7 +192,7 @@ impl Verb for ConfirmTask {
     }
 }
 
-/// Undoes a claim that the caller has abandoned.
+/// Cancels a claim request that the caller is no longer waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WithdrawTask {
     /// The claim's request number. It must come from the same client.

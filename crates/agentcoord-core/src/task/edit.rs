@@ -8,7 +8,7 @@ use crate::ids::Id;
 use crate::op::{Blob, Verb, sha256};
 use crate::{check, limits};
 
-/// Changes the given fields of a task in any state, and leaves the others as they are.
+/// Changes only the given fields of a task, whatever its state.
 ///
 /// Nothing has to be read first, so concurrent edits of different fields never undo each other.
 ///

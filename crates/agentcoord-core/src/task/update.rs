@@ -9,7 +9,7 @@ use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb};
 use crate::{check, limits};
 
-/// Replaces the title, tags, description and issue of a task in any state.
+/// Replaces a task's title, tags, description and linked issue, whatever its state.
 ///
 /// This replaces all four. To change only some of them, use [`EditTask`](super::EditTask).
 ///
