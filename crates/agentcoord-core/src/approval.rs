@@ -2,6 +2,8 @@
 
 mod record;
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 pub use record::ApprovalRecord;
 use serde::{Deserialize, Serialize};
@@ -156,12 +158,13 @@ impl Verb for RequestApproval {
         self.eligible
             .iter()
             .try_for_each(|name| check::person("eligible", name))?;
-        // Such a request could never be approved.
-        if !self.eligible.is_empty() && (self.quorum as usize) > self.eligible.len() {
+        // Such a request could never be approved. A person who is listed twice still has one vote.
+        let voters: BTreeSet<String> = self.eligible.iter().map(|name| name.to_ascii_lowercase()).collect();
+        if !voters.is_empty() && (self.quorum as usize) > voters.len() {
             return Err(Error::invalid(
                 "quorum",
                 self.quorum.to_string(),
-                format!("no more than {}, the number of eligible voters", self.eligible.len()),
+                format!("no more than {}, the number of eligible voters", voters.len()),
             ));
         }
         check::duration("timeout", Some(self.expires_in))?;

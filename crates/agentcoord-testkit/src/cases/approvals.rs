@@ -538,7 +538,7 @@ pub async fn bad_approval_requests_write_nothing(scene: Scene) {
             "quorum",
             RequestApproval {
                 quorum: 2,
-                eligible: strings(&["grace"]),
+                eligible: strings(&["grace", "Grace"]),
                 ..good.clone()
             },
         ),
