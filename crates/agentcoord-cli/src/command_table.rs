@@ -37,17 +37,17 @@ commands! {
     pub(crate) enum Command {
         /// Set up this repository for your coding agents
         Init(init),
-        /// Show what needs you and what each agent is doing
+        /// Show what needs your attention and what each agent is doing
         #[command(aliases = ["ls"])]
         Status(status),
-        /// List what needs you: approvals, questions and failures
+        /// List the approvals, questions and failures that need your attention
         Inbox(inbox),
-        /// Watch and act on the workspace in a terminal UI
+        /// Monitor and manage the workspace in a terminal UI
         Top(top, dispatch),
         /// Serve the web dashboard
         #[command(aliases = ["ui", "web", "dashboard"])]
         Serve(dashboard, dispatch),
-        /// Send your inbox to your phone, desktop or a webhook
+        /// Send inbox notifications to your phone, your desktop or a webhook
         Notify(notifications, dispatch),
         /// Show the current agent's name, locks, tasks and messages
         #[command(aliases = ["whoami"])]
@@ -65,7 +65,7 @@ commands! {
         /// Hold a build slot for another command
         #[command(hide = true)]
         TurnKeeper(turn_keeper),
-        /// Run the project's check on only your own changes
+        /// Test your changes without anyone else's
         Try(r#try),
         /// List, add, claim and complete tasks
         #[command(alias = "task")]
@@ -89,7 +89,7 @@ commands! {
         Agents(agents),
         /// Run a command as an agent, and clean up when it exits
         Run(run),
-        /// Show recent activity, or who changed a file
+        /// Show recent activity or a file's history
         #[command(alias = "history")]
         Log(log),
         /// Summarize what finished, what failed and where the time went
@@ -117,7 +117,7 @@ commands! {
         Trust(trust),
         /// Print a shell completion script
         Completions(completions),
-        /// Show help for a command, the guide for agents, or the settings
+        /// Show a command's help, the agent guide or the settings reference
         Help(help),
         /// Print the version
         Version(version),

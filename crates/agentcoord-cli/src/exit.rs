@@ -6,15 +6,15 @@
 //! | 1 | unexpected failure |
 //! | 2 | invalid input, incorrect usage or an ambiguous ID |
 //! | 3 | not found |
-//! | 4 | locked by another agent, or not granted within `--wait` |
+//! | 4 | another agent holds the lock, or `--wait` ran out before you got it |
 //! | 5 | refused by a rule, not allowed in the current state, or rejected by a person |
-//! | 6 | nothing yet: no task or message, or the task or approval you waited for is still open |
+//! | 6 | there's no task or message yet, or what you're waiting for is still pending |
 //! | 7 | the backend is unavailable; nothing was written |
 //! | 8 | a check failed (`hung --check`, `audit verify`, `tasks work`, `tasks wait`), or a stored record is unreadable |
 //! | 9 | the lock, claim or session was lost: it has expired, was released or has another owner |
 //! | 10 | the outcome is unknown: the request may or may not have been executed |
-//! | 11 | the approval expired, or the approval, task or landing was cancelled |
-//! | 12 | conflict: the branch can't land until the agent resolves it |
+//! | 11 | expired (an approval) or cancelled (an approval, task or landing) |
+//! | 12 | merge conflict: resolve it before the branch can land |
 //! | 126, 127 | `run`, `tasks work`: the command couldn't be executed (126) or wasn't found (127) |
 //! | 128 + n | killed by signal n (130 SIGINT, 143 SIGTERM); for `run`, the signal that killed its command |
 //!

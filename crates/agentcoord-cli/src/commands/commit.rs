@@ -64,10 +64,10 @@ pub(crate) struct Args {
     /// Claim and show the next task afterward
     #[arg(long, requires = "done")]
     next: bool,
-    /// Run the project's check on exactly this commit first, and only commit if it passes
+    /// Run the project's check on exactly what would be committed, and only commit if it passes
     #[arg(long = "try")]
     tries: bool,
-    /// Don't commit; just exit with 4 if another agent has locked a staged file (used by the pre-commit hook)
+    /// Don't commit; just exit with code 4 if another agent has locked a staged file (used by the pre-commit hook)
     #[arg(long, conflicts_with_all = ["message", "paths", "keep", "done", "tries"])]
     check: bool,
 }

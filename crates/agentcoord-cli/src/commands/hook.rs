@@ -31,12 +31,12 @@ const HOOK_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The coding agent that's calling the hook.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "`agentcoord init` configures coding agents to call this. It exits with 0 even on errors.")]
+#[command(after_help = "`agentcoord init` configures coding agents to call this. It exits with code 0 even on errors.")]
 pub(crate) struct Args {
-    /// The coding agent, named as in `agentcoord init --host`; its event is read from stdin
+    /// The coding agent, such as claude-code. The event is read from stdin
     program: String,
-    /// `--check` only tests the connection to the backend; other arguments are ignored, so that newer configurations
-    /// work
+    /// `--check` only tests the connection to the backend; other arguments are ignored, for compatibility with hooks
+    /// set up by later versions
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     rest: Vec<String>,
 }

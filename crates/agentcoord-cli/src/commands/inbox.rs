@@ -16,7 +16,7 @@ use crate::output::{Page, Render, items};
 /// Whether to check or to show the inbox.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Exit with code 8 if anything needs you
+    /// Exit with code 8 if anything needs your attention
     #[arg(long)]
     check: bool,
 }

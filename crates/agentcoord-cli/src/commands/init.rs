@@ -21,13 +21,13 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The hooks lock each file that an agent edits, and block edits to files that another agent has \
-        locked. The MCP server provides tools for tasks, messages and approvals. If the project has a check, such as \
-        `make test`, `agentcoord try` is set up to run it. Everything else in your config files is left as it is. It's \
-        safe to commit the hooks, because they do nothing on machines without `agentcoord`. Guide: \
-        docs/guides/coding-agents.md"
+        locked. The MCP server provides tools for tasks, messages and approvals. If the project has a test command \
+        (such as `make test`), it becomes the check that `agentcoord try` runs. Everything else in your config files \
+        is left as it is. It's safe to commit the hooks, because they do nothing on machines without `agentcoord`. \
+        Guide: docs/guides/coding-agents.md"
 )]
 pub(crate) struct Args {
-    /// The coding agent to set up, such as claude-code (can be repeated) [default: all that are detected]
+    /// The coding agent to set up, such as claude-code (can be repeated) [default: every coding agent found]
     #[arg(long = "host", value_name = "NAME", value_parser = parse_integration)]
     integrations: Vec<&'static Integration>,
     /// Show what would be written, without writing it

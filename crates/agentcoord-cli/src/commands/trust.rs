@@ -16,9 +16,10 @@ use crate::output::Fact;
 #[command(
     after_help = "Some settings in a repository's .agentcoord/config.toml only take effect once a person has approved \
         them with this command; `agentcoord help settings` lists them. Your approval applies to this repository and \
-        all its worktrees. It only covers the exact values and files that you approved. If any of them change, you'll \
-        be asked again, unless you've already approved the new content. Approvals are stored in your user state \
-        directory, never in the repository. In CI, set AGENTCOORD_TRUST to the digest that this command prints."
+        all its worktrees. It only covers the exact values and files that you approved. If any of them change, you \
+        have to approve them again. Versions that you approved earlier stay approved. Approvals are stored in your \
+        user state directory, never in the repository. In CI, set AGENTCOORD_TRUST to the digest that this command \
+        prints."
 )]
 pub(crate) struct Args;
 

@@ -13,9 +13,9 @@ use crate::output::Fact;
 /// What to check.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The check is the command in the `check` setting. It runs in a scratch worktree that contains the \
-        last commit plus your changes, and nobody else's. Use `agentcoord commit --try` to commit exactly what \
-        passed."
+    after_help = "This runs the command in the `check` setting, such as `make test`, in a scratch worktree that \
+        contains the last commit plus your changes, and nobody else's. Use `agentcoord commit --try` to commit exactly \
+        what passed."
 )]
 pub(crate) struct Args {
     /// Only check the changes in these files and directories [default: the files you've locked]

@@ -10,16 +10,17 @@ use crate::exit::Exit;
 /// Where to begin, and which events to show.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Prints one line per event, or one object with -o jsonl. {\"gap\": {\"from\", \"to\"}} marks events \
-        that the log no longer keeps, and {\"lost\": ..} marks events that were already shown but that the backend has \
-        since lost. {\"ahead\": {\"since\", \"last\"}} means that the event given with --since isn't in the log."
+    after_help = "Prints one line per event, or one object with -o jsonl. The JSON stream can also contain three \
+        markers. A `gap` marker means that some events are no longer in the log. A `lost` marker means that the \
+        backend lost events that you've already seen. An `ahead` marker means that the event given with --since isn't \
+        in the log."
 )]
 pub(crate) struct Args {
     /// Start after the event with this number [default: new events only]
-    #[arg(long, value_name = "CSN")]
+    #[arg(long, value_name = "NUMBER")]
     since: Option<u64>,
     /// Only show events of this kind (can be repeated); `history` covers refusals, landings, checks and builds
-    #[arg(long = "noun", value_name = "NOUN", value_parser = ["lock", "agent", "task", "board", "approval", "audit", "history"])]
+    #[arg(long = "noun", value_name = "KIND", value_parser = ["lock", "agent", "task", "board", "approval", "audit", "history"])]
     nouns: Vec<String>,
     /// Also show internal locks, helper sessions, renewals and repeated refusals. JSON output always includes these
     #[arg(long)]

@@ -29,7 +29,7 @@ super::noun! {
         /// Send a message to an agent
         #[command(alias = "message")]
         Tell(tell),
-        /// Snooze "stuck" alerts for an agent (people only)
+        /// Leave an agent alone: stop reporting it as stuck for a while (people only)
         Leave(leave),
         /// End a hung agent's session, and optionally kill its process (people only)
         Evict(evict),

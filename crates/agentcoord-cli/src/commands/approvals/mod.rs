@@ -21,11 +21,11 @@ super::noun! {
         List(list),
         /// Ask people to approve an action
         Request(request),
-        /// Wait for a decision. An approval can only be used once, so a second wait for it is refused
+        /// Wait for a decision. Once this command has reported an approval, it can't be used again
         Wait(wait),
         /// Show the exact action that needs approval
         Show(show),
-        /// Print the text to sign for a signed vote
+        /// Print the statement that you sign when you vote with an SSH key
         Statement(statement),
         /// Cancel your own request
         Cancel(cancel),

@@ -12,7 +12,7 @@ use crate::error::CliError;
 pub(crate) struct Args {
     #[command(flatten)]
     voting: Voting,
-    /// Why you're rejecting the action (can also follow the ID)
+    /// Why you're rejecting the action (you can also put this after the ID, without -m)
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
 }

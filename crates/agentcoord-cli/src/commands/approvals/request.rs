@@ -29,13 +29,13 @@ pub(crate) struct Args {
     /// How many people must approve the request
     #[arg(long, value_name = "N", default_value = "1")]
     quorum: u32,
-    /// How many people must vote against the request to reject it
+    /// How many "no" votes it takes to reject the request
     #[arg(long, value_name = "N", default_value = "1")]
     rejections: u32,
     /// Only let this person vote (repeatable) [default: any person]
     #[arg(long, value_name = "NAME")]
     eligible: Vec<String>,
-    /// Let the request expire if it isn't decided within this time
+    /// How long people have to decide before the request expires
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(alias = "timeout", allow_hyphen_values = true)]
     ttl: Duration,

@@ -27,13 +27,13 @@ pub(crate) struct Voting {
     /// Approval IDs or unique prefixes
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// Vote under this name [default: your login name, or the name your key is listed under]
+    /// Vote under this name [default: your login name, or your key's name in the approvers file]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
-    /// Only vote if the action has this digest; a prefix is enough
+    /// Only vote if the action's digest (the hash in `approvals show`) starts with this value
     #[arg(long, value_name = "DIGEST")]
     digest: Option<String>,
-    /// Sign with this SSH key [env: AGENTCOORD_SIGNING_KEY] [default: whichever of your keys belongs to an approver]
+    /// Sign with this SSH key [env: AGENTCOORD_SIGNING_KEY] [default: whichever of your keys is in the approvers file]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// Use a signature made elsewhere (see `agentcoord approvals statement`); - reads it from stdin

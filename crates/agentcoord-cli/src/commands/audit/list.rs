@@ -19,7 +19,7 @@ const LARGEST_PAGE: u64 = 12_800;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only show entries since a time, such as 2026-01-31T12:00:00Z, or within a duration, such as 2h
+    /// How far back to go: a time (2026-01-31T12:00:00Z) or a duration (2h)
     #[arg(long, value_name = "DURATION|TIME", value_parser = moment::past, allow_hyphen_values = true)]
     since: Option<Stamp>,
     /// Only show entries by this agent or person

@@ -12,11 +12,11 @@ mod view;
 super::noun! {
     /// What to do with the audit log.
     enum Verb {
-        /// List the most recent entries, oldest first
+        /// List recent entries in chronological order
         List(list),
         /// Record a decision
         Log(log),
-        /// Find the first entry that was changed, removed, moved or duplicated, and exit with 8 if there is one
+        /// Check the log for tampering. If there is any, report the first bad entry and exit with code 8
         Verify(verify),
         /// Record why entries are missing, and continue without them (people only)
         Explain(explain),

@@ -17,7 +17,7 @@ use crate::output::{Page, Render, Tone};
 /// What to compare the log with.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Also check the anchors in this file, besides those in git notes (can be repeated)
+    /// Check against the hashes that `audit anchor` saved in this file, as well as those in git notes (can be repeated)
     #[arg(long, value_name = "FILE")]
     anchor: Vec<PathBuf>,
 }

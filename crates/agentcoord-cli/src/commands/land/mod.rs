@@ -47,9 +47,9 @@ const MAX_SUBMISSIONS: usize = 5;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Run this in the branch's worktree, and run it again after fixing a conflict or a failed check. The \
-                  `check` command runs on the merged result, exactly as it will appear on main. With nothing new to land, this waits \
-        for the branches that you queued with --no-wait. Exit codes: 0 landed (or queued, with --no-wait), 5 refused, \
-        6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
+        `check` command runs on the merged result, exactly as it will appear on main. If there's nothing new \
+        to land, the command waits for the branches that you queued with --no-wait. Exit codes: 0 landed (or queued, \
+        with --no-wait), 5 refused, 6 still in the queue, 8 check failed, 11 cancelled, 12 conflict."
 )]
 pub(crate) struct Args {
     /// Squash the branch into a single commit
@@ -62,7 +62,7 @@ pub(crate) struct Args {
     /// otherwise no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Queue the branch and return at once; a later command will report the outcome
+    /// Queue the branch and return at once; once it finishes, your next `agentcoord` command reports the outcome
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
     /// Also complete this task [default: your claimed task, if you have exactly one]

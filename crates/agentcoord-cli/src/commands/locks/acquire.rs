@@ -38,7 +38,7 @@ pub(crate) struct Args {
     /// Wait up to this long for the locks; 0 fails immediately
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Duration,
-    /// Let the lock expire after this long unless it's renewed
+    /// How long the lock lasts unless it's renewed
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     ttl: Duration,

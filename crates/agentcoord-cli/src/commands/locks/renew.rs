@@ -17,7 +17,7 @@ use crate::output::{Page, Render, items};
 pub(crate) struct Args {
     #[command(flatten)]
     which: LockSelector,
-    /// Let the locks expire this long from now
+    /// How long the locks should last, starting now
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     ttl: Duration,

@@ -16,7 +16,8 @@ use crate::{number, process};
 /// What to lock, and what to run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
+    /// Files, directories or @NAME resources; `src/` covers everything under it, and '*.rs' covers the files that match
+    /// right now
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Wait up to this long for the locks [default: no limit]
@@ -35,8 +36,8 @@ pub(crate) struct Args {
     /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
-    /// What to do if the lock is lost, or may be lost because the backend isn't responding: just `warn`, or also `kill`
-    /// the command
+    /// What to do if the lock is lost: `warn` prints a warning, and `kill` also kills the command. This also applies if
+    /// the backend stops responding and the lock may be lost
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     on_loss: OnLoss,
     /// The command to run, and its arguments

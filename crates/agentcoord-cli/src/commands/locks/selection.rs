@@ -18,10 +18,10 @@ use crate::exit::Exit;
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct LockSelector {
-    /// Worktree paths or @names
+    /// Files, directories or @NAME resources
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
-    /// Select all paths locked by one call, using the ID from `locks acquire -o id`
+    /// Select the lock with this ID (printed by `locks acquire -o id`), including all its paths
     #[arg(long, value_name = "ID", alias = "handle")]
     id: Option<u64>,
     /// Select all of this agent's locks

@@ -14,7 +14,8 @@ pub(crate) struct Args {
     /// A path or an @name
     #[arg(value_name = "PATH")]
     path: String,
-    /// The token to check, from `locks show` or from AGENTCOORD_FENCING_TOKEN inside `locks run`
+    /// The lock's fencing token, a number that increases with each new lock. Get it from `locks show` or from
+    /// AGENTCOORD_FENCING_TOKEN inside `locks run`
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     token: u64,
 }

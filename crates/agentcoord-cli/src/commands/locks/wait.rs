@@ -19,7 +19,8 @@ use crate::output::Fact;
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Worktree paths or @names; `src/` covers everything under it, and '*.rs' covers the files that match right now
+    /// Files, directories or @NAME resources; `src/` covers everything under it, and '*.rs' covers the files that match
+    /// right now
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
     /// Wait up to this long [default: no limit]

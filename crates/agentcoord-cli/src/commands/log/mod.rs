@@ -22,15 +22,16 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The log keeps the workspace's last 100,000 events. It also shows the commits on the current branch. \
-        If an agent on this machine made a commit, the log names that agent. To see the names of agents in other \
-        clones too, set `commit.trailer`, which adds the agent's name to each commit message. With --agent, the log \
-        shows what that agent did and what happened to it."
+        If an agent on this machine made a commit, the log names that agent. To identify agents that commit from other \
+        clones, set `commit.trailer`, which adds the agent's name to each commit message. With --agent, the log shows \
+        what that agent did and what happened to it."
 )]
 pub(crate) struct Args {
-    /// Show the edits, commits, refusals and conflicts on these files or directories [default: show all activity]
+    /// Show the edits, commits, refusals and conflicts involving these files or directories [default: show all
+    /// activity]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
-    /// Only show activity since a time, such as yesterday, or within a duration, such as 2h
+    /// How far back to go: a time (9:00, yesterday) or a duration (2h)
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::past, allow_hyphen_values = true)]
     since: Option<Stamp>,
     #[command(flatten)]

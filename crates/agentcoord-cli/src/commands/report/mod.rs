@@ -24,7 +24,7 @@ Examples:
   agentcoord report --since 8h
   agentcoord report --since yesterday --markdown > report.md")]
 pub(crate) struct Args {
-    /// Start from a time, such as 9:00 or yesterday, or go back by a duration, such as 8h
+    /// How far back to go: a time (9:00, yesterday) or a duration (8h)
     #[arg(
         long,
         value_name = "TIME|DURATION",

@@ -16,7 +16,7 @@ use crate::output::Fact;
 /// Whether to join.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "A clone finds the workspace by the repository's first commit. Anyone can copy that commit, so check \
+    after_help = "The workspace is identified by the repository's first commit. Anyone can copy that commit, so check \
         the list of hosts before you join. This clone's existing tasks and messages stay behind in its old namespace."
 )]
 pub(crate) struct Args {

@@ -12,13 +12,13 @@ super::noun! {
     show;
     /// What to do with the backend.
     enum Verb {
-        /// Show which backend is active and why, and the other backend's state
+        /// Show the state of both backends, which one is active, and why
         Show(show),
         /// Move the workspace to Redis or SQLite while agents keep working
         Use(switch),
         /// Join the Redis workspace that other clones of this repository use (people only)
         Join(join),
-        /// Let other hosts use this Redis workspace (people only)
+        /// Let other machines use this Redis workspace (people only)
         Share(share),
         /// Delete old finished records (people only)
         Prune(prune),

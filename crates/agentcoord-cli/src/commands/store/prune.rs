@@ -19,12 +19,12 @@ use crate::output::text::count;
 #[command(
     after_help = "Deletes finished tasks, resolved threads, decided approvals and ended sessions. It also deletes \
      hook data from past conversations, and database copies left behind by an upgrade or a Redis \
-     failure. An agent is deleted with its last session. A task is kept until the tasks that depend on it are \
-     completed or deleted, and the audit log is always kept. While agents, hooks, `mcp` or a dashboard are running, old \
-     records are pruned automatically, according to the `retention` and `retained` settings."
+     failure. When an agent's last session is deleted, so is the agent. A task is kept until the tasks that depend on \
+     it are completed or deleted, and the audit log is always kept. While agents, hooks, `mcp` or a dashboard are \
+     running, old records are pruned automatically, according to the `retention` and `retained` settings."
 )]
 pub(crate) struct Args {
-    /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
+    /// Delete records that have been finished for longer than this [default: the `retention` setting, or 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     older_than: Option<Duration>,
     /// Keep only the newest N of each kind: tasks, threads, approvals and sessions [default: the `retained` setting, or

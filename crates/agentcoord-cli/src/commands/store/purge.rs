@@ -23,9 +23,9 @@ const NAMED_BY: &str = "--namespace";
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "You must pass --namespace; a namespace in the environment or a config file is ignored. The \
-        command deletes the namespace's keys in Redis, leaving all other keys alone, and its folder in this \
-        machine's state directory. It can't be undone, so make a backup first if you want a copy. It's refused while \
-        any agent has a live session. If a purge is interrupted, the namespace is unusable until you run it again."
+        command deletes the namespace's Redis keys and its folder in this machine's state directory. Other keys aren't \
+        touched. A purge can't be undone, so make a backup first if you want a copy. It's refused while any agent has \
+        a live session. If a purge is interrupted, the namespace is unusable until you run it again."
 )]
 pub(crate) struct Args {
     /// Confirm the deletion; without this flag, the command only lists what would be deleted

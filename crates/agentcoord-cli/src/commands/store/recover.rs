@@ -13,8 +13,7 @@ use crate::output::Fact;
 #[group(skip)]
 #[command(
     after_help = "This only works if the workspace used to have a database, and it's now missing or empty. \
-        The workspace \
-        starts out empty, unless Redis was the last active backend, in which case the data there is kept. New fencing \
+        If Redis was the last active backend, its data is kept. Otherwise the workspace starts out empty. New fencing \
         tokens are higher than all earlier ones, so an agent with an old lock can't overwrite newer work. To keep the \
         old data, restore agentcoord.db from a backup instead."
 )]

@@ -12,13 +12,13 @@ use crate::output::Fact;
 /// Which workspace.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Agents keep their locks and tasks. Once the workspace is shared, commands fail on every host \
-        whenever Redis is down. Run this on the host that uses the workspace. If that host is permanently offline, run it on \
-        another one with --owner-is-gone. Make sure that it really is gone: if it's still running on SQLite, two \
-        agents could hold the same lock."
+    after_help = "Agents keep their locks and tasks. Once the workspace is shared, commands fail on every machine \
+        whenever Redis is down. Run this on the machine that currently owns the workspace. If that machine is \
+        permanently offline, run it on another one with --owner-is-gone. Make sure that the old machine really is \
+        gone: if it's still using SQLite, two agents could hold the same lock."
 )]
 pub(crate) struct Args {
-    /// Take over the workspace from a host that's permanently offline, and share it
+    /// Take over the workspace from a machine that's permanently offline, and share it
     #[arg(long)]
     owner_is_gone: bool,
 }

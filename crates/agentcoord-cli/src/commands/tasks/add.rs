@@ -23,7 +23,7 @@ pub(crate) struct Args {
     /// A longer description, or - to read it from stdin
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     description: Option<String>,
-    /// Set the priority: 1 to 5, or low, normal or high; 5 is claimed first
+    /// Set the priority: a number (1 to 5), a word (low, normal, high) or P0 to P4. The highest is 5, or P0
     #[arg(long, value_name = "N", default_value = "3", value_parser = priority::parse)]
     #[arg(allow_negative_numbers = true)]
     priority: u8,
@@ -36,10 +36,10 @@ pub(crate) struct Args {
     /// Block the task until this other task is completed (repeatable)
     #[arg(long, value_name = "ID")]
     depends_on: Vec<String>,
-    /// Declare a path that the task will change; agents prefer tasks whose paths are free (repeatable)
+    /// Declare a path that the task will change; tasks whose paths nobody else is using are claimed first (repeatable)
     #[arg(long, value_name = "PATH")]
     touches: Vec<String>,
-    /// Delay the task until this time, such as 2026-01-31T12:00:00Z, or for this long
+    /// Delay the task until a time (2026-01-31T12:00:00Z) or by a duration (2h)
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::future, allow_hyphen_values = true)]
     not_before: Option<Stamp>,
     /// Maximum number of attempts [default: 3]
@@ -48,7 +48,7 @@ pub(crate) struct Args {
     /// Delay before the first retry, doubling after each failure up to 10m; 0 retries immediately [default: 1s]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     backoff: Option<Duration>,
-    /// Let a claim on the task expire after this long unless it's extended [default: 1h for `tasks claim`, never for
+    /// How long a claim on the task lasts unless it's extended [default: 1h for `tasks claim`, unlimited for
     /// `tasks work`]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]

@@ -28,10 +28,10 @@ pub(crate) struct Args {
     /// Wait up to this long for a task; 0 fails immediately
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Stop waiting once no tasks are pending, scheduled or claimed by other agents
+    /// Stop waiting once there's nothing to claim, nothing is scheduled, and no other agent is working on a task
     #[arg(long, requires = "wait")]
     until_empty: bool,
-    /// Let the claim expire after this long unless it's extended [default: the task's --ttl, or 1h]
+    /// How long the claim lasts unless it's extended [default: the task's --ttl, or 1h]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,

@@ -20,7 +20,7 @@ pub(crate) struct Args {
     /// Set a new description; use - to read it from stdin, or an empty string to remove it
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     description: Option<String>,
-    /// Set a new priority: 1 to 5, or low, normal or high; 5 is claimed first
+    /// Set a new priority: a number (1 to 5), a word (low, normal, high) or P0 to P4. The highest is 5, or P0
     #[arg(long, value_name = "N", value_parser = priority::parse, allow_negative_numbers = true)]
     priority: Option<u8>,
     /// Replace the task's tags (repeatable)

@@ -25,7 +25,7 @@ pub(crate) struct Args {
     /// Print a Mermaid flowchart
     #[arg(long)]
     mermaid: bool,
-    /// Include finished tasks that have nothing to do with the remaining work, and lift the default limit
+    /// Include finished tasks that are unrelated to the remaining work, and remove the default limit
     #[arg(long)]
     all: bool,
     /// Show at most this many tasks, keeping those closest to the current work [default: 100]

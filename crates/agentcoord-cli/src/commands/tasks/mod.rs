@@ -32,7 +32,7 @@ super::noun! {
         Add(add),
         /// Import tasks from a Markdown plan, GitHub issues or JSON
         Import(import),
-        /// Tick the items of completed tasks in the plan they were imported from
+        /// Check off completed tasks in the plan they came from
         Tick(tick),
         /// Show task dependencies and overall progress
         Graph(graph),
@@ -49,16 +49,16 @@ super::noun! {
         Done(done),
         /// Report that an attempt has failed
         Fail(fail),
-        /// Return a claimed task to the queue, or snooze it; people can release any agent's task
+        /// Return a claimed task to the queue, or snooze it. A person can do this for any agent's task
         Release(release),
         /// Assign a task to an agent, even if another agent has claimed it (people only)
         Assign(assign),
         /// Change a task's title, description, priority or tags
         Edit(edit),
-        /// Cancel a task, even a claimed one, or give up on one that has failed
+        /// Cancel a task, even if it's claimed or has failed
         #[command(aliases = ["delete", "remove", "rm"])]
         Cancel(cancel),
-        /// Requeue a failed, cancelled or dead task, and reset its attempt count
+        /// Requeue a task that failed, was cancelled or ran out of attempts, and reset its attempt count
         #[command(aliases = ["redrive"])]
         Retry(retry),
         /// Show a task's details, including its description, payload and result

@@ -19,7 +19,7 @@ use crate::output::{Page, Render, Tone};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Only the checkboxes change, and nothing is ever unticked. An item is skipped if it has been reworded, moved to another \
-section or removed, or if it looks the same as another item. The command reports the tasks whose items it skipped.
+section or removed, or if it looks the same as another item. The command lists anything it skips.
 
 This works for Markdown plans with checkboxes. Task lists that belong to other tools, such as Task Master and Beads, \
 aren't changed.")]

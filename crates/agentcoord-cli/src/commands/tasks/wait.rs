@@ -20,9 +20,9 @@ use crate::output::{Page, Render, json};
 A failed attempt doesn't end the wait if the task will be retried. Text output shortens long results, but --json always \
 has them in full. -o id prints the tasks that have finished.
 
-Exit codes: 0 completed, 3 unknown or pruned, 6 not finished in time, 8 failed or blocked by a dependency that failed \
-or was cancelled, 11 cancelled. With several tasks, the first one that didn't complete determines the code. With --any, \
-only the tasks that have finished count.")]
+Exit codes: 0 completed, 3 unknown or pruned, 6 not finished in time, 8 failed, 11 cancelled. A task that can never \
+run, because a dependency failed or was cancelled, also counts as failed. With several tasks, the first one that \
+didn't complete determines the code. With --any, only the tasks that have finished count.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes, or issue numbers such as '#42'
     #[arg(required = true, value_name = "ID")]

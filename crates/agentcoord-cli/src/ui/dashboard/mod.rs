@@ -51,7 +51,7 @@ pub(crate) struct Args {
     /// Address and port to listen on [default: 127.0.0.1:7177, or the next free port]
     #[arg(long, value_name = "ADDR")]
     address: Option<String>,
-    /// Also accept this host name or URL, such as a proxy's (can be repeated)
+    /// Also accept requests addressed to this host name or URL, for example through a proxy (can be repeated)
     #[arg(long = "host", value_name = "NAME")]
     hosts: Vec<HostName>,
     /// Allow changes from the dashboard even when other machines can reach it

@@ -34,10 +34,11 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Where to send messages, and what the buttons may approve.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Notifications go through an ntfy server, and the ntfy app doesn't need an account. They include the \
-                  action and its description. With --details, they also include the action's payload and diff, as well \
-                  as the commands and prompts of coding agents. Each button works once. The Approve button only \
-                  appears if the notification shows the whole action."
+    after_help = "Notifications go through an ntfy server, and the ntfy app doesn't need an account. A notification \
+                  for an approval request shows the action and its description. With --details, notifications also \
+                  include the payload and diff, as well as the commands and prompts of coding agents. Each button \
+                  works once. The Approve button only appears if the notification shows everything that you'd be \
+                  approving."
 )]
 pub(crate) struct Args {
     /// Other repositories to send notifications for
@@ -46,11 +47,10 @@ pub(crate) struct Args {
     /// The ntfy server to use. If it needs an access token, set AGENTCOORD_NTFY_TOKEN
     #[arg(long, value_name = "URL", default_value = "https://ntfy.sh", value_parser = parse_url)]
     server: String,
-    /// Post to this webhook instead, such as a Slack or Discord one (no buttons)
+    /// Post to this webhook instead of ntfy, for example on Slack or Discord. These messages have no Approve button
     #[arg(long, value_name = "URL", value_parser = parse_url, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Include payloads, diffs, commands and prompts. Without this flag, you can't approve a request from your phone
-    /// if it includes any of these
+    /// Include payloads, diffs, commands and prompts. You need this flag to approve such requests from your phone
     #[arg(long)]
     details: bool,
     /// Only show the Approve button for this type of action (can be repeated) [default: all types]
@@ -59,7 +59,8 @@ pub(crate) struct Args {
     /// Show desktop notifications on this machine instead
     #[arg(long, conflicts_with_all = ["server", "webhook", "only", "new_topics"])]
     desktop: bool,
-    /// Generate new secret topics. Each phone will have to subscribe again
+    /// Generate new secret ntfy topics (the channels that your phone subscribes to). Each phone will have to subscribe
+    /// again
     #[arg(long)]
     new_topics: bool,
 }

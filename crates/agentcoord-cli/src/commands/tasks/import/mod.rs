@@ -16,7 +16,7 @@ use crate::output::Format;
 
 /// Explains the formats and their fields.
 const HELP: &str = "\
-The format is detected from the content. Anything that's left out or can't be resolved is reported in a note.
+The format is detected from the content. The command lists any items it skips and any dependencies it can't find.
 
 Markdown: each item with an empty checkbox, such as `- [ ] title`, is a task. Its first sentence is the title, and the \
 rest is the description. Items in code blocks, quotes and comments are ignored, as are items marked cancelled, \
@@ -27,13 +27,14 @@ A task waits for the items nested under it, and for any items that it names, as 
 divided into phases, waves or steps, the task also waits for the earlier ones. A later import can't change the \
 dependencies of an existing task, so check them with --dry-run first.
 
-After changing a plan, import it again: new items become tasks, changed items update their tasks, and tasks whose \
-items are no longer open are closed. Tasks that an agent has started are left alone. A plan is recognized by its path. \
-Text from stdin has no path, so it counts as a new plan unless the text is unchanged or its items have IDs. Finished \
-tasks are deleted after 7 days. Before then, run `agentcoord tasks tick` to check off their items in the plan.
+After changing a plan, import it again. New items become tasks. If you edited an item, its task is updated, and if you \
+checked it off, its task is closed. Tasks that an agent has started are left alone. A plan is recognized by its path. \
+A plan read from stdin has no path, so it only matches an earlier import if the text is identical or its items have \
+IDs. Finished tasks are deleted after 7 days, so run `agentcoord tasks tick` within that time to check them off in the \
+plan.
 
-Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor (`.plan.md`), Backlog.md and similar \
-tools work the same way, including their priorities and dependencies.
+You can also import from Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor \
+(`.plan.md`), Backlog.md and similar tools. Priorities and dependencies are preserved.
 
 GitHub issues: `gh issue list --state all --limit 1000 --json number,title,body,labels,state,url | agentcoord tasks \
 import -`. Each issue becomes a task that you can refer to by number, as in '#42'. The task waits for any issues it \
@@ -66,7 +67,7 @@ pub(crate) struct Args {
     /// Show what would be created, updated and closed, without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Don't make new tasks wait for earlier phases, waves and steps; explicit dependencies still apply
+    /// Ignore the order of the plan's Phase, Wave and Step sections; explicit dependencies still apply
     #[arg(long)]
     no_phases: bool,
 }

@@ -31,27 +31,28 @@ use crate::process::{self, Signals};
 CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. The object's dependency_results \
 field has the results of the task's dependencies. CMD also gets these environment variables:
 
-- AGENTCOORD_TASK: the same object; above 100 KiB, dependency_results is dropped, then description and payload
+- AGENTCOORD_TASK: the same JSON. If it's over 100 KiB, dependency_results is omitted; if it's still too big, so are \
+description and payload
 - AGENTCOORD_TASK_ID: the task's ID, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"halfway\"`
 - AGENTCOORD_FENCING_TOKEN: the claim's fencing token, for resources that check tokens
 - AGENTCOORD_SESSION: the worker's session, which `agentcoord` uses when CMD calls it
-- AGENTCOORD_OWNER: ties CMD's locks to this task, so other tasks can't take them, and they're released \
-when the task finishes or is handed back
+- AGENTCOORD_OWNER: makes this task the owner of CMD's locks, so other tasks can't take them. The locks are released \
+when the task finishes or returns to the queue
 
-CMD's exit code determines the outcome. 0 completes the task. The --fatal code fails it without a retry, and a \
---snooze code returns it to the queue later without using up an attempt. Any other code, or a signal, fails the \
-attempt, and the task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, \
-and the worker prints each failure to stderr. If CMD can't be started, the task returns to the queue and the worker \
-exits with 126 or 127.
+If CMD exits with code 0, the task is completed. The --fatal code fails it without a retry, and a --snooze code \
+returns it to the queue later without using up an attempt. Any other code, or a signal, fails the attempt, and the \
+task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, and the worker \
+prints each failure to stderr. If CMD can't be started, the task returns to the queue and the worker exits with code \
+126 or 127.
 
-The worker exits with 8 if any task failed and won't be retried, and with 0 otherwise. Use `agentcoord tasks retry ID` \
-to requeue such a task.
+The worker exits with code 8 if any task failed and won't be retried, and with code 0 otherwise. Use `agentcoord tasks \
+retry ID` to requeue such a task.
 
-On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
-signal is forwarded to the commands. If they're still running 5 seconds later, or a third signal arrives, they're \
-killed and their tasks return to the queue. The exit code is then 128 plus the number of the first signal. A command \
-is also killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD runs in its own \
-process group, and any processes left in the group are killed when CMD exits.")]
+On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. If you \
+send another signal, it's forwarded to the commands. They're killed after 5 seconds, or at once if you signal again, \
+and their tasks return to the queue. The exit code is then 128 plus the number of the first signal. A command is also \
+killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD runs in its own process \
+group, and any processes left in the group are killed when CMD exits.")]
 pub(crate) struct Args {
     /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
@@ -62,14 +63,14 @@ pub(crate) struct Args {
     /// Declare a capability that tasks can require (repeatable)
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
-    /// Let each claim expire after this long unless it's extended [default: the task's --ttl, or never]
+    /// How long each claim lasts unless it's extended [default: the task's --ttl, or unlimited]
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Stop after this many tasks
     #[arg(long, value_name = "N", value_parser = number::positive::<u64>)]
     limit: Option<u64>,
-    /// Stop when there's nothing left to claim, but first wait to retry any tasks that this worker failed or snoozed
+    /// Stop when there's nothing left to claim and none of this worker's tasks is snoozed or waiting for a retry
     #[arg(long)]
     until_empty: bool,
     /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text
