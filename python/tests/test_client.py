@@ -101,8 +101,8 @@ def test_one_of_two_waits_that_would_never_end_is_refused(workspace: Path) -> No
         for thread in threads:
             thread.join()
         (text,) = refused
-        assert "amber waits for b" in text
-        assert "heron waits for a" in text
+        assert "amber needs b but is blocked by heron" in text
+        assert "heron needs a but is blocked by amber" in text
 
 
 def test_task_carries_its_payload_and_keeps_its_result(workspace: Path, agentcoord: Command) -> None:

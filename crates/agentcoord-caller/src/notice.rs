@@ -60,13 +60,17 @@ impl fmt::Display for Notice {
                 copy = copy.display(),
             ),
             Self::NotARepository { root } => {
-                write!(f, "not a git repository: {} is a separate workspace", root.display())
+                write!(
+                    f,
+                    "{} isn't in a git repository, so it gets its own workspace",
+                    root.display()
+                )
             }
             Self::AdoptedRedis(adopted) => adopted.fmt(f),
             Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
             Self::NotShared(text) => f.write_str(text),
             // News is stored as a sentence, which may include a task's title or a path.
-            Self::News(text) => write!(f, "since your last call: {}", quote(text)),
+            Self::News(text) => write!(f, "since your last command: {}", quote(text)),
             Self::RedisRisk(risk) => write!(f, "{risk}; set `{}` there", risk.fix()),
             Self::SharedNamespace {
                 namespace,

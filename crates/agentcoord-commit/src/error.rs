@@ -33,7 +33,10 @@ pub enum CommitError {
     #[error("nothing to commit: {0}")]
     NoChanges(NoChanges),
 
-    #[error("other agents are editing files in this commit: {}; nothing was committed", list_conflicts(.conflicts))]
+    #[error(
+        "this commit includes files that other agents have locked: {}; nothing was committed",
+        list_conflicts(.conflicts)
+    )]
     LockedByOthers {
         conflicts: Vec<Conflict>,
         /// Whether an agent, rather than a person, tried to commit.

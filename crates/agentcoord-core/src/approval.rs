@@ -164,7 +164,7 @@ impl Verb for RequestApproval {
             return Err(Error::invalid(
                 "quorum",
                 self.quorum.to_string(),
-                format!("no more than {}, the number of eligible voters", voters.len()),
+                format!("no more than the number of eligible voters ({})", voters.len()),
             ));
         }
         check::duration("timeout", Some(self.expires_in))?;

@@ -34,7 +34,7 @@ pub enum LandError {
     #[error("this repository has no check")]
     NoCheck,
 
-    #[error("the branch to land on, `{0}`, doesn't exist")]
+    #[error("the target branch `{0}` doesn't exist")]
     NoTarget(String),
 
     #[error("{0} is no longer in the merge queue")]
@@ -46,10 +46,10 @@ pub enum LandError {
     #[error("HEAD is detached, so there's no branch to land")]
     DetachedHead,
 
-    #[error("{0} itself is checked out here")]
+    #[error("you're on {0}, so there's no branch to land")]
     OnTarget(String),
 
-    #[error("these files are not committed: {}", list(.0))]
+    #[error("you have uncommitted changes in {}", list(.0))]
     Uncommitted(Vec<RepoPath>),
 
     #[error("the conflicts are resolved, but these other changes aren't staged: {}", list(.0))]

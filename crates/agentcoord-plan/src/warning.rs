@@ -118,10 +118,10 @@ impl Warning {
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoItems { file } => write!(f, "{file} has no lines like `- [ ] title`"),
+            Self::NoItems { file } => write!(f, "no tasks found in {file}; Markdown tasks look like `- [ ] title`"),
             Self::NoOpenItems { file } => write!(f, "{file} has no open items"),
             Self::GuessedItems { file, guess } => write!(f, "{file} has no checkboxes, so its tasks are {guess}"),
-            Self::Skipped { reason, items } => write!(f, "left out {}: {}", reason.describe(), abbreviate_list(items)),
+            Self::Skipped { reason, items } => write!(f, "ignoring {}: {}", reason.describe(), abbreviate_list(items)),
             Self::OutOfSync { file, mismatch, tasks } => {
                 write!(f, "{}: {}", mismatch.describe(file), abbreviate_list(tasks))
             }
@@ -160,11 +160,11 @@ impl SkipReason {
             Self::UnknownMark => "items with marks other than [ ] and [x]",
             Self::NotInList => "items in code, quotes and comments",
             Self::StepWithoutCheckbox => "numbered steps without a checkbox",
-            Self::OtherStatus => "items with another status",
+            Self::OtherStatus => "items because of their status",
             Self::DoneInWords => "items that are described as done",
             Self::Postponed => "items that can't start yet (import the plan again when they can)",
             Self::Cycle => "items that depend on each other",
-            Self::UnclearOrder => "dependencies that couldn't be matched to tasks, so nothing waits for them",
+            Self::UnclearOrder => "dependencies that couldn't be matched to tasks (items are imported without them)",
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that don't exist",

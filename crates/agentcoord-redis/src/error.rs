@@ -98,7 +98,7 @@ impl Fault {
             policy,
             reason: format!("{url} {reason}"),
         };
-        let advice = match (error.kind(), error.code()) {
+        let message = match (error.kind(), error.code()) {
             (_, Some("NOAUTH")) => {
                 return unusable(
                     LOGIN,
@@ -123,10 +123,12 @@ impl Fault {
             (ErrorKind::Server(ServerErrorKind::ResponseError), _) if !detail.starts_with("max number of clients") => {
                 return unusable(SERVER, &format!("rejected the connection: {detail}"));
             }
-            _ if error.is_connection_refusal() => "nothing is listening there: start Redis, or check the host and port",
-            _ => "check that the server is running and reachable",
+            _ if error.is_connection_refusal() => {
+                format!("nothing is listening at {url} (start Redis, or check the host and port)")
+            }
+            _ => format!("no connection to {url} (check that the server is running and reachable)"),
         };
-        Self::Unconnected(format!("no connection to {url}: {advice}"), Some(error.into()))
+        Self::Unconnected(message, Some(error.into()))
     }
 
     /// Converts an error from a call on an open connection.

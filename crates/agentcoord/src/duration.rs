@@ -16,7 +16,7 @@ pub enum DurationError {
     #[error("a duration cannot be negative")]
     Negative,
     /// It's zero, where that makes no sense.
-    #[error("it must be more than zero")]
+    #[error("it must be greater than zero")]
     Zero,
     /// It's longer than the maximum that applies to all durations.
     #[error("it must be at most ten years")]

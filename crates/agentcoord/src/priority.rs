@@ -2,7 +2,7 @@
 
 /// The error returned when text can't be parsed as a priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("use 1 to 5, or low, normal, high, or P0 to P4")]
+#[error("use a number (1 to 5), a word (low, normal, high) or P0 to P4")]
 pub struct PriorityError;
 
 /// Parses a number from 1 to 5, or a word such as `high`. `P0` to `P4` run the other way, as in most issue trackers.

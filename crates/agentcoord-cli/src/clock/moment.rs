@@ -62,7 +62,7 @@ fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
         return stamp(at.timestamp());
     }
     let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
-    let duration = duration::parse(text).map_err(|e| format!("{e}, or {form}"))?;
+    let duration = duration::parse(text).map_err(|e| format!("{e}; you can also give {form}"))?;
     let (now, millis) = (Stamp::now().0, duration::millis(duration));
     Ok(Stamp(if is_past {
         now.saturating_sub(millis)

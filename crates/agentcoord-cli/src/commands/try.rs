@@ -42,6 +42,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let files: Vec<String> = selection.files().iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
     let verdict = if passed { "passed" } else { "failed" };
-    let line = format!("{verdict} with only your changes: {}", files.join(", "));
+    let line = format!(
+        "check {verdict} on the last commit plus your changes to {}",
+        files.join(", ")
+    );
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

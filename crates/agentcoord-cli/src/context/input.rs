@@ -31,7 +31,7 @@ pub(crate) fn text_or_file(context: &Context, field: &str, typed: String) -> Res
         return text(field, typed);
     };
     let file = File::open(context.settings().cwd.join(name))
-        .map_err(|e| CliError::invalid(format!("{field}: could not read {name}: {e}")))?;
+        .map_err(|e| CliError::invalid(format!("could not read the {field} file `{name}`: {e}")))?;
     read(field, name, file)
 }
 

@@ -40,7 +40,7 @@ impl From<CommitError> for CliError {
 
             CommitError::OperationInProgress(operation) => refused
                 .next("show the status", "git status")
-                .next("finish the operation, if it's yours", operation.finish_command()),
+                .next("if you started it, finish it", operation.finish_command()),
             CommitError::DetachedHead => refused.next("create a branch here", "git switch --create NAME"),
             CommitError::ChangedSinceCheck | CommitError::BranchMoved => refused.retryable(),
             CommitError::TooLateToUndo(_) => Self::new(Exit::CheckFailed, "FAILED", message),

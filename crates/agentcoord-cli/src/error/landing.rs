@@ -74,7 +74,7 @@ impl From<LandError> for CliError {
             ),
             LandError::Uncommitted(_) => refused
                 .next("commit the files", "agentcoord commit -m MESSAGE PATH...")
-                .next("or have git ignore the files", ".gitignore"),
+                .next("or ignore them", "echo PATH >> .gitignore"),
             LandError::Unstaged(_) => refused
                 .next("stage those that belong to the resolution", "git add PATH...")
                 .next("undo or remove the rest, then continue", "agentcoord land"),

@@ -48,7 +48,7 @@ async fn explain_unknown_addressee(context: &Context, addressee: &str) -> CliErr
         noun: Noun::Agent,
         id: addressee.to_owned(),
     });
-    error.message = format!("unknown recipient `{addressee}`: no agent has this name, and no live agent has this role");
+    error.message = format!("unknown recipient `{addressee}`: it isn't an agent's name or a live agent's role");
 
     // The suggestion is optional, and a second failure mustn't hide the first.
     let agents = match context.store().await {

@@ -102,7 +102,11 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
     for need in needs {
         add_row(&mut grid, need);
     }
-    page.grid(grid.or_line("nothing needs you"), max_rows, "agentcoord inbox");
+    page.grid(
+        grid.or_line("nothing needs your attention"),
+        max_rows,
+        "agentcoord inbox",
+    );
 
     for (number, noun, command) in [
         (omitted.questions, "older question", "agentcoord board"),
@@ -203,10 +207,10 @@ fn hint_label(kind: NeedKind) -> &'static str {
         NeedKind::Approval => "To decide",
         NeedKind::Question => "To answer",
         NeedKind::Prompt | NeedKind::TurnOver => "If an agent is waiting",
-        NeedKind::FailedTask => "If failed",
-        NeedKind::BlockingTask | NeedKind::OrphanedTask => "If blocked",
-        NeedKind::Silent => "If silent",
-        NeedKind::Stuck => "If stuck",
+        NeedKind::FailedTask => "If a task failed",
+        NeedKind::BlockingTask | NeedKind::OrphanedTask => "If a task is blocked",
+        NeedKind::Silent => "If an agent is silent",
+        NeedKind::Stuck => "If an agent is stuck",
     }
 }
 

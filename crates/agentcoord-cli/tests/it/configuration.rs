@@ -132,7 +132,7 @@ fn first_command_outside_of_a_repository_names_its_workspace() {
     let said = terminal.run(&["tasks", "add", "x"]);
     assert!(
         said.stderr
-            .contains(&format!("{} is a separate workspace", place.display())),
+            .contains(&format!("{} isn't in a git repository", place.display())),
         "{}",
         said.stderr
     );

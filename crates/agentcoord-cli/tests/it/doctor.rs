@@ -186,7 +186,7 @@ const CAUSES: [(&str, &str, &str); 6] = [
     (
         "mkdir -p .git/worktrees/w ../w; echo \"$PWD/../w/.git\" > .git/worktrees/w/gitdir",
         "worktrees",
-        "commit the files that `agentcoord init` wrote here, and merge them into these worktrees: ",
+        "commit the files that `agentcoord init` wrote, then merge that commit into each worktree",
     ),
 ];
 
@@ -266,7 +266,7 @@ fn store_that_is_away_is_a_problem_of_the_hooks_too() {
         .variable("REDIS_URL", "redis://127.0.0.1:1");
     let said = away.run(&["doctor"]);
     assert_eq!(said.exit, 8);
-    assert!(line(&said, "store").starts_with("problem"), "{}", said.stdout);
+    assert!(line(&said, "backend").starts_with("problem"), "{}", said.stdout);
     assert!(
         line(&said, "Claude Code").contains("the hooks don't work: "),
         "{}",

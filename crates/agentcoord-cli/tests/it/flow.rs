@@ -47,7 +47,7 @@ fn answer_without_a_task_says_what_is_left() {
     let one = claim(&ann);
     let left = ben.run(&["tasks", "claim"]);
     assert!(
-        left.exit == 6 && left.stdout.contains(&format!("ann has {one}")),
+        left.exit == 6 && left.stdout.contains(&format!("ann is working on {one}")),
         "{}",
         left.stdout
     );
@@ -55,7 +55,7 @@ fn answer_without_a_task_says_what_is_left() {
     assert!(
         ben.run(&["tasks", "claim", "--tag", "backend"])
             .stdout
-            .contains("ann has"),
+            .contains("ann is working on"),
         "ann's task may come back"
     );
     ann.data(&["tasks", "done", &one]);

@@ -206,7 +206,7 @@ fn bad_lines_are_listed_in_order_whatever_is_wrong_with_them() {
         .map(|l| l["line"].as_u64().unwrap())
         .collect();
     assert_eq!(listed, [&[7][..], &(10..29).collect::<Vec<u64>>()].concat());
-    assert_eq!(details["lines"][0]["why"], "key: line 3 has the same key");
+    assert_eq!(details["lines"][0]["why"], "key: already used on line 3");
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn key_of_another_task_is_found_before_anything_is_written() {
     assert_eq!(said.exit, 2);
     for (number, what) in [
         (1, "key: a different task with this key already exists"),
-        (1203, "key: line 1202 has the same key"),
+        (1203, "key: already used on line 1202"),
     ] {
         assert!(
             said.stderr.contains(&format!("line {number}: {what}")),

@@ -251,7 +251,7 @@ fn tasks_of_task_master_keep_their_order_and_their_parts() {
     assert_eq!(said.stdout, "5 tasks created\n", "{}", said.stderr);
     assert!(
         said.stderr
-            .contains("left out items with another status: Later (deferred)"),
+            .contains("ignoring items because of their status: Later (deferred)"),
         "{}",
         said.stderr
     );
@@ -411,7 +411,7 @@ fn plan_without_check_boxes_says_what_was_taken() {
     write(&repository, "PLAN.md", "# Plan\n\nNothing yet.\n");
     let said = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert!(
-        said.exit == 0 && said.stderr.contains("PLAN.md has no lines like `- [ ] title`"),
+        said.exit == 0 && said.stderr.contains("no tasks found in PLAN.md"),
         "{}",
         said.stderr
     );

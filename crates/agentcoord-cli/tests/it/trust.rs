@@ -227,7 +227,7 @@ fn origin_tells_what_does_not_count_yet() {
     );
     let refused = terminal.run(&["status"]).stderr;
     assert!(
-        refused.contains(".agentcoord/config.toml sets namespace, redis_url"),
+        refused.contains(".agentcoord/config.toml sets `namespace`, `redis_url`"),
         "{refused}"
     );
 }

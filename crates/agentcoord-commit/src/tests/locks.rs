@@ -59,7 +59,7 @@ async fn only_the_holder_may_commit_a_locked_file() -> Result<()> {
 
     assert_eq!(
         refusal.expect_err("a conflict").to_string(),
-        "other agents are editing files in this commit: a (finch); nothing was committed"
+        "this commit includes files that other agents have locked: a (finch); nothing was committed"
     );
     Ok(())
 }

@@ -43,14 +43,13 @@ pub struct Waits {
 }
 
 fn describe_cycle(cycle: &[Waits]) -> String {
-    let mut words: Vec<String> = cycle
+    let blockers = cycle.iter().cycle().skip(1);
+    let clauses: Vec<String> = cycle
         .iter()
-        .map(|w| format!("{} waits for {}", w.name, w.path))
+        .zip(blockers)
+        .map(|(waiter, next)| format!("{} needs {} but is blocked by {}", waiter.name, waiter.path, next.name))
         .collect();
-    if let Some(first) = cycle.first() {
-        words.push(format!("which {} holds", first.name));
-    }
-    words.join(", ")
+    clauses.join("; ")
 }
 
 /// Everything that can go wrong.
@@ -406,7 +405,7 @@ impl Policy {
             }
             Self::DigestMismatch => "the digest does not match the pending action; review the action again",
             Self::KeyReused => "this idempotency key was already used for a different request",
-            Self::NotCapable => "the task requires a capability that this agent did not register",
+            Self::NotCapable => "this task requires a capability that you don't have",
             Self::Exhausted => "this workspace has run out of fencing tokens; create a new workspace",
             Self::NoSession => "this operation requires a registered agent",
             Self::IdTaken => "this ID already belongs to another record",

@@ -7,11 +7,14 @@ pub(super) const NOT_GIVEN: &str = "none";
 
 /// Builds the message of an `Invalid` error. `given` is normally quoted in backticks.
 pub(super) fn describe_invalid(field: &str, given: &str, allowed: &str) -> String {
+    // Callers match on the field's name, so only the message uses the proper spelling.
+    let field = field.replace("redis url", "Redis URL");
+
     if given == NOT_GIVEN {
         return format!("no {field} is set: expected {allowed}");
     }
     if given == "``" {
-        return format!("the {} can't be empty", field_in_prose(field));
+        return format!("the {} can't be empty", field_in_prose(&field));
     }
 
     match as_description(given) {
@@ -74,6 +77,8 @@ pub(super) fn describe_state(noun: Noun, actual: &str, expected: &str) -> String
 pub(super) fn describe_owner(noun: Noun, owner: Option<&str>) -> String {
     match (noun, owner) {
         (Noun::Approval, Some(owner)) => format!("was requested by {owner}, not by you"),
+        // The owner may be the caller, who has given the wrong token.
+        (Noun::Task, Some(owner)) => format!("is claimed by {owner}; your token or session doesn't match that claim"),
         (_, Some(owner)) => format!("now belongs to {owner}, not to you"),
         (_, None) => "is no longer yours".to_owned(),
     }

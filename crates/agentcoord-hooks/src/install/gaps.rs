@@ -195,7 +195,8 @@ fn check_other_worktrees(workspace: &Workspace, installed: &[&Integration]) -> O
     (!unprotected.is_empty()).then(|| Gap {
         part: Protection::Worktrees,
         reason: format!(
-            "commit the files that `agentcoord init` wrote here, and merge them into these worktrees: {}",
+            "the hooks are missing from {}; commit the files that `agentcoord init` wrote, then merge that commit \
+             into each worktree",
             unprotected.join(", ")
         ),
         fix: None,

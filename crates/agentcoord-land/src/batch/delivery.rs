@@ -268,8 +268,8 @@ impl Deliverer<'_> {
             ),
         };
         format!(
-            "{} was left untouched at {} with a detached HEAD, because {why}. To catch up, stash or move those files and \
-             run `git switch {branch}` there",
+            "{} was left at {} with a detached HEAD, because {why}. Its files are unchanged. To catch up, stash or \
+             move those files and run `git switch {branch}` there",
             checkout.root.display(),
             self.state.local.short()
         )

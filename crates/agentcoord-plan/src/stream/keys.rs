@@ -105,7 +105,7 @@ impl KeyIndex {
             for repeat in &uses[1..] {
                 invalid.add(
                     repeat.line as usize,
-                    format_args!("key: line {first_line} has the same key"),
+                    format_args!("key: already used on line {first_line}"),
                 );
             }
         }

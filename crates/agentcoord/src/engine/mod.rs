@@ -197,8 +197,8 @@ impl ActiveEngine {
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
-                "this workspace uses SQLite, but you asked for {}, which other hosts may share; run `agentcoord store \
-                 use redis` to move it there, or pass `--backend sqlite` to stay on SQLite",
+                "this workspace uses SQLite, but you asked for {}; run `agentcoord store use redis` to move it \
+                 there, or pass `--backend sqlite` to stay on SQLite",
                 host.shown_url()
             );
             return Err(Error::Refused {

@@ -64,14 +64,14 @@ impl Purge {
         let given = config.namespace.as_deref().unwrap_or_default();
         if !known.iter().any(|name| name == given) {
             let known = if known.is_empty() {
-                "there are none".to_owned()
+                "none".to_owned()
             } else {
                 known.join(", ")
             };
             return Err(Error::invalid(
                 "namespace",
                 given,
-                format!("a namespace in this state directory: {known}"),
+                format!("an existing namespace (available: {known})"),
             ));
         }
         // The namespace is deleted no matter which backend is active.

@@ -123,15 +123,15 @@ impl std::fmt::Display for NotApproved {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
-            "{} sets {}, which a person must approve first",
+            "{} sets `{}`, which a person must approve first",
             self.file.display(),
-            self.keys.join(", ")
+            self.keys.join("`, `")
         )?;
         if self.has_other_digest {
             write!(f, " ({TRUST_VARIABLE} does not match the current values)")?;
         }
 
-        f.write_str("; nothing was read or written")?;
+        f.write_str("; nothing was changed")?;
         if self.is_agent {
             f.write_str(". Ask a person to run `agentcoord trust`")?;
         }

@@ -42,7 +42,7 @@ impl fmt::Display for UnknownKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{}: unknown key `{}` is ignored; {}",
+            "{}: ignoring unknown key `{}`; {}",
             self.file.display(),
             self.name.escape_debug(),
             self.advice()
@@ -111,14 +111,13 @@ impl SettingsFile {
         let alternative = variable
             .map(|variable| format!("set {variable}, or "))
             .unwrap_or_default();
-        let user_file =
-            user_file_path(environment).map_or_else(|| "configuration".to_owned(), |path| path.display().to_string());
+        let user_file = user_file_path(environment)
+            .map_or_else(|| "your own config file".to_owned(), |path| path.display().to_string());
 
         Err(SettingsError::InvalidFile {
             path: self.path.clone(),
             problem: format!(
-                "`{name}` is a personal setting, so a repository cannot set it; {alternative}move it to your own \
-                 {user_file}"
+                "`{name}` is a personal setting, so a repository cannot set it; {alternative}move it to {user_file}"
             ),
         })
     }
@@ -220,9 +219,11 @@ fn check_type(name: &str, value: &Value) -> Result<(), String> {
         Value::Integer(number) => number.to_string(),
         Value::Float(number) => number.to_string(),
         Value::Boolean(boolean) => boolean.to_string(),
-        other => format!("a value of type {}", other.type_str()),
+        Value::Array(_) if as_strings(value).is_none() => "a list with items that aren't strings".to_owned(),
+        Value::Array(_) => "a list".to_owned(),
+        other => format!("a {}", other.type_str()),
     };
-    Err(format!("`{name}` is {given}; it must be {expected}"))
+    Err(format!("`{name}` must be {expected} (got {given})"))
 }
 
 fn as_strings(value: &Value) -> Option<Vec<String>> {

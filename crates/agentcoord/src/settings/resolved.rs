@@ -446,7 +446,7 @@ mod tests {
             ("agent = 'amber'", "cannot be set in a file"),
             ("signing_key = 'key'", "is a personal setting"),
             ("[machine]\nbuild = 2", "is a personal setting"),
-            ("check = true", "it must be a string"),
+            ("check = true", "`check` must be a string"),
             ("stuck_after = 'soon'", "invalid stuck_after `soon`"),
             ("state_dir = '../elsewhere'", "a path inside the worktree"),
         ] {

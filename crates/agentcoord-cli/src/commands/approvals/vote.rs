@@ -168,7 +168,7 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
         // be voting on something other than what they read.
         if !approval.digest.starts_with(expected) || detail.digest() != approval.digest {
             let reason = format!(
-                "the action in approval {} does not match the digest; review it again",
+                "the digest doesn't match approval request {}; review it again",
                 approval.key
             );
             return Err(Error::Refused {

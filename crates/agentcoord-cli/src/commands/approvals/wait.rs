@@ -35,7 +35,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     // Waiting consumes an approval, so only the requester may wait.
     if speaker.name != approval.requested_by {
         let message = format!(
-            "only {}, the requester, can wait for this approval, because waiting uses it up",
+            "only the requester ({}) can wait for this approval, because it can only be used once",
             approval.requested_by
         );
         let error = CliError::new(Exit::Refused, "NOT_YOURS", message);

@@ -14,6 +14,7 @@ use agentcoord_hooks::{CallLog, CallSource};
 use agentcoord_system::quote::shell_quote;
 
 use self::view::{Check, View};
+use crate::backend_name::is_sqlite;
 use crate::clock::{Stamp, ago};
 use crate::context::Context;
 use crate::error::CliError;
@@ -83,8 +84,11 @@ async fn check_backend(context: &Context) -> Vec<Check> {
     };
 
     let backend = condition.engine;
+    let name = if is_sqlite(backend) { "SQLite" } else { "Redis" };
     let warn = |reason: &str| {
-        Check::warning("store", format!("{backend}: {reason}")).with_next_step("agentcoord store".to_owned())
+        Check::warning("store", format!("{backend}: {reason}"))
+            .with_text(format!("{name}: {reason}"))
+            .with_next_step("agentcoord store".to_owned())
     };
     let health = if !connection.has_space() {
         warn(BackendStatus::DISK_FULL)
@@ -96,7 +100,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
                 .unwrap_or("Redis is configured, but the workspace hasn't moved there"),
         )
     } else {
-        Check::good("store", backend)
+        Check::good("store", backend).with_text(name)
     };
 
     let mut checks = vec![health];

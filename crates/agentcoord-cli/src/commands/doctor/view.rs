@@ -21,6 +21,9 @@ pub(super) struct Check {
     subject: &'static str,
     verdict: Verdict,
     message: String,
+    /// Replaces `message` in text output.
+    #[serde(skip)]
+    text: Option<String>,
     #[serde(rename = "next")]
     next_step: Option<String>,
 }
@@ -43,6 +46,7 @@ impl Check {
             subject,
             verdict,
             message,
+            text: None,
             next_step: None,
         }
     }
@@ -50,6 +54,20 @@ impl Check {
     pub(super) fn with_next_step(mut self, next_step: impl Into<Option<String>>) -> Self {
         self.next_step = next_step.into();
         self
+    }
+
+    pub(super) fn with_text(mut self, text: impl Into<String>) -> Self {
+        self.text = Some(text.into());
+        self
+    }
+
+    /// Returns the subject for text output. JSON keeps the released name `store`.
+    fn heading(&self) -> &'static str {
+        if self.subject == "store" {
+            "backend"
+        } else {
+            self.subject
+        }
     }
 }
 
@@ -69,7 +87,7 @@ impl Render for View {
         let width = self
             .checks
             .iter()
-            .map(|check| check.subject.len())
+            .map(|check| check.heading().len())
             .max()
             .unwrap_or_default();
 
@@ -79,7 +97,8 @@ impl Render for View {
                 Verdict::Warning => ("warning", Tone::Warn),
                 Verdict::Problem => ("problem", Tone::Bad),
             };
-            page.toned(tone, format!("{label:7}  {:width$}  {}", check.subject, check.message));
+            let text = check.text.as_ref().unwrap_or(&check.message);
+            page.toned(tone, format!("{label:7}  {:width$}  {text}", check.heading()));
 
             if let Some(next_step) = &check.next_step {
                 page.toned(Tone::Faint, format!("{:7}  {:width$}  -> {next_step}", "", ""));

@@ -262,7 +262,7 @@ async fn cancel(
         return Err(CliError::new(
             Exit::NotFound,
             "NOT_FOUND",
-            "no branch from this worktree is in the merge queue",
+            "this worktree has no branch in the merge queue",
         ));
     };
 

@@ -319,7 +319,7 @@ impl View {
     fn show_conflict(&self, files: &[ConflictedFile], stage: ConflictStage, page: &mut Page) {
         let Self { branch, onto, .. } = self;
         page.line(format!(
-            "conflict: {onto} has changed the same files. Nothing has landed."
+            "conflict: your branch and {onto} changed the same files. Nothing has landed."
         ));
 
         let width = files
@@ -372,7 +372,7 @@ impl View {
         self.show_auto_merged(page);
         if files.iter().any(|file| file.kind == Some(ConflictKind::Markers)) {
             page.line(format!(
-                "Edit the files so that both changes work, and remove the markers (<<<<<<<). {sides}."
+                "Resolve the conflicts, keeping the intent of both changes, and remove the markers (<<<<<<<). {sides}."
             ));
         }
         page.line("Then run `agentcoord land` again. If you change or add any other file, `git add` it first.");
@@ -394,7 +394,7 @@ impl Render for View {
             } => {
                 let commits = count(*commits, "commit");
                 page.line(format!(
-                    "landed {branch} on {onto}: {commits}, now {commit}, after {}",
+                    "landed {branch} on {onto}: {commits} in {}; {onto} is now at {commit}",
                     in_words(*seconds)
                 ));
                 match check {
@@ -438,9 +438,7 @@ impl Render for View {
                 went_on(None, next.as_ref(), page);
             }
             Status::Nothing => {
-                page.line(format!(
-                    "nothing to land: every change on {branch} has already reached {onto}"
-                ));
+                page.line(format!("nothing to land: everything on {branch} is already in {onto}"));
             }
             Status::UnderWay { position, .. } => {
                 page.line(format!("still in progress: {}", describe_position(position, onto)));
@@ -456,7 +454,7 @@ impl Render for View {
                 retry,
             } => {
                 page.line(format!(
-                    "check failed ({why}) with {branch} on top of {onto} {onto_commit}. Nothing has landed."
+                    "check failed ({why}) with {branch} on top of {onto} ({onto_commit}). Nothing has landed."
                 ));
                 if !check.command.is_empty() {
                     page.line(format!(

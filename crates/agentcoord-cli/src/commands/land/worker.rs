@@ -194,7 +194,7 @@ async fn land(
                 Ok(key) => aftermath.completed_task = Some(key),
                 Err(error) => aftermath
                     .notes
-                    .push(format!("the task was not completed: {}", error.message)),
+                    .push(format!("couldn't mark the task as done: {}", error.message)),
             }
         }
     }

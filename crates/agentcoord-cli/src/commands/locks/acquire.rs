@@ -78,7 +78,7 @@ impl Render for View {
             let why = self
                 .intent
                 .as_ref()
-                .map(|why| format!(", \"{why}\""))
+                .map(|why| format!(" for \"{why}\""))
                 .unwrap_or_default();
             page.toned(
                 Tone::Faint,

@@ -98,7 +98,7 @@ fn check_semaphore_name(paths: &[String]) -> Result<(), CliError> {
         ))),
         [name] if name.starts_with('@') => Ok(()),
         _ => Err(CliError::invalid(format!(
-            "--slots needs exactly one @name, such as @ollama, but got: {}",
+            "--slots only works with exactly one @name, such as @gpu; you gave: {}",
             paths.join(" ")
         ))),
     }

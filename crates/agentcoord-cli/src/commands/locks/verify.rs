@@ -36,13 +36,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     ];
     let ids = current_token.iter().map(ToString::to_string).collect();
     if verified.current {
-        return Ok(Fact::of_lines(vec![format!("token {token} protects {path}")], data).with_ids(ids));
+        return Ok(Fact::of_lines(vec![format!("token {token} is valid for {path}")], data).with_ids(ids));
     }
     let now = match current_token {
         Some(token) => format!("the current token is {token}"),
         None => "the path is not locked".to_owned(),
     };
-    let stale = format!("token {token} no longer protects {path}; {now}");
+    let stale = format!("token {token} is not valid for {path}; {now}");
     Ok(Fact::of_lines(Vec::new(), data)
         .with_last(Tone::Bad, stale)
         .with_ids(ids)

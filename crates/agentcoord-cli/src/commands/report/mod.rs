@@ -72,7 +72,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Err(error.next("for Markdown", "agentcoord report --markdown -o table"));
     }
     if args.since > Stamp::now() {
-        let error = CliError::invalid(format!("--since must be in the past, but is {}", args.since.local()));
+        let error = CliError::invalid(format!("--since must be in the past, got {}", args.since.local()));
         return Err(error.next("for the last 8 hours", "agentcoord report --since 8h"));
     }
 

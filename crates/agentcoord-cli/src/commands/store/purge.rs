@@ -78,7 +78,7 @@ fn named(settings: &Settings) -> Result<String, CliError> {
         // Only accept the flag, because the user may have forgotten about a name in the environment or a config file.
         Some((name, Origin::Argument(_))) => Ok(name.to_owned()),
         found => {
-            let message = format!("`store purge` requires {NAMED_BY}, and only deletes the namespace named there");
+            let message = format!("`store purge` requires {NAMED_BY} to say which namespace to delete");
             let name = found.map_or("NAME", |(name, _)| name);
             let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
             Err(CliError::invalid(message).next("delete a namespace", command))

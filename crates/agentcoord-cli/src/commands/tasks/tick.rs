@@ -206,7 +206,7 @@ impl View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         if self.plans.is_empty() && self.skipped_plans.is_empty() {
-            page.line("nothing to tick: no completed task comes from a plan file");
+            page.line("nothing to tick: none of the completed tasks came from a plan file");
         }
 
         for plan in &self.plans {

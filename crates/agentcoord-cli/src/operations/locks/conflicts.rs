@@ -259,14 +259,14 @@ fn describe_conflict(conflict: &Conflict, requester: &str) -> String {
     let since = ago(Stamp(conflict.since));
 
     if conflict.waiting {
-        return format!("{name} ({agent}{intent}) is ahead in the queue for {path}, queued {since}");
+        return format!("{name} (agent ID {agent}{intent}) is ahead in the queue for {path}, queued {since}");
     }
 
     let expiry = conflict
         .deadline_at
         .map(|deadline| format!(", expires {}", Stamp(deadline).ahead()))
         .unwrap_or_default();
-    format!("{path} is locked by {name} ({agent}{intent}), taken {since}{expiry}")
+    format!("{path} is locked by {name} (agent ID {agent}{intent}), taken {since}{expiry}")
 }
 
 /// Joins paths into the arguments of a shell command.

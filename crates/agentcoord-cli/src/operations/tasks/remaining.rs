@@ -92,7 +92,7 @@ impl fmt::Display for RemainingTasks {
         let mut parts = Vec::new();
         for task in self.claimed.iter().take(MAX_CLAIMS_NAMED) {
             let owner = task.claimed_by.as_deref().unwrap_or("another agent");
-            parts.push(format!("{owner} has {}", task_label(&task.id, &task.title)));
+            parts.push(format!("{owner} is working on {}", task_label(&task.id, &task.title)));
         }
         if self.claimed.len() > MAX_CLAIMS_NAMED {
             parts.push(format!("{} more in progress", self.claimed.len() - MAX_CLAIMS_NAMED));

@@ -187,7 +187,10 @@ fn check_sees_the_changes_of_one_agent_alone() {
     write("a.rs", "good\n");
     let said = ann.run(&["try"]);
     assert!(
-        said.exit == 0 && said.stdout.contains("passed with only your changes: a.rs"),
+        said.exit == 0
+            && said
+                .stdout
+                .contains("check passed on the last commit plus your changes to a.rs"),
         "{}",
         said.stderr
     );

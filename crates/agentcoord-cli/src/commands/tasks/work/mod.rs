@@ -128,7 +128,7 @@ fn summary(worked: &Worked) -> String {
     for (count, what) in [
         (retried, "retried"),
         (failed, "failed"),
-        (released, "returned"),
+        (released, "returned to the queue"),
         (lost, "lost"),
     ] {
         if *count > 0 {

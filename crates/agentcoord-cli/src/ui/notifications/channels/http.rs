@@ -86,7 +86,7 @@ impl Endpoint {
             }
 
             complain(&format!(
-                "warning: {} refused the message `{}`: HTTP {status}; run `agentcoord inbox` to see what needs you\n",
+                "warning: {} refused the message `{}`: HTTP {status}; run `agentcoord inbox` to see what's waiting\n",
                 redact::origin(&self.url),
                 message.title
             ));

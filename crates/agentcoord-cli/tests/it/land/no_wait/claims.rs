@@ -154,7 +154,7 @@ fn task_that_is_cancelled_while_queued_stays_cancelled_and_the_agent_is_told() {
 
     let report = scene.hear();
     assert!(
-        report.contains("not completed") && !report.contains("is in the merge queue"),
+        report.contains("couldn't mark the task as done") && !report.contains("is in the merge queue"),
         "{report}"
     );
     assert_eq!(scene.statuses(), ["cancelled", "claimed"]);

@@ -20,7 +20,8 @@ fn branch_lands_ends_its_task_and_answers_with_the_next_one() {
         &said,
         0,
         &[
-            "landed ann on main: 1 commit, now ",
+            "landed ann on main: 1 commit in ",
+            "; main is now at ",
             &format!("completed {first} \"First\""),
             "Second",
         ],
@@ -46,13 +47,13 @@ fn what_is_no_finished_branch_is_refused_with_the_way_on() {
     assert_said(
         &ann.clone().directory("../repo").run(&LAND),
         5,
-        &["main itself is checked out here", "git worktree add"],
+        &["you're on main, so there's no branch to land", "git worktree add"],
     );
     yard.write("../ann/forgotten.rs", "");
     assert_said(
         &ann.run(&LAND),
         5,
-        &["not committed: forgotten.rs", "agentcoord commit"],
+        &["uncommitted changes in forgotten.rs", "agentcoord commit"],
     );
     yard.commit("ann", "a.rs", "new\n");
     assert_said(
@@ -66,7 +67,7 @@ fn what_is_no_finished_branch_is_refused_with_the_way_on() {
     git(&["bisect", "start"]);
     assert_said(&ann.run(&LAND), 5, &["a bisect is in progress", "git bisect reset"]);
     git(&["bisect", "reset"]);
-    assert_said(&ann.run(&["land", "--cancel"]), 3, &["no branch from this worktree"]);
+    assert_said(&ann.run(&["land", "--cancel"]), 3, &["this worktree has no branch"]);
     assert_eq!((yard.main().as_str(), yard.checks()), ("start\n", 0));
 }
 

@@ -19,7 +19,7 @@ fn conflict_is_a_rebase_that_the_agent_resolves() {
         &said,
         12,
         &[
-            "conflict: main has changed the same files",
+            "conflict: your branch and main changed the same files",
             "  a.rs   ",
             "ann changes a.rs (t)",
             "git rebase --abort",
