@@ -17,6 +17,9 @@ use crate::ui::runner::{CommandLine, CommandRunner};
 /// How many buttons to remember for decided approvals. Most are never pressed, and `notify` runs for months.
 const MAX_EXPIRED_BUTTONS: usize = 200;
 
+/// The value of `--only` that matches no request.
+const NO_TYPES: &str = "none";
+
 /// The buttons that this process has sent. Each has a random code that works once.
 #[derive(Debug)]
 pub(super) struct ApprovalButtons {
@@ -54,12 +57,17 @@ impl ApprovalButtons {
         let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
         let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval.key)).with_buttons(buttons);
 
-        let is_approvable = self.approvable_types.is_empty() || self.approvable_types.contains(action_type);
-        if is_approvable && body.withheld.is_empty() {
+        if self.is_approvable(action_type) && body.withheld.is_empty() {
             Ok(message)
         } else {
             Ok(message.without_approve_button())
         }
+    }
+
+    fn is_approvable(&self, action_type: &str) -> bool {
+        // The agent chooses the type, so it mustn't be able to get around `--only none` by choosing that word.
+        let is_listed = |listed: &String| listed == action_type && listed != NO_TYPES;
+        self.approvable_types.is_empty() || self.approvable_types.iter().any(is_listed)
     }
 
     /// Expires the buttons of every approval that's no longer among `needs`.

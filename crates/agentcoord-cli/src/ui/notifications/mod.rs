@@ -53,7 +53,8 @@ pub(crate) struct Args {
     /// Include payloads, diffs, commands and prompts. You need this flag to approve such requests from your phone
     #[arg(long)]
     details: bool,
-    /// Only show the Approve button for this type of action (can be repeated) [default: all types]
+    /// Only show the Approve button for this type of action (can be repeated). `none` never shows it
+    /// [default: all types]
     #[arg(long, value_name = "TYPE")]
     only: Vec<String>,
     /// Show desktop notifications on this machine instead

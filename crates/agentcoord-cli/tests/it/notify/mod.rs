@@ -141,6 +141,12 @@ fn button_approves_only_what_the_message_shows_in_full() {
     let only = Ntfy::start("127.0.0.1:0");
     let _only = terminal.start(&["notify", "--server", &only.url(), "--details", "--only", "format"]);
     assert_eq!(labels(&only.message("+no")), ["Reject"], "the type is not listed");
+
+    let none = Ntfy::start("127.0.0.1:0");
+    let _none = terminal.start(&["notify", "--server", &none.url(), "--only", "none"]);
+    let request = ["approvals", "request", "none", "a sly type", "--wait", "1h"];
+    let _sly = terminal.agent("ann").start(&request);
+    assert_eq!(labels(&none.message("a sly type")), ["Reject"]);
 }
 
 #[test]
