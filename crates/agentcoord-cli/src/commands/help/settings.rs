@@ -40,7 +40,7 @@ const AFTER: &str = "\
 off | a whole number up to 64 | `1`, but `machine.build` defaults to a number based on your CPU cores and memory | no |
 
 In the last column, \"yes\" means that a value in the repository's config file applies in every clone. \"After \
-`agentcoord trust`\" means that it only applies once you've [approved it](security.md#a-hostile-repository).
+`agentcoord trust`\" means that it only applies once you've [approved it](security.md#hostile-repositories).
 
 Paths in a repository's config file are relative to the directory that contains `.agentcoord/`. Paths in your user \
 config file are relative to that file's directory. Unknown keys are ignored, with a warning on every command.
