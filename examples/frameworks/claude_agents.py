@@ -1,6 +1,6 @@
-"""Two Claude agents do the tasks of the queue, such as those of `agentcoord tasks add "Add a health endpoint"`.
+"""Two Claude agents work through the task queue. Add a task with `agentcoord tasks add "Add a health endpoint"`.
 
-Run `agentcoord init --host claude-code` before: its hooks lock the files that an agent edits."""
+First run `agentcoord init --host claude-code`, which installs hooks that lock the files that each agent edits."""
 
 import asyncio
 

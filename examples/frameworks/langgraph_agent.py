@@ -1,4 +1,4 @@
-"""An agent that edits files: `python langgraph_agent.py JOB`. You can start several at the same time."""
+"""An agent that edits files: `python langgraph_agent.py JOB`. You can run several at once."""
 
 import sys
 from pathlib import Path
@@ -15,12 +15,12 @@ with CoordinationClient.session(name="editor", working_on=job) as coord:
 
     @coord.locks("{path}", intent=job, wait=3)
     def edit_file(path: str, old: str, new: str) -> str:
-        """Replaces the text `old` in a file by `new`."""
+        """Replaces `old` with `new` in a file."""
         text = Path(path).read_text()
         if text.count(old) != 1:
-            return f"{path} does not have this text exactly once"
+            return f"the text to replace must appear exactly once in {path}"
         Path(path).write_text(text.replace(old, new))
-        return f"{path} is edited"
+        return f"edited {path}"
 
     model = ChatOpenAI(model="gpt-5").bind_tools([edit_file])
     graph = StateGraph(MessagesState)
