@@ -33,7 +33,8 @@ struct Announced {
 }
 
 impl Invocation {
-    /// Reports new messages for the agent that this has acted as: urgent ones in full, and the rest as a count.
+    /// Reports how many new messages this invocation's agent has, and quotes the urgent ones (up to 300 characters
+    /// each).
     #[boxed]
     pub async fn announce_new_messages(&self) {
         // The MCP server counts messages itself.

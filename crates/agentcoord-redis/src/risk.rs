@@ -51,10 +51,12 @@ impl Risk {
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Evicts => "this Redis deletes locks and tasks when it runs out of memory",
-            Self::Unsaved => "this Redis loses locks and tasks when it restarts, because its append-only file is off",
+            Self::Evicts => "this Redis server may delete locks and tasks if it runs out of memory",
+            Self::Unsaved => {
+                "this Redis server will lose locks and tasks when it restarts, because its append-only file is disabled"
+            }
             Self::Splits => {
-                "two agents can get the same lock if this Redis loses its replicas and one of them is promoted"
+                "two agents can get the same lock if this Redis server is cut off from its replicas and one is promoted"
             }
         })
     }

@@ -92,9 +92,9 @@ pub(crate) fn owned_elsewhere(host: &Host, owner: &str) -> Error {
 
 fn nameless(host: &Host) -> Error {
     let reason = format!(
-        "other hosts may share {}, but this directory has no first commit to identify its workspace by; set the same \
-         namespace on every host, for example with AGENTCOORD_NAMESPACE=shop, or `namespace = \"shop\"` in \
-         .agentcoord/config.toml",
+        "other hosts may share {}, but the workspace can't be identified without the repository's first commit, which \
+         this directory doesn't have; set the same namespace on every host, for example with \
+         AGENTCOORD_NAMESPACE=shop, or `namespace = \"shop\"` in .agentcoord/config.toml",
         host.shown_url()
     );
     Error::Refused {

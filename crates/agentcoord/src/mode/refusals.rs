@@ -38,9 +38,8 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
         Refusal::DatabaseLost(word) => (
             "database_lost",
             format!(
-                "the database in {} is missing or empty, but epoch {} used it. Restore agentcoord.db from a backup, \
-                     or ask a person to run `agentcoord store recover`, which starts with an empty database and higher \
-                     tokens",
+                "the database in {} existed before (epoch {}), but is now missing or empty. Restore agentcoord.db \
+                 from a backup, or ask a person to run `agentcoord store recover` to start over with an empty database",
                 host.namespace().directory().display(),
                 word.epoch
             ),

@@ -79,7 +79,7 @@ impl fmt::Display for RemainingTasks {
                 (0, 0, done) => write!(f, "{} done, none left", count(done, "task")),
                 (pending @ 1.., ..) => write!(
                     f,
-                    "{} pending, but none that matches your tags and capabilities",
+                    "{} pending, but nothing matches your tags and capabilities",
                     count(pending, "task")
                 ),
                 (_, blocked, _) => {
