@@ -118,7 +118,10 @@ fn plan_detour(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<(Vec
             entry.tip.short()
         ));
     } else {
-        steps.push(format!("Go back to the branch that you queued: `git switch {}`", shell_quote(&entry.branch)));
+        steps.push(format!(
+            "Go back to the branch that you queued: `git switch {}`",
+            shell_quote(&entry.branch)
+        ));
     }
 
     let back = current.map(|branch| {

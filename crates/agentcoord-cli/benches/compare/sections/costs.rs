@@ -43,7 +43,7 @@ async fn measure_commands(bench: &mut Bench) {
         .row("`agentcoord commit` of one file out of 100,000", Seconds)
         .baseline("for `git commit FILE`")
         .goal(1.5)
-        .reason("It first reads git's index to find out what has changed.");
+        .reason("`agentcoord commit` starts by reading git's index to find out which files have changed.");
     bench.row("program-commit", row, programs::commit).await;
 }
 
@@ -52,7 +52,10 @@ async fn measure_locks(bench: &mut Bench) {
         .row("Locking and releasing a file from Rust, on Redis", Seconds)
         .baseline("for the bare Redis commands")
         .goal(2.0)
-        .reason("AgentCoord's scripts also encode records and compute index entries.");
+        .reason(
+            "AgentCoord runs Lua scripts on the Redis server, which also encode its records and update its \
+             indexes.",
+        );
     bench.row("lock-redis", row, locks::on_redis).await;
 
     let row = TABLE

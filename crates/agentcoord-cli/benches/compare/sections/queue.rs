@@ -11,8 +11,8 @@ const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
 /// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
-const BOOKKEEPING: &str =
-    "For every write, AgentCoord also logs an event and stores the response, so that retries are safe.";
+const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it logs an event, and saves the write's result so \
+             that the request can be retried safely.";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
@@ -35,7 +35,7 @@ async fn measure_throughput(bench: &mut Bench) {
     let one_slot = BULLMQ
         .row("Throughput, a Python worker with one slot", Rate)
         .goal(2.0)
-        .reason("With one slot, the Redis script takes up half of each task's time.");
+        .reason("With one slot, half of the time per task is spent in AgentCoord's Lua script on the Redis server.");
     let many_slots = BULLMQ
         .row("Throughput, a Python worker with 50 slots", Rate)
         .goal(2.0)
@@ -61,7 +61,10 @@ async fn measure_overhead(bench: &mut Bench) {
                 Seconds,
             )
             .goal(1.0)
-            .reason("The event doesn't carry the result, so the waiter has to fetch it.")
+            .reason(
+                "AgentCoord notifies the caller that the task has finished, and the caller then has to fetch the \
+             result.",
+            )
     };
     let rows = [("redis", wake_up("Redis")), ("sqlite", wake_up("SQLite"))];
     bench.rows("library-wake", rows, waits::measure_wake_up).await;
@@ -70,7 +73,8 @@ async fn measure_overhead(bench: &mut Bench) {
         .row("Redis CPU time per task, with one slot", Seconds)
         .goal(1.2)
         .reason(
-            "AgentCoord's script also encodes records, computes index entries, logs an event and stores the response.",
+            "AgentCoord's Lua script also encodes records, updates indexes, logs an event and saves each write's \
+             result.",
         );
     bench.row("library-cpu", row, workers::measure_redis_cpu).await;
 

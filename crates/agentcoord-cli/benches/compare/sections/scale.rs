@@ -15,20 +15,19 @@ pub(super) async fn measure(bench: &mut Bench) {
 
 async fn measure_many_agents(bench: &mut Bench) {
     let with_waiters = |label: &str| {
-        TABLE
-            .row(label, Seconds)
-            .baseline("with 50")
-            .goal(2.0)
-            .reason("Every SQLite read has to go through the file locks of all the other processes.")
+        TABLE.row(label, Seconds).baseline("with 50 waiters").goal(2.0).reason(
+            "Each SQLite read takes an operating system lock, which has to be checked against the locks of every \
+             other process that has the database open.",
+        )
     };
     let rows = [
         (
             "cpu",
-            with_waiters("CPU time per waiter over 10 s, with 500 waiting for a lock on SQLite"),
+            with_waiters("CPU time per waiter over 10 s, with 500 waiters, on SQLite"),
         ),
         (
             "handover",
-            with_waiters("Time from one lock holder to the next, with 500 waiting on SQLite"),
+            with_waiters("Time to hand over the lock, with 500 waiters, on SQLite"),
         ),
     ];
     bench.rows("program-waiters", rows, waiters::in_a_long_queue).await;
@@ -42,10 +41,10 @@ async fn measure_many_agents(bench: &mut Bench) {
 
     let row = TABLE
         .row(
-            "Memory per wait, with one process waiting for 10,000 tasks on Redis",
+            "Memory per task when one process waits for 10,000 tasks, on Redis",
             Bytes,
         )
-        .baseline("with 1,000")
+        .baseline("for 1,000 tasks")
         .goal(1.25)
         .reason("Hash tables grow in steps.");
     bench.row("library-waits", row, waits::measure_memory).await;
@@ -64,7 +63,10 @@ async fn measure_many_records(bench: &mut Bench) {
         .row("`audit --agent` over 100,000 entries, on SQLite", Seconds)
         .baseline("with 10,000")
         .goal(2.0)
-        .reason("The search reads one summary for every 256 entries.");
+        .reason(
+            "The search skips irrelevant entries in blocks of 256, but it still has to read a short summary of \
+             each block.",
+        );
     bench.row("program-audit", row, searches::in_the_audit_log).await;
 
     let row = TABLE

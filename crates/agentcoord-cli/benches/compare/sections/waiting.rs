@@ -65,8 +65,8 @@ async fn measure_merge_queue(bench: &mut Bench) {
         .row("Time to land a branch, 95th percentile", Seconds)
         .goal(0.6)
         .reason(
-            "A branch with a conflict goes back to its agent and queues again, while the baseline just overwrites the \
-         conflicting lines.",
+            "The merge queue sends a conflicting branch back to its agent, who has to fix it and queue it again. \
+             The baseline simply overwrites the conflicting lines.",
         );
     let checks = table
         .row("Checks run per branch", Count)
@@ -87,7 +87,11 @@ async fn measure_whole_plan(bench: &mut Bench, agents: usize) {
             Seconds,
         )
         .goal(0.85)
-        .reason("Dependent tasks and the last branches still wait for their checks, and failures are fixed later.");
+        .reason(
+            "Even with `--no-wait`, a task can't start until its dependencies have landed, and the plan isn't \
+             finished until every branch has passed the check. An agent that has moved on also gets to a failed \
+             branch later than one that waited.",
+        );
     let landing = table.row(format!("Time spent blocked in `land`, {agents} agents"), Share);
     let blocked = table.row(format!("Time spent blocked or without a task, {agents} agents"), Share);
 
