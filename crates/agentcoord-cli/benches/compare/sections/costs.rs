@@ -53,8 +53,7 @@ async fn measure_locks(bench: &mut Bench) {
         .baseline("for the bare Redis commands")
         .goal(2.0)
         .reason(
-            "AgentCoord runs Lua scripts on the Redis server, which also encode its records and update its \
-             indexes.",
+            "AgentCoord runs Lua scripts on the Redis server, which also encode its records and update its indexes.",
         );
     bench.row("lock-redis", row, locks::on_redis).await;
 

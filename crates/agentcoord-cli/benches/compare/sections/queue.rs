@@ -11,8 +11,8 @@ const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
 /// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
-const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it logs an event, and saves the write's result so \
-             that the request can be retried safely.";
+const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it logs an event, and saves the \
+                           write's result so that the request can be retried safely.";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
@@ -62,8 +62,7 @@ async fn measure_overhead(bench: &mut Bench) {
             )
             .goal(1.0)
             .reason(
-                "AgentCoord notifies the caller that the task has finished, and the caller then has to fetch the \
-             result.",
+                "AgentCoord notifies the caller that the task has finished, and the caller then fetches the result.",
             )
     };
     let rows = [("redis", wake_up("Redis")), ("sqlite", wake_up("SQLite"))];
@@ -73,8 +72,7 @@ async fn measure_overhead(bench: &mut Bench) {
         .row("Redis CPU time per task, with one slot", Seconds)
         .goal(1.2)
         .reason(
-            "AgentCoord's Lua script also encodes records, updates indexes, logs an event and saves each write's \
-             result.",
+            "For each write, AgentCoord also encodes records, updates indexes, logs an event and saves the result.",
         );
     bench.row("library-cpu", row, workers::measure_redis_cpu).await;
 
