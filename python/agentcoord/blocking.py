@@ -57,7 +57,8 @@ class CoordinationClient:
     """An agent's session in a workspace.
 
     All threads in a process can share one session. The session ends when the `with` block
-    exits, you call `close`, or the process exits. Its locks are then released, and its tasks return to the queue.
+    exits, when you call `close`, or when the process exits. Its locks are then released, and its tasks return to the
+    queue.
     """
 
     def __init__(self, session: _native.Session) -> None:
@@ -93,11 +94,11 @@ class CoordinationClient:
         `namespace` or `state_dir`, its value comes from the same environment variable that the `agentcoord` command
         reads, such as `AGENTCOORD_REDIS_URL`.
 
-        With `use_settings=True`, the session follows the same settings as the command and the hooks. They come from
-        your own settings file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
+        With `use_settings=True`, the session uses the same settings as the CLI and hooks. These settings come from your
+        user config file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
         arguments take precedence.
 
-        `approvers` is the path of an SSH allowed signers file. If you pass it, `Approval.wait` only counts votes that
+        `approvers` is the path of an SSH `allowed_signers` file. If you pass it, `Approval.wait` only counts votes that
         are signed with a key in that file. Keys in the `revoked_approvers` file don't count.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
@@ -121,7 +122,7 @@ class CoordinationClient:
         return cls(keep(run(call)))
 
     def close(self) -> None:
-        """Closes the session, and waits until that's done. Does nothing in a forked process."""
+        """Closes the session, and returns once it has closed. Does nothing in a forked process."""
         call = self._session.close()
         if call:
             run(call)
@@ -139,7 +140,7 @@ class CoordinationClient:
         run(self._session.working_on(what))
 
     def busy_for(self, seconds: float) -> None:
-        """Announces a long job. The agent won't be reported as stuck for this many seconds."""
+        """Announces a long job, so that the agent isn't reported as stuck for the given number of seconds."""
         run(self._session.busy_for(seconds))
 
     def lock_file(
@@ -160,9 +161,10 @@ class CoordinationClient:
     def locks(
         self, *paths: str, intent: str | None = None, wait: float = 0
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
-        """Returns a decorator that keeps the files locked while a function runs. It's meant for an agent's tools.
+        """Returns a decorator that keeps the files locked while a function runs.
 
-        A path can refer to the function's arguments. For example, `{name}` is replaced with the argument called `name`.
+        Use it on functions that you expose to an LLM as tools. A path can refer to the function's arguments. For
+        example, `{name}` is replaced with the argument called `name`.
         """
 
         def decorate(tool: Tool[P, T]) -> Tool[P, T]:
@@ -185,7 +187,7 @@ class CoordinationClient:
     def semaphore(self, name: str, permits: int) -> Semaphore:
         """Returns the semaphore with this name. `permits` is how many callers can hold it at once (1 to 64).
 
-        You don't have to create or delete a semaphore. If callers pass different values for `permits`, the largest
+        Semaphores are created and removed automatically. If callers pass different values for `permits`, the largest
         value applies.
         """
         return Semaphore(self._session, name, permits)
@@ -212,8 +214,8 @@ class CoordinationClient:
 
         `payload` can be any JSON-serializable value. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
-        that the work will change, so that agents can prefer tasks whose paths are free. `NewTask` describes the other
-        options.
+        that the work will change, which helps AgentCoord avoid handing out overlapping tasks at the same time.
+        `NewTask` describes the other options.
         """
         task = NewTask(
             title,
@@ -295,16 +297,17 @@ class CoordinationClient:
         grace: float = math.inf,
         lease: float | None = None,
     ) -> Worked:
-        """Claims tasks that have any of the given tags, and calls your handler for each one.
+        """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
 
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
         postponed. Any other exception counts as a failed attempt.
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when there's nothing
-        left to claim or retry. To stop the worker yourself, pass an event object as the `until` argument. When you set
-        that event, the worker stops claiming tasks. `grace` is how many seconds the running handlers then have to
-        finish before their tasks are released. If this call is interrupted, the tasks are released immediately.
+        left to claim or retry. To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in
+        `agentcoord.aio`). When you set the event, the worker stops claiming tasks. Running handlers then get `grace`
+        seconds to finish before their tasks are released. If this call is interrupted, the tasks are released
+        immediately.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
@@ -378,9 +381,9 @@ class CoordinationClient:
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
-        Approvers are shown `payload` and `diff`, and their votes apply to exactly those values. `quorum` is the number
-        of people who must approve. `expires_in` is how many seconds they have to decide (an hour by default). If you
-        repeat a request with the same `key`, even after a restart, you get the existing approval.
+        Approvers are shown `payload` and `diff`, and a vote is only valid for that exact payload and diff. `quorum` is
+        the number of people who must approve. `expires_in` is how many seconds they have to decide (an hour by
+        default). If you repeat a request with the same `key`, even after a restart, you get the existing approval.
         """
         call = self._session.request_approval(
             action_type,
@@ -435,7 +438,7 @@ class Lock(WarnsIfUnused):
     def lock_file(
         self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
     ) -> Lock:
-        """Acquires a nested lock. The new lock can cover files that this lock already covers, without a conflict."""
+        """Acquires a nested lock, which doesn't conflict with this lock even if they cover the same files."""
         self._mark_used()
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
@@ -459,8 +462,8 @@ FileLock = Lock
 class Task:
     """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
-    You can also use the task in `with`, which finishes it for you if you haven't. The task is completed if the
-    block exits normally, fails if the block raises an exception, and is released if the block is interrupted.
+    You can also use the task as a context manager, which finishes it automatically. A normal exit completes the task,
+    an error fails the attempt, and an interruption (such as Ctrl-C) releases the task.
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
@@ -504,7 +507,7 @@ class Task:
         run(self._task.end(Ending.release()))
 
     def progress(self, note: str, percent: int | None = None) -> None:
-        """Reports progress."""
+        """Reports progress on the task, with a note and an optional percentage."""
         run(self._task.progress(note, percent))
 
     def extend(self, lease: float) -> None:

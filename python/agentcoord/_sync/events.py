@@ -12,7 +12,7 @@ from ..records import Event, EventGap
 
 
 class EventStream:
-    """The workspace's events, in order. Iterate over the stream with `for`.
+    """The workspace's events, in order. Loop over the stream to read them: `for event in stream`.
 
     If a read raises `Unavailable` or is interrupted, you can keep reading. The stream picks up where it left off.
     """

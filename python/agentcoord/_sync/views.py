@@ -27,7 +27,7 @@ from ..records import (
 
 
 class AgentRegistry:
-    """The workspace's agents, available as `coord.agents`."""
+    """The workspace's agents, available as `CoordinationClient.agents`."""
 
     def __init__(self, session: _native.Session) -> None:
         self._agents = _native.Agents(session)
@@ -44,14 +44,13 @@ class AgentRegistry:
         """Lists the agents that seem to have stopped working.
 
         An agent is listed if it has stopped sending heartbeats, or if it holds locks or tasks but has stopped making
-        progress. `threshold` is how many seconds must pass without a heartbeat, or without progress, before the agent
-        is listed.
+        progress. In either case, at least `threshold` seconds must have passed.
         """
         return run(self._agents.hung(threshold))
 
 
 class TaskQueue:
-    """The workspace's tasks, available as `coord.tasks`."""
+    """The workspace's tasks, available as `CoordinationClient.tasks`."""
 
     def __init__(self, session: _native.Session) -> None:
         self._tasks = _native.Tasks(session)
@@ -67,8 +66,8 @@ class TaskQueue:
     ) -> builtins.list[TaskInfo]:
         """Lists the tasks that match all the filters. They're grouped by status, in the order they'd be claimed.
 
-        If you pass several statuses or tags, a task only has to match one of each. `text` is a string to search for in
-        the tasks' titles.
+        If you pass several statuses or tags, a task matches if it has any of the statuses and any of the tags. `text`
+        is a string to search for in the tasks' titles.
         """
         return run(self._tasks.list(words(status), words(tags), claimed_by, text, limit))
 
@@ -78,7 +77,7 @@ class TaskQueue:
 
 
 class Board:
-    """The workspace's message board, available as `coord.board`."""
+    """The workspace's message board, available as `CoordinationClient.board`."""
 
     def __init__(self, session: _native.Session) -> None:
         self._board = _native.Board(session)
@@ -110,7 +109,7 @@ class Board:
 
 
 class ApprovalWorkflow:
-    """The workspace's approvals, available as `coord.approvals`.
+    """The workspace's approvals, available as `CoordinationClient.approvals`.
 
     This view doesn't verify the signatures on votes. To find out whether you may go ahead, use `Approval.wait`.
     """
@@ -128,7 +127,7 @@ class ApprovalWorkflow:
 
 
 class AuditLog:
-    """The workspace's audit log, available as `coord.audit`."""
+    """The workspace's audit log, available as `CoordinationClient.audit`."""
 
     def __init__(self, session: _native.Session) -> None:
         self._audit = _native.Audit(session)
