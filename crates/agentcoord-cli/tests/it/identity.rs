@@ -132,7 +132,7 @@ fn lock_that_a_name_has_already_is_shown_with_its_time_and_reason() {
     twin.data(&["locks", "acquire", "t.txt", "-m", "from one shell"]);
     let said = twin.run(&["locks", "acquire", "t.txt", "-m", "from another one"]);
     assert!(
-        said.stdout.contains("locked just now, \"from one shell\""),
+        said.stdout.contains("locked just now for \"from one shell\""),
         "{}",
         said.stdout
     );
