@@ -35,11 +35,11 @@ use crate::agents::Which;
 const USAGE: &str = "\
 cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
 cargo xtask test ARG...                does the same, but passes ARGs to `cargo test --workspace`
-cargo xtask check                      checks formatting, clippy, docs, the public API, the dashboard, pull requests,
-                                       Python, and that the code compiles for macOS and Windows
+cargo xtask check                      checks formatting, clippy, docs, the public API, the dashboard, pull requests
+                                       and Python
 cargo xtask ci                         runs `test`, then `check`; every change has to pass this
-cargo xtask ci --all                   adds the full-size models, other Redis versions, tests that need root, Wine, the
-                                       packages, agent frameworks and real coding agents
+cargo xtask ci --all                   adds the macOS and Windows code, the full-size models, other Redis versions, tests
+                                       that need root, the packages, agent frameworks and real coding agents
 cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them under target/ (0.7 GB);
