@@ -7,8 +7,10 @@ checkout=$PWD
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 
-# These builds share a new target directory. In an existing one, cargo could reuse what it built for another commit.
-export CARGO_TARGET_DIR="$place/target" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+# These builds share a target directory. Third-party crates are kept between runs, but ours are rebuilt, because cargo
+# could mistake what it built for another commit as up to date.
+export CARGO_TARGET_DIR="$checkout/target/sources" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+rm -rf "$CARGO_TARGET_DIR"/debug/.fingerprint/agentcoord* "$CARGO_TARGET_DIR/package"
 
 # Builds and runs the Rust quick start in a new project. The argument is TOML that completes its dependencies.
 run_rust_quick_start() {
