@@ -1,5 +1,7 @@
-//! Checks that a program or module for macOS links each library only once. macOS 26 refuses to load it otherwise, and
-//! `zig` writes a load command for every `-l` that it's given.
+//! Checks that macOS would load a binary or Python module that `zig` has linked. Two things can go wrong:
+//!
+//! - `zig` writes a load command for every `-l` that it's given, and macOS 26 refuses a file that links a library twice.
+//! - Unless it's told otherwise, `zig` marks the file as needing a recent version of macOS.
 
 use std::collections::BTreeSet;
 use std::ffi::CStr;
@@ -7,46 +9,64 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
+/// The oldest supported major version of macOS. It's the first one that runs on Apple silicon.
+pub(super) const OLDEST_MACOS: usize = 11;
+
 // These come from Apple's <mach-o/loader.h>.
 const MAGIC_64: usize = 0xfeed_facf;
 const COMMAND_COUNT_OFFSET: usize = 16;
 const HEADER_SIZE: usize = 32;
 /// The commands that load a library: normally, weakly, to re-export it, lazily and upward.
 const LOAD_COMMANDS: [usize; 5] = [0xc, 0x8000_0018, 0x8000_001f, 0x20, 0x8000_0023];
+/// The command that records the oldest macOS that the file runs on.
+const BUILD_VERSION: usize = 0x32;
 
-/// Fails if the file links a library twice.
+/// Fails if the file links a library twice, or needs a newer system than [`OLDEST_MACOS`].
 pub(super) fn check(file: &Path) -> Result<()> {
     let check = || check_bytes(&std::fs::read(file)?);
     check().with_context(|| format!("{} wouldn't load on macOS", file.display()))
 }
 
 fn check_bytes(binary: &[u8]) -> Result<()> {
-    let libraries = list_libraries(binary).context("it isn't a 64-bit Mach-O file")?;
+    let commands = list_commands(binary).context("it isn't a 64-bit Mach-O file")?;
 
     let mut seen = BTreeSet::new();
-    for library in libraries {
-        ensure!(seen.insert(library), "it links {} twice", library.to_string_lossy());
+    for (kind, command) in commands {
+        if LOAD_COMMANDS.contains(&kind) {
+            let library = read_library(command).context("a library has no name")?;
+            ensure!(seen.insert(library), "it links {} twice", library.to_string_lossy());
+        }
+        if kind == BUILD_VERSION {
+            let major = read_u32(command, 12).context("its minimum macOS version is missing")? >> 16;
+            ensure!(
+                major <= OLDEST_MACOS,
+                "it needs macOS {major}, rather than {OLDEST_MACOS}"
+            );
+        }
     }
     Ok(())
 }
 
-fn list_libraries(binary: &[u8]) -> Option<Vec<&CStr>> {
+/// Returns the type and the bytes of each command in the header.
+fn list_commands(binary: &[u8]) -> Option<Vec<(usize, &[u8])>> {
     if read_u32(binary, 0)? != MAGIC_64 {
         return None;
     }
 
-    let mut libraries = Vec::new();
+    let mut commands = Vec::new();
     let mut rest = binary.get(HEADER_SIZE..)?;
     for _ in 0..read_u32(binary, COMMAND_COUNT_OFFSET)? {
-        // A command starts with its type and size. One that loads a library continues with the offset of its name.
+        // A command starts with its type and size.
         let (command, later) = rest.split_at_checked(read_u32(rest, 4)?)?;
-        if LOAD_COMMANDS.contains(&read_u32(command, 0)?) {
-            let name = command.get(read_u32(command, 8)?..)?;
-            libraries.push(CStr::from_bytes_until_nul(name).ok()?);
-        }
+        commands.push((read_u32(command, 0)?, command));
         rest = later;
     }
-    Some(libraries)
+    Some(commands)
+}
+
+fn read_library(command: &[u8]) -> Option<&CStr> {
+    let name_offset = read_u32(command, 8)?;
+    CStr::from_bytes_until_nul(command.get(name_offset..)?).ok()
 }
 
 fn read_u32(bytes: &[u8], offset: usize) -> Option<usize> {
@@ -82,6 +102,20 @@ mod tests {
             let error = check_bytes(&twice).expect_err("a duplicate");
             assert_eq!(error.to_string(), "it links libiconv twice");
         }
+    }
+
+    #[test]
+    fn a_file_may_not_need_a_newer_macos_than_the_oldest_supported() {
+        let needing = |major: u32| {
+            let header = [0xfeed_facf, 0, 0, 0, 1, 0, 0, 0];
+            let command = [0x32, 24, 1, major << 16, 0, 0];
+            let words = header.into_iter().chain(command);
+            words.flat_map(u32::to_le_bytes).collect::<Vec<u8>>()
+        };
+
+        check_bytes(&needing(11)).expect("the oldest version");
+        let error = check_bytes(&needing(15)).expect_err("a newer version");
+        assert_eq!(error.to_string(), "it needs macOS 15, rather than 11");
     }
 
     #[test]

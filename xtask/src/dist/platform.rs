@@ -232,6 +232,7 @@ impl Tools {
         command
             .env("PATH", self.environment.path())
             .env("CARGO_TARGET_DIR", &self.target)
+            .env("MACOSX_DEPLOYMENT_TARGET", format!("{}.0", mach_o::OLDEST_MACOS))
             .env("SDKROOT", &self.sdk);
         command
     }
