@@ -71,7 +71,9 @@ def test_a_thread_that_lost_its_task_keeps_its_slot(coord, background):
 def test_a_worker_listens_for_lost_claims_even_if_it_never_had_to_wait(home, redis):
     def channels():
         command = ["redis-cli", "-p", str(redis), "pubsub", "channels"]
-        return set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split())
+        names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+        # The leader subscribes to its own channel in the background, which can happen at any time.
+        return {name for name in names if not name.endswith(":leader")}
 
     with CoordinationClient.session("worker", redis_url=f"redis://127.0.0.1:{redis}") as coord:
         task_id = coord.create_task("ready")
