@@ -11,7 +11,7 @@ if [ -n "${1:-}" ] && [ "$1" != "v$version" ]; then
     exit 1
 fi
 
-# Every package is built only once, so the incremental cache would just fill the disk.
-export CARGO_INCREMENTAL=0
+# Nothing is rebuilt or debugged here, so the incremental cache and debug info would only fill the runner's disk.
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 cargo publish --workspace --dry-run --locked
 cargo xtask dist --test
