@@ -88,7 +88,7 @@ def test_agent_locks_what_it_edits_and_reads_why_a_file_is_refused(
     told = "\n".join(scripted.results[JOB])
     assert "held.py is locked by ada" in told
     assert "key rotation" in told
-    assert ("Work on something else" if edit is with_tools_of_claude else "on with other work") in told
+    assert "work on something else" in told.lower()
     assert held.read_text() == BEFORE
     assert free.read_text() == AFTER
     assert any("locked free.py" in event for event in events)
