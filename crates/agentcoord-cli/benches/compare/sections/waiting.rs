@@ -38,7 +38,7 @@ async fn measure_shared_checkout(bench: &mut Bench, agents: usize) {
         .reason("Each wait for a lock costs an extra command.")
         .minor();
     let output = table
-        .row(format!("Output to read per task, {agents} agents"), Bytes)
+        .row(format!("Command output per task, {agents} agents"), Bytes)
         .goal(1.0)
         .reason("The output says which files are locked, and by whom.")
         .minor();
