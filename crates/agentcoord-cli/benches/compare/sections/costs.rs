@@ -18,7 +18,7 @@ async fn measure_commands(bench: &mut Bench) {
         .row("The hook before an edit, on SQLite", Seconds)
         .baseline("for one `sqlite3` insert")
         .goal(2.0)
-        .reason("The hook also has to find the repository, its settings, the active backend and the agent.");
+        .reason("The hook first has to find the repository, read its settings, and identify the agent.");
     bench.row("program-hook", row, programs::hook).await;
 
     let row = TABLE
@@ -52,9 +52,7 @@ async fn measure_locks(bench: &mut Bench) {
         .row("Locking and releasing a file from Rust, on Redis", Seconds)
         .baseline("for the bare Redis commands")
         .goal(2.0)
-        .reason(
-            "AgentCoord runs Lua scripts on the Redis server, which also encode its records and update its indexes.",
-        );
+        .reason("Besides locking the file, AgentCoord's Lua scripts encode records and update indexes on the server.");
     bench.row("lock-redis", row, locks::on_redis).await;
 
     let row = TABLE

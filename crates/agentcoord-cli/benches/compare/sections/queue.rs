@@ -62,7 +62,7 @@ async fn measure_overhead(bench: &mut Bench) {
             )
             .goal(1.0)
             .reason(
-                "AgentCoord notifies the caller that the task has finished, and the caller then fetches the result.",
+                "AgentCoord's notification doesn't include the result, so the caller needs another request to fetch it.",
             )
     };
     let rows = [("redis", wake_up("Redis")), ("sqlite", wake_up("SQLite"))];

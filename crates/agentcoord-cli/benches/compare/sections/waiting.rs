@@ -89,8 +89,8 @@ async fn measure_whole_plan(bench: &mut Bench, agents: usize) {
         .goal(0.85)
         .reason(
             "Even with `--no-wait`, a task can't start until its dependencies have landed, and the plan isn't \
-             finished until every branch has passed the check. An agent that has moved on also gets to a failed \
-             branch later than one that waited.",
+             finished until every branch has passed the check. An agent is also slower to fix a failed branch if \
+             it has already started another task.",
         );
     let landing = table.row(format!("Time spent blocked in `land`, {agents} agents"), Share);
     let blocked = table.row(format!("Time spent blocked or without a task, {agents} agents"), Share);
