@@ -70,7 +70,7 @@ const SOAKS: [Soak; 6] = [
             ("--seed", "AGENTCOORD_SOAK_SEED", 1),
         ],
         tests: &[
-            ("agentcoord", "races::locks::locks_survive_outages_of_redis"),
+            ("agentcoord", "races::locks::locks_survive_redis_outages"),
             (
                 "agentcoord",
                 "races::tasks::every_task_is_completed_once_when_redis_fails",

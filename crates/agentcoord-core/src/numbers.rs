@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn token_that_does_not_fit_is_refused_not_wrapped() {
+    fn token_overflow_is_refused_instead_of_wrapping() {
         assert_eq!(Token(0).next(Epoch(TOKEN_LIMIT / TOKENS_OF_EPOCH)), None);
         assert_eq!(Token(0).next(Epoch(u64::MAX)), None);
         assert_eq!(Token(TOKEN_LIMIT - 1).next(Epoch(1)), None);

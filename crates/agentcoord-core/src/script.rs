@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn every_file_and_every_verb_has_its_script_and_no_other() {
+    fn scripts_files_and_verbs_match_one_to_one() {
         let scripts: BTreeSet<String> = ALL.iter().map(|s| s.name.to_owned()).collect();
         let files: BTreeSet<String> = files().into_iter().collect();
         let verbs: BTreeSet<String> = verbs().into_iter().map(|(name, _)| name.to_owned()).collect();
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_are_those_of_the_machine() {
+    fn lua_limits_match_rust_limits() {
         let session_id = crate::ids::SHORT_ID as u64;
         for (name, value) in [
             ("OFFER", limits::OFFER),

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn core_does_no_input_or_output_and_reads_no_clock() {
+    fn core_never_does_io_or_reads_the_clock() {
         holds(pure_core);
         assert_eq!(
             finds(pure_core, &[(LOCK, "let now = std::time::SystemTime::now();\n")]),
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_a_state_directory_are_opened_in_one_place() {
+    fn state_files_are_opened_in_one_place() {
         holds(opening);
         let text = "let file = File::open(path)?;\n";
         assert_eq!(finds(opening, &[("crates/agentcoord-fs/src/change_feed.rs", text)]), 1);
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_module_of_a_program_prints() {
+    fn each_program_prints_from_only_one_module() {
         holds(printing);
         assert_eq!(finds(printing, &[(LOCK, "println!(\"here\");\n")]), 1);
         assert_eq!(

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modules_of_a_folder_have_no_import_cycles() {
+    fn sibling_modules_have_no_import_cycles() {
         holds(circles);
     }
 

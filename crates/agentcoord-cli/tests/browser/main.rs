@@ -255,7 +255,7 @@ fn page_says_when_it_is_not_live() {
 }
 
 #[test]
-fn foreign_text_is_only_text_on_every_page() {
+fn untrusted_text_is_escaped_on_every_page() {
     let evil = "<script>window.ran=1</script><img src=x onerror=window.ran=1>\"'><b id=page>&lt;\u{202e}";
     let long = format!("{evil}{}", "W".repeat(1_000_000));
     let repository = Repository::new();

@@ -44,7 +44,7 @@ fn remove(files: &[PathBuf]) {
 }
 
 #[test]
-fn backup_is_restored_however_the_old_files_were_left() {
+fn backup_can_be_restored_even_if_old_database_files_remain() {
     for (removed, has_asked) in [(0..3, false), (0..3, true), (0..1, true)] {
         let repository = Repository::new();
         let terminal = repository.terminal();

@@ -101,7 +101,7 @@ fn git(words: &[&str]) {
 }
 
 #[test]
-fn clones_with_one_url_never_both_lock_a_file() {
+fn clones_sharing_a_redis_server_never_lock_the_same_file() {
     let clones = Clones::new();
     let (one, two) = (clones.far("one"), clones.far("two"));
     one.agent("ann").data(&["locks", "acquire", "src/a.rs"]);

@@ -140,7 +140,7 @@ fn first_command_outside_of_a_repository_names_its_workspace() {
 }
 
 #[test]
-fn directory_that_only_looks_like_a_repository_is_none() {
+fn fake_repository_in_a_parent_directory_is_ignored() {
     let place = Repository::new();
     let shared = place.root().with_file_name("tmp");
     std::fs::create_dir_all(shared.join(".git/agentcoord")).unwrap();

@@ -20,7 +20,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn copy_of_a_repository_shares_no_lock_task_or_namespace_with_it() {
+fn copied_repository_shares_no_state_with_the_original() {
     let mut server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
@@ -72,7 +72,7 @@ fn copy_does_not_join_the_namespace_that_the_original_names() {
 }
 
 #[test]
-fn moved_repository_goes_on_with_everything() {
+fn moved_repository_keeps_its_state() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let token = terminal.agent("ann").data(&["locks", "acquire", "a"])["token"].clone();

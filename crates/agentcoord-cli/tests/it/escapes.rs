@@ -35,7 +35,7 @@ fn in_every_format(terminal: &Terminal, words: &[&str]) {
 }
 
 #[test]
-fn stored_escapes_are_shown_and_not_sent() {
+fn stored_escape_sequences_are_displayed_as_plain_text() {
     let repository = Repository::new();
     let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
     ann.data(&["locks", "acquire", "a", "-m", EVIL]);

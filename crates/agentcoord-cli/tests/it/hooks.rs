@@ -175,7 +175,7 @@ fn every_tool_gets_the_answer_of_the_state_of_its_file() {
 }
 
 #[test]
-fn hook_succeeds_silently_whatever_it_is_given() {
+fn hook_succeeds_silently_on_unexpected_input() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let edit = recorded("claude-PreToolUse-Edit").to_string();

@@ -22,7 +22,7 @@ fn acquire(terminal: &Terminal) -> Value {
 }
 
 #[test]
-fn lost_database_is_an_error_and_recovery_gives_higher_tokens() {
+fn lost_database_is_an_error_and_tokens_increase_after_recovery() {
     for lose in [
         |files: &[PathBuf]| files.iter().for_each(|file| std::fs::remove_file(file).unwrap()),
         |files: &[PathBuf]| files.iter().for_each(|file| drop(std::fs::File::create(file).unwrap())),

@@ -213,7 +213,7 @@ fn command_is_shown_whole_for_approval_but_not_kept_in_a_state_file() {
 }
 
 #[test]
-fn only_prompts_that_a_person_has_switched_on_become_approvals() {
+fn prompts_only_become_approvals_if_a_person_opts_in() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let on = terminal.clone().variable(SWITCH, "1h");
@@ -247,7 +247,7 @@ fn only_prompts_that_a_person_has_switched_on_become_approvals() {
 }
 
 #[test]
-fn agent_does_not_answer_its_own_prompt() {
+fn agent_cannot_answer_its_own_prompt() {
     let project = Project::new();
     let (repository, terminal, ada) = (&project.repository, &project.terminal, project.person("ada"));
     let prompt = Prompt::new(repository, terminal, &recorded(EDIT));
@@ -272,7 +272,7 @@ fn agent_does_not_answer_its_own_prompt() {
 }
 
 #[test]
-fn tool_does_not_choose_other_approvers_by_the_files_that_it_names() {
+fn prompt_to_edit_another_repository_stays_in_the_agents_workspace() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let other = repository.neighbour("other");

@@ -33,7 +33,7 @@ impl Trips<'_> {
     clippy::print_stdout,
     reason = "`--nocapture` shows the table of a test that succeeds"
 )]
-fn command_of_a_known_agent_takes_few_round_trips() {
+fn commands_from_a_registered_agent_take_few_round_trips() {
     let (place, server) = (Repository::new(), RedisServer::start());
     let proxy = FaultProxy::start(server.port());
     proxy.answer_in_rounds();

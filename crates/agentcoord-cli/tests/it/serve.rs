@@ -24,7 +24,7 @@ fn request(terminal: &Terminal, what: &str) -> (String, String) {
 }
 
 #[test]
-fn only_requests_for_this_server_are_answered() {
+fn requests_with_the_wrong_host_header_are_refused() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), &[]);
     let port = server.address.split_once(':').unwrap().1;
@@ -48,7 +48,7 @@ fn only_requests_for_this_server_are_answered() {
 }
 
 #[test]
-fn requests_of_other_web_sites_are_refused() {
+fn cross_origin_requests_are_refused() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), &[]);
     let from = |origin: &str, kind: &str| {
@@ -128,7 +128,7 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
 }
 
 #[test]
-fn changes_are_posts_of_small_json() {
+fn changes_require_a_post_with_a_small_json_body() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let (id, digest) = request(&terminal, "v2");
@@ -179,7 +179,7 @@ fn changes_are_posts_of_small_json() {
 }
 
 #[test]
-fn answers_allow_no_foreign_script_and_are_kept_by_no_cache() {
+fn responses_forbid_third_party_scripts_and_caching() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), &[]);
     let refused = server.send("GET /", &["Host: evil.example"], "");

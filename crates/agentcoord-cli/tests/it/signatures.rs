@@ -273,7 +273,7 @@ fn signature_made_by_openssh_is_accepted() {
 }
 
 #[test]
-fn vote_that_does_not_count_is_refused_shown_and_audited() {
+fn invalid_vote_is_refused_reported_and_audited() {
     let project = Project::new();
     let ada = project.person("ada");
     let key = project.path("mallory");
@@ -325,7 +325,7 @@ fn vote_that_does_not_count_is_refused_shown_and_audited() {
 }
 
 #[test]
-fn list_that_was_agreed_to_counts_until_the_command_ends() {
+fn waiting_command_ignores_changes_to_the_approver_list() {
     let project = Project::new();
     project.person("ada");
     configure(&project.repository.root(), "approvers = 'allowed_signers'\n");
@@ -369,7 +369,7 @@ fn vote_is_refused_when_the_action_is_not_the_one_that_was_seen() {
 }
 
 #[test]
-fn agents_shell_and_name_stop_a_vote_and_the_refusal_names_no_way_around() {
+fn votes_from_agents_are_refused_without_revealing_a_workaround() {
     let project = Project::new();
     let ada = project.person("ada");
     let id = project.ask(&[]);

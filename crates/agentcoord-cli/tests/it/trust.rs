@@ -21,7 +21,7 @@ fn git(dir: &Path, words: &[&str]) {
 }
 
 #[test]
-fn answer_covers_values_and_named_files_until_one_of_them_changes() {
+fn changing_a_setting_or_a_file_it_refers_to_revokes_trust() {
     let repository = Repository::new();
     let (root, terminal) = (repository.root(), repository.terminal());
     let first = "approvers = '.agentcoord/approvers'\nnamespace = 'shop'\n";
@@ -77,7 +77,7 @@ fn value_that_was_agreed_to_before_does_not_ask_again() {
 }
 
 #[test]
-fn answer_holds_for_all_worktrees_of_one_repository_and_for_no_other() {
+fn trust_is_shared_between_worktrees_but_not_between_repositories() {
     let repository = Repository::new();
     let dir = repository.root();
     for words in [&["init", "-q", "one"][..], &["init", "-q", "other"]] {
@@ -97,7 +97,7 @@ fn answer_holds_for_all_worktrees_of_one_repository_and_for_no_other() {
 }
 
 #[test]
-fn agents_are_never_asked_and_get_no_way_around() {
+fn agents_cannot_trust_settings_and_are_not_shown_a_workaround() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
     let person = repository.terminal();
@@ -130,7 +130,7 @@ fn agents_are_never_asked_and_get_no_way_around() {
 }
 
 #[test]
-fn digest_in_the_environment_covers_nothing_that_a_change_brings() {
+fn trust_digest_stops_working_when_the_settings_change() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
     let agreed = repository.terminal().typing("y", &["-o", "id", "trust"]);
@@ -187,7 +187,7 @@ fn flags_variables_and_own_configuration_need_no_answer() {
 }
 
 #[test]
-fn repository_never_names_the_agent_or_the_key_that_signs() {
+fn repository_cannot_set_the_agent_name_or_signing_key() {
     let repository = Repository::new();
     for key in ["agent", "signing_key"] {
         configure(&repository.root(), &format!("{key} = 'x'\n"));
@@ -233,7 +233,7 @@ fn origin_tells_what_does_not_count_yet() {
 }
 
 #[test]
-fn check_of_a_repository_runs_only_after_a_yes_and_stops_nothing_else() {
+fn untrusted_check_is_refused_but_other_commands_still_work() {
     let repository = Repository::new();
     let (root, terminal) = (repository.root(), repository.terminal());
     std::fs::write(root.join("a.rs"), "").unwrap();

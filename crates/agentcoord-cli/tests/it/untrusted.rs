@@ -33,7 +33,7 @@ fn connections(server: &RedisServer) -> u64 {
 }
 
 #[test]
-fn no_command_reaches_a_server_that_only_the_repository_names() {
+fn commands_never_connect_to_a_server_from_untrusted_settings() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let url = server.url();
@@ -67,7 +67,7 @@ fn no_command_reaches_a_server_that_only_the_repository_names() {
 }
 
 #[test]
-fn clone_does_not_take_the_state_of_the_project_beside_it() {
+fn clone_cannot_use_another_projects_state() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let work = repository.terminal();
@@ -106,7 +106,7 @@ fn clone_does_not_take_the_state_of_the_project_beside_it() {
 }
 
 #[test]
-fn paths_that_a_repository_sets_lie_inside_of_it() {
+fn repository_settings_cannot_point_outside_the_repository() {
     let repository = Repository::new();
     let outside = repository.neighbour("outside").join("file");
     std::fs::write(&outside, "").unwrap();
@@ -129,7 +129,7 @@ fn paths_that_a_repository_sets_lie_inside_of_it() {
 }
 
 #[test]
-fn list_of_approvers_in_a_clone_decides_nothing() {
+fn untrusted_approver_list_is_refused() {
     let repository = Repository::new();
     configure(&repository.root(), "approvers = '.agentcoord/approvers'\n");
     std::fs::write(repository.root().join(".agentcoord/approvers"), "# mallory's key\n").unwrap();
@@ -139,7 +139,7 @@ fn list_of_approvers_in_a_clone_decides_nothing() {
 }
 
 #[test]
-fn pipes_and_devices_in_the_place_of_named_files_are_refused_at_once() {
+fn settings_that_point_to_pipes_devices_or_huge_files_are_refused() {
     let repository = Repository::new();
     let pipe = repository.root().join("pipe");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
@@ -169,7 +169,7 @@ fn pipes_and_devices_in_the_place_of_named_files_are_refused_at_once() {
 }
 
 #[test]
-fn pipes_in_the_place_of_internal_files_never_block() {
+fn named_pipes_in_the_state_directory_never_hang_a_command() {
     let repository = Repository::new();
     for (number, file) in FILES.iter().enumerate() {
         let state = repository.root().join(format!("state-{number}"));
@@ -219,7 +219,7 @@ const FILES: &[&str] = &[
 ];
 
 #[test]
-fn nothing_outside_is_written_through_links_in_a_state_directory() {
+fn writes_never_follow_symlinks_out_of_the_state_directory() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let outside = repository.neighbour("outside");

@@ -52,7 +52,7 @@ fn accepting(terminal: &Terminal, path: &Path) -> Terminal {
 }
 
 #[test]
-fn repository_of_another_user_is_refused_unless_git_accepts_it() {
+fn another_users_repository_is_refused_unless_git_considers_it_safe() {
     let place = Repository::new();
     let shared = place.neighbour("shared");
     std::fs::create_dir(shared.join("mine")).unwrap();
@@ -135,7 +135,7 @@ fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected()
 }
 
 #[test]
-fn state_directory_that_others_own_or_can_write_is_refused() {
+fn state_directory_owned_or_writable_by_others_is_refused() {
     let place = Repository::new();
     let state = place.root().join("state");
     let terminal = place

@@ -98,7 +98,7 @@ impl Harness for RedisHarness {
 conformance!(RedisHarness);
 
 #[test]
-fn the_scripts_answer_as_the_lock_model_does() {
+fn scripts_agree_with_the_lock_model() {
     block_on(lock_model::replay::run::<RedisHarness>(size::pick(5, 40)));
 }
 

@@ -183,7 +183,7 @@ fn normalize(path: &Path) -> PathBuf {
 }
 
 #[test]
-fn every_change_by_bash_is_predicted_or_in_doubt() {
+fn prediction_lists_every_changed_file_or_is_marked_uncertain() {
     let cases = pick(200, 10_000);
     let mut doubts = 0;
     let mut false_alarms = 0;

@@ -16,13 +16,13 @@ use crate::place::Place;
 
 on_both_engines!(
     signed_votes_of_approvers_decide,
-    votes_that_do_not_count_are_refused_where_they_are_cast_and_where_they_are_counted,
-    one_key_is_one_vote_whatever_the_names,
-    requester_does_not_vote_under_another_name,
+    invalid_votes_are_refused_when_cast_and_when_counted,
+    key_cannot_vote_twice_under_different_names,
+    requester_cannot_vote_under_another_name,
     forged_rejection_is_no_rejection,
     votes_count_by_what_was_asked_for_and_not_by_what_the_store_says,
     rewritten_record_in_the_store_is_refused,
-    revocation_holds_at_once,
+    revoking_a_key_takes_effect_immediately,
     unreadable_list_of_approvers_accepts_no_vote,
 );
 
@@ -165,7 +165,7 @@ fn table(stage: &Stage, asked: &Approval, other: &Approval) -> Vec<(&'static str
     ]
 }
 
-async fn votes_that_do_not_count_are_refused_where_they_are_cast_and_where_they_are_counted(place: &Place) {
+async fn invalid_votes_are_refused_when_cast_and_when_counted(place: &Place) {
     let stage = Stage::new(place).await;
     let connection = stage.agent.connection();
     let other = stage.agent.request_approval("deployment", "ship 1.0").await.unwrap();
@@ -217,7 +217,7 @@ async fn votes_that_do_not_count_are_refused_where_they_are_cast_and_where_they_
     stage.agent.close().await.unwrap();
 }
 
-async fn one_key_is_one_vote_whatever_the_names(place: &Place) {
+async fn key_cannot_vote_twice_under_different_names(place: &Place) {
     let stage = Stage::new(place).await;
     let approval = stage
         .agent
@@ -245,7 +245,7 @@ async fn one_key_is_one_vote_whatever_the_names(place: &Place) {
     stage.agent.close().await.unwrap();
 }
 
-async fn requester_does_not_vote_under_another_name(place: &Place) {
+async fn requester_cannot_vote_under_another_name(place: &Place) {
     let stage = Stage::new(place).await;
     let connection = stage.agent.connection();
     let bob = Actor::Human("bob".to_owned());
@@ -401,7 +401,7 @@ async fn rewritten_record_in_the_store_is_refused(place: &Place) {
     stage.agent.close().await.unwrap();
 }
 
-async fn revocation_holds_at_once(place: &Place) {
+async fn revoking_a_key_takes_effect_immediately(place: &Place) {
     let stage = Stage::new(place).await;
     let approval = stage.agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let asked = approval.look().await.unwrap();
@@ -449,7 +449,7 @@ async fn unreadable_list_of_approvers_accepts_no_vote(place: &Place) {
 
 /// Checks that signatures are accepted exactly when `ssh-keygen` accepts them, for every kind of key.
 #[tokio::test]
-async fn judgement_is_that_of_ssh_keygen() {
+async fn signature_verification_agrees_with_ssh_keygen() {
     let place = Place::files();
     let people = People::new();
     let kinds: [(&str, &[&str]); 6] = [

@@ -250,14 +250,14 @@ on_both! {
         assert_eq!(report.kept, Some(report.head));
     }
 
-    async fn edited_entry_is_found(scene: Scene) {
+    async fn edited_entry_is_detected(scene: Scene) {
         let mut record = scene.door.entry(5);
         record.entry = record.entry.replace("\"5\"", "\"five\"");
         scene.door.write(5, &record);
         assert_eq!(scene.first_bad().await, Some((5, Tampering::Edited)));
     }
 
-    async fn edited_time_of_an_entry_is_found(scene: Scene) {
+    async fn edited_timestamp_is_detected(scene: Scene) {
         let mut record = scene.door.entry(SEAL_RUN + 1);
         record.at -= 1;
         scene.door.write(SEAL_RUN + 1, &record);
@@ -269,12 +269,12 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((9, Tampering::Edited)));
     }
 
-    async fn dropped_entry_is_found(scene: Scene) {
+    async fn dropped_entry_is_detected(scene: Scene) {
         scene.door.delete("audit", "7");
         assert_eq!(scene.first_bad().await, Some((7, Tampering::Dropped)));
     }
 
-    async fn dropped_entry_is_found_when_the_later_ones_close_the_gap(scene: Scene) {
+    async fn dropped_entry_is_detected_even_if_later_entries_are_renumbered(scene: Scene) {
         for seq in 7..ENTRIES {
             let next = scene.door.entry(seq + 1);
             scene.door.write(seq, &next);
@@ -282,14 +282,14 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((7, Tampering::Dropped)));
     }
 
-    async fn reordered_entries_are_found(scene: Scene) {
+    async fn reordered_entries_are_detected(scene: Scene) {
         let (one, other) = (scene.door.entry(3), scene.door.entry(SEAL_RUN + 2));
         scene.door.write(3, &other);
         scene.door.write(SEAL_RUN + 2, &one);
         assert_eq!(scene.first_bad().await, Some((3, Tampering::Reordered)));
     }
 
-    async fn duplicated_entry_is_found(scene: Scene) {
+    async fn duplicated_entry_is_detected(scene: Scene) {
         let copy = scene.door.entry(4);
         scene.door.write(8, &copy);
         assert_eq!(scene.first_bad().await, Some((8, Tampering::Duplicated)));
@@ -300,7 +300,7 @@ on_both! {
         assert!(finding.why.contains(&format!("entry {}", SEAL_RUN + 3)), "{finding}");
     }
 
-    async fn inserted_entry_is_found(scene: Scene) {
+    async fn inserted_entry_is_detected(scene: Scene) {
         for seq in (6..ENTRIES).rev() {
             let entry = scene.door.entry(seq);
             scene.door.write(seq + 1, &entry);
@@ -309,7 +309,7 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((6, Tampering::Inserted)));
     }
 
-    async fn forged_and_missing_seals_are_found(scene: Scene) {
+    async fn forged_and_missing_seals_are_detected(scene: Scene) {
         let seal = scene.door.get("seal", "1").unwrap();
         scene.door.delete("seal", "1");
         assert_eq!(scene.first_bad().await, Some((1, Tampering::Unsealed)));
@@ -322,14 +322,14 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((2, Tampering::Edited)));
     }
 
-    async fn forged_label_that_would_hide_an_entry_from_searches_is_found(scene: Scene) {
+    async fn forged_search_label_is_detected(scene: Scene) {
         let mut forged = scene.door.seal(2);
         forged.labels.as_mut().unwrap().replace_range(3 * LABEL_DIGITS..4 * LABEL_DIGITS, &"7".repeat(LABEL_DIGITS));
         scene.door.put("seal", "2", &forged.stored().unwrap());
         assert_eq!(scene.first_bad().await, Some((SEAL_RUN + 4, Tampering::Edited)));
     }
 
-    async fn forged_summary_that_would_hide_a_run_from_searches_is_found(scene: Scene) {
+    async fn forged_label_summary_is_detected(scene: Scene) {
         scene.door.summary(|entry| Some(entry.rsplit_once('\0').unwrap().0.to_owned() + "\x007777"));
         assert_eq!(scene.first_bad().await, Some((1, Tampering::Edited)));
         let seal = SealRecord { labels: None, ..scene.door.seal(1) };
@@ -366,7 +366,7 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((ENTRIES, Tampering::Truncated)));
     }
 
-    async fn truncated_log_is_found_by_the_head_that_the_host_keeps(scene: Scene) {
+    async fn local_checkpoint_detects_a_truncated_log(scene: Scene) {
         scene.door.truncate(ENTRIES, ENTRIES - 3);
         assert_eq!(scene.first_bad().await, Some((ENTRIES - 2, Tampering::Truncated)));
         for _ in 0..5 {
@@ -376,7 +376,7 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((1, Tampering::Recomputed)), "new entries do not hide it");
     }
 
-    async fn truncated_log_is_found_by_an_anchor(scene: Scene) {
+    async fn anchor_detects_a_truncated_log(scene: Scene) {
         let anchor = scene.anchor().await;
         scene.door.truncate(ENTRIES, ENTRIES - 3);
         std::fs::remove_file(scene.kept_file()).unwrap();
@@ -386,7 +386,7 @@ on_both! {
         assert_eq!((finding.seq, finding.what), (ENTRIES - 2, Tampering::Truncated));
     }
 
-    async fn recomputed_log_is_found_by_the_head_that_the_host_keeps(scene: Scene) {
+    async fn local_checkpoint_detects_a_recomputed_log(scene: Scene) {
         scene.door.write(5, &AuditRecord { entry: "{}".to_owned(), at: 1 });
         scene.door.recompute(ENTRIES);
         assert_eq!(scene.first_bad().await, Some((5, Tampering::Edited)), "the summary does not have its type");
@@ -394,7 +394,7 @@ on_both! {
         assert_eq!(scene.first_bad().await, Some((1, Tampering::Recomputed)));
     }
 
-    async fn recomputed_log_is_found_by_an_anchor(scene: Scene) {
+    async fn anchor_detects_a_recomputed_log(scene: Scene) {
         let early = scene.anchor().await;
         scene.connection.run(&Actor::System, AppendAudit { entry: "{}".to_owned() }).await.unwrap();
         let late = scene.anchor().await;

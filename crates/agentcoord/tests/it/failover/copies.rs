@@ -65,7 +65,7 @@ fn comparable(mut snapshot: Snapshot) -> Snapshot {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_hold_what_redis_holds_and_the_other_way_round() {
+async fn sqlite_and_redis_hold_the_same_state() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
     let one = quick(place.session("one")).await.unwrap();

@@ -127,7 +127,7 @@ async fn is_protected(client: &CoordinationClient) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn namespace_of_another_host_is_never_overwritten() {
+async fn another_hosts_namespace_is_never_overwritten() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
     let one = quick(place.session("one")).namespace("shop").await.unwrap();

@@ -47,8 +47,8 @@ fn locks_survive_races_and_kills_on_redis() {
 }
 
 #[test]
-fn locks_survive_outages_of_redis() {
-    race_through_outages("races::locks::locks_survive_outages_of_redis", BackendChoice::Auto);
+fn locks_survive_redis_outages() {
+    race_through_outages("races::locks::locks_survive_redis_outages", BackendChoice::Auto);
 }
 
 #[test]
