@@ -101,7 +101,7 @@ class TaskFailed(AgentCoordError):
     status: str
     """`failed`, `cancelled`, `unreachable` or `pruned`, as in `TaskOutcome`."""
     reason: str
-    """Why there's no result."""
+    """Explains why the task didn't complete."""
 
 
 # The two below are instructions to a worker rather than errors, so `except AgentCoordError` doesn't catch them.

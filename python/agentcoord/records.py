@@ -31,7 +31,7 @@ class TaskOutcome:
     `pruned` means that the task has been deleted from the history.
     """
     reason: str | None
-    """Why there's no result."""
+    """If the task has no result, this explains why."""
     dependency: str | None
     """If the task is `unreachable`, the ID of the dependency that didn't complete."""
     _json: str | None = field(repr=False)
@@ -49,7 +49,7 @@ class TaskOutcome:
     def result(self) -> Any:
         """Returns the task's result.
 
-        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished without completing.
+        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully.
         """
         if self.is_completed:
             return None if self._json is None else json.loads(self._json)
@@ -62,7 +62,7 @@ class TaskOutcome:
 
 @dataclass(frozen=True)
 class Worked:
-    """Counts of what a worker did, as returned by `work`."""
+    """A worker's statistics, as returned by `work`."""
 
     completed: int
     retried: int
@@ -77,12 +77,12 @@ class Worked:
 
 @dataclass(frozen=True)
 class TaskInfo:
-    """A task in a listing."""
+    """A summary of a task."""
 
     id: str
     title: str
     status: TaskStatus
-    """`failed` means that the task failed without a retry. `dead` means that it ran out of attempts."""
+    """`failed` means that the task failed and won't be retried. `dead` means that it ran out of attempts."""
     priority: int
     tags: list[str]
     requires: list[str]
@@ -213,7 +213,7 @@ class Vote:
 
 @dataclass(frozen=True)
 class ApprovalInfo:
-    """An approval in a listing."""
+    """A summary of an approval request."""
 
     id: str
     action_type: str
@@ -228,7 +228,7 @@ class ApprovalInfo:
 
 @dataclass(frozen=True)
 class ApprovalDetail(ApprovalInfo):
-    """An approval with the exact action that people vote on."""
+    """An approval request, including the payload and diff that people vote on."""
 
     payload: Any
     diff: str | None
@@ -259,7 +259,7 @@ class AuditReport:
 
 @dataclass(frozen=True)
 class Change:
-    """Identifies one record, such as a task or a lock, that was created, updated or deleted as part of an `Event`."""
+    """Identifies a record, such as a task or a lock, that an `Event` created, updated or deleted."""
 
     table: str
     """The kind of record, such as `task`, `lock`, `thread` or `approval`."""
@@ -270,7 +270,7 @@ class Change:
 
 @dataclass(frozen=True)
 class Event:
-    """One change to the workspace."""
+    """One operation on the workspace, with a list of the records that it changed."""
 
     number: int
     """The event's position in the log. To resume after this event, call `events(since=number)`."""
@@ -290,9 +290,9 @@ class EventGap:
     """
 
     reason: Literal["pruned", "lost", "ahead"]
-    """Why the events are missing. `pruned` means that they were deleted because of their age. `lost` means that the
-    backend lost them after you saw them. `ahead` means that the event number you passed to `events` is beyond the end
-    of the log.
+    """Why the events are missing. `pruned` means that they were deleted because of their age. `lost` means that you've
+    already received them, but the backend has since lost them, along with the changes that they describe. `ahead` means
+    that the event number you passed to `events` is beyond the end of the log.
     """
     first: int
     last: int

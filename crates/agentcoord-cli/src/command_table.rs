@@ -65,7 +65,7 @@ commands! {
         /// Hold a build slot for another command
         #[command(hide = true)]
         TurnKeeper(turn_keeper),
-        /// Test your changes without anyone else's
+        /// Test your own changes in isolation
         Try(r#try),
         /// List, add, claim and complete tasks
         #[command(alias = "task")]

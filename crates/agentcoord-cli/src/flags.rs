@@ -16,8 +16,8 @@ pub(crate) struct Global {
     /// Act as this agent: a name, an ID, or a unique ID prefix [env: AGENTCOORD_AGENT]
     #[arg(id = "as", long, value_name = "AGENT", global = true)]
     pub(crate) agent: Option<String>,
-    /// Only make changes while you hold this lock (the ID from `locks acquire -o id`). Applies to tasks, the board,
-    /// approvals and the audit log [env: AGENTCOORD_LOCK]
+    /// Refuse to make changes unless this lock is still held. Get its ID from `locks acquire -o id`. Applies to tasks,
+    /// the board, approvals and the audit log [env: AGENTCOORD_LOCK]
     #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
     /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the workspace's saved URL]
@@ -29,8 +29,8 @@ pub(crate) struct Global {
     /// Where to store the workspace's data [env: AGENTCOORD_STATE_DIR] [default: agentcoord/ in the git directory]
     #[arg(long, value_name = "DIR", global = true)]
     pub(crate) state_dir: Option<String>,
-    /// A name that keeps this project's data separate from other projects [env: AGENTCOORD_NAMESPACE] [default: the
-    /// namespace that this workspace already uses]
+    /// A name that keeps this project's data separate from other projects' data [env: AGENTCOORD_NAMESPACE] [default:
+    /// the namespace that this workspace already uses]
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) namespace: Option<String>,
     /// Output format: table, json, jsonl or id [env: AGENTCOORD_OUTPUT] [default: table]

@@ -233,7 +233,8 @@ pub struct Deregistered {
     pub settled: u64,
 }
 
-/// Forcibly ends sessions, releasing their locks and requeuing their tasks. Their later writes are rejected.
+/// Forcibly ends sessions, releasing their locks and requeuing their tasks. Any further writes from those sessions are
+/// rejected.
 ///
 /// This has the same effect as an expired TTL. People use it on hung agents, and AgentCoord uses it on sessions whose
 /// process has exited. The same step writes an audit entry with the actor and the reason.
@@ -289,7 +290,7 @@ pub struct Evicted {
     pub settled: u64,
 }
 
-/// Lets a person stop an agent from being reported as stuck for a while.
+/// Temporarily stops reporting an agent as stuck. Only people can do this.
 ///
 /// # Behavior
 /// - `an_agent_that_a_person_leaves_alone_is_not_stuck`.
@@ -312,7 +313,7 @@ impl Verb for LeaveAgent {
     }
 }
 
-/// Handles anything that has timed out or come due, such as sessions, leases, offers and waits, and does nothing else.
+/// Processes deadlines that have passed, such as session timeouts, lease expirations and wait timeouts.
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`

@@ -48,7 +48,7 @@ pub struct Appended {
     pub seq: u64,
 }
 
-/// Adds audit entries to the tamper-evident hash chain. An agent's session isn't allowed to do this.
+/// Adds audit entries to the tamper-evident hash chain. People and AgentCoord itself can do this, but agents can't.
 ///
 /// The backend only checks the seals' position in the log. [`verify`] checks the hashes.
 ///

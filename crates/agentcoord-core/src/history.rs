@@ -9,7 +9,8 @@ use crate::error::Result;
 use crate::op::Verb;
 use crate::{check, limits};
 
-/// Deletes finished records that exceed the age or count limit, oldest first, as many as fit in one atomic write.
+/// Deletes finished records that exceed the age or count limit. It starts with the oldest, and deletes as many as fit
+/// in one atomic write.
 ///
 /// Finished records are completed, failed, dead and cancelled tasks, resolved threads, decided approvals and ended
 /// sessions. An agent is deleted along with its last session, and blobs along with their records. Audit entries are

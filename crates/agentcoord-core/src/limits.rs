@@ -5,9 +5,9 @@
 
 // Agents
 
-/// Session timeout between heartbeats, for long-running processes.
+/// How long a long-running process can go without a heartbeat before its session expires.
 pub const SESSION_TTL: u64 = 30_000; // ms
-/// Session timeout between commands, for agents that use the CLI.
+/// How long an agent that uses the CLI can go without running a command before its session expires.
 pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 /// How long an agent can hold a lock or task without progress before it counts as stuck (`stuck_after` setting).
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
@@ -22,7 +22,7 @@ pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
-/// How long a claim made with the CLI lasts, unless `--ttl` was given for the claim or the task.
+/// Default duration of a claim made with the CLI. To override it, pass `--ttl` for the claim or the task.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
 /// Default number of attempts per task.
 pub const MAX_ATTEMPTS: u32 = 3;
@@ -46,7 +46,7 @@ pub const TOUCHES: usize = 16;
 pub const CLAIM_TAGS: usize = 32;
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
-/// Maximum tasks that a worker can finish in one batch. The same limit applies to the tasks it claims.
+/// Maximum tasks that a worker can finish in one batch. It can claim up to the same number in that batch.
 pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
@@ -66,7 +66,7 @@ pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 
 /// How long an idempotency key is remembered. Reusing the key within this time returns the original record.
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
-/// Minimum time that responses are cached for retried requests, counted from the client's last write.
+/// Minimum time that a client's responses stay cached after its last write, in case it retries a request.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
 /// Number of recent responses cached per client.
 pub const REPLAY_WINDOW: u64 = 256;
@@ -83,7 +83,7 @@ pub const RETAINED: u64 = 100_000;
 pub const OUTCOME_TTL: u64 = 3_600_000; // ms
 /// Maximum consecutive identical refusals that are logged. Further repeats are dropped.
 pub const OUTCOME_REPEATS: u32 = 20;
-/// Maximum size of the event log's description of a blocked edit, a landing or a similar event.
+/// Maximum size of a note in the event log, such as one about a blocked edit or a landing.
 pub const OUTCOME_BYTES: usize = 32_768; // bytes
 
 // Redis
@@ -95,8 +95,8 @@ pub const RETURN_AFTER: u64 = 10_000; // ms
 
 // Work per step
 
-/// Maximum records changed in one step (a single atomic write). The same limit applies to the waiting agents that a
-/// step checks. Any remaining work is left for later steps.
+/// Maximum records changed in one step (a single atomic write). A step also checks at most this many waiting agents.
+/// Any remaining work is left for later steps.
 pub const WORK_PER_STEP: usize = 64;
 /// Maximum expired items, such as locks, that a step cleans up before doing its own work.
 pub const REAP_PER_STEP: usize = 8;
@@ -118,8 +118,8 @@ pub const SEAL_RUN: u64 = 256;
 
 // Locks
 
-/// Maximum depth of lock ownership. For example, a session owns a claim, which owns the session of a command that runs
-/// under it.
+/// Maximum nesting depth of lock owners. For example, a lock can belong to a command, which belongs to a claimed task,
+/// which belongs to a worker's session.
 pub const OWNER_DEPTH: usize = 16;
 /// Maximum lock holders and waiting agents examined when checking for a deadlock.
 pub const LOCK_EDGES: usize = 4_096;
@@ -129,7 +129,7 @@ pub const LOCK_ENTRIES: usize = 65_536;
 pub const PATH_BYTES: usize = 4_096; // bytes
 /// Maximum components per path.
 pub const PATH_DEPTH: usize = 64;
-/// Maximum paths per request. The same limit applies to the files that a pattern matches.
+/// Maximum paths per request. A pattern can also match at most this many files.
 pub const PATHS: usize = 64;
 
 // Text, names and durations

@@ -391,7 +391,7 @@ pub struct Released {
     pub paths: Vec<LockPath>,
 }
 
-/// Cancels a lock request that the caller is no longer waiting for.
+/// Cancels a lock request after the caller has stopped waiting for the lock.
 ///
 /// Depending on how far the request got, this removes it from the queue, releases the lock, or voids it in case it
 /// arrives late.
@@ -415,7 +415,7 @@ impl Verb for WithdrawLock {
     }
 }
 
-/// Forcibly unlocks a path. Its holders keep any other paths that they've locked. Only people can do this.
+/// Lets a person forcibly unlock a path. Its holders keep any other paths that they've locked.
 ///
 /// # Behavior
 /// - `only_people_revoke_locks`: an agent is refused.

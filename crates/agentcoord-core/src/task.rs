@@ -132,7 +132,7 @@ claim_verb! {
 }
 
 claim_verb! {
-    /// Hands a claim to another session, which holds it for the original agent and can delegate it back.
+    /// Hands a claim to another session, which holds it on the original agent's behalf and can delegate it back.
     ///
     /// It's still the same claim, with the same token, attempt and agent name, and the task is never up for grabs in
     /// between. The locks that were taken under the claim are released.

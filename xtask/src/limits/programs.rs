@@ -12,9 +12,9 @@ use crate::command;
 /// `crates/agentcoord` prefix) and the name of a constant in that file.
 const LIMITS: &str = "
 // Coding agent hooks and tools
-/// How long a lock taken by a hook lasts after the agent's last action.
+/// How long hooks keep a file locked after the agent's last action.
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
-/// How long an agent can run one command before it can be reported as stuck.
+/// How long a single command can run before its agent may be reported as stuck.
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
@@ -32,8 +32,8 @@ const LIMITS: &str = "
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
 /// Number of recent commits that `agentcoord log` can attribute to an agent.
 -hooks/src/state/commit_credits.rs MAX_CREDITS;
-/// Maximum files in one directory that are locked individually for a shell command. If the command changes more, the
-/// whole directory is locked.
+/// Maximum individual file locks per directory for a shell command. If the command changes more files than this, the
+/// whole directory is locked instead.
 -shell/src/summary.rs MAX_FILES_PER_DIR;
 /// Maximum files checked per shell command.
 -shell/src/summary.rs MAX_FILES;
@@ -43,8 +43,8 @@ const LIMITS: &str = "
 -shell/src/expansion/env.rs MAX_WORK; // bytes
 /// How long a hook spends working out what a shell command will change.
 -hooks/src/pipeline/handle.rs PREDICTION_TIMEOUT; // ms
-/// Maximum subdirectories searched for git checkouts, which may have locked files, before a command deletes a
-/// directory.
+/// Maximum subdirectories searched when a command is about to delete a directory. The search looks for git checkouts
+/// that might contain locked files.
 -hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
 /// Maximum time an MCP tool waits, in seconds.
 -mcp/src/tools/arguments.rs WAIT;
@@ -52,7 +52,7 @@ const LIMITS: &str = "
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Reports and the timeline
-/// Minimum events read from before the reporting period, to find work that was already under way.
+/// Minimum number of earlier events that a report reads, to find work that was already under way when its period began.
 -history/src/history.rs LEAD_IN;
 /// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
@@ -76,15 +76,15 @@ const LIMITS: &str = "
 -build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
 /// How long an agent's command can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
-/// How long a command that's waiting for a build daemon can be idle before it gives up its slot.
+/// How long an idle command keeps its build slot while waiting for a build daemon.
 -build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
 /// Maximum branches that the merge queue checks and lands together.
 -land/src/queue/estimate.rs MAX_BATCH;
 /// Number of recent checks that are used to estimate the wait in the merge queue.
 -land/src/queue/estimate.rs MAX_SAMPLES;
-/// Maximum reminders to reinstall dependencies, per checkout. Each landing adds at most one.
+/// Maximum stored reminders to reinstall dependencies, per checkout. Each landing adds at most one.
 -land/src/reinstall/pending.rs MAX_CHANGES;
-/// How long agents are reminded to reinstall dependencies, counted from the first reminder.
+/// How long agents keep seeing a reminder to reinstall dependencies after it's first shown.
 -land/src/reinstall/pending.rs AGENT_NOTICE_PERIOD_MS; // ms
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
@@ -96,7 +96,8 @@ const LIMITS: &str = "
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
 /// How long a task stays claimed if its background landing (`land --no-wait`) is killed.
 -land/src/background/custody.rs HOLDER_TTL; // ms
-/// Maximum failed background landings tracked. Tracking stops their commits from being merged through another branch.
+/// Maximum number of failed background landings that AgentCoord remembers, so that their commits aren't merged through
+/// another branch.
 -land/src/background/stacking.rs MAX_ABANDONED;
 
 // Commands
@@ -114,7 +115,8 @@ const LIMITS: &str = "
 -cli/src/commands/tasks/listing.rs MAX_PAGES;
 /// Maximum pages of results fetched by one `board search` command.
 -cli/src/commands/board/search.rs PAGES;
-/// Maximum new audit entries that `audit list` or `audit log` seals (adds to the tamper-evident hash chain).
+/// Maximum audit entries sealed by one run of `audit list` or `audit log`. Sealing adds an entry to the tamper-evident
+/// hash chain.
 -cli/src/commands/audit/view.rs SHARE;
 /// Maximum failed tasks listed in the inbox. Older ones are shown only as a count, unless they block other tasks.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
@@ -136,7 +138,7 @@ const LIMITS: &str = "
 -cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
 /// Maximum agents in the dashboard's timeline. The most recently active ones are shown.
 -cli/src/ui/dashboard/timeline/chart.rs MAX_LANES;
-/// Maximum items drawn on the dashboard's timeline. Beyond that, the shortest are grouped together.
+/// Maximum items drawn on the dashboard's timeline. If there are more, brief activities are grouped together.
 -cli/src/ui/dashboard/timeline/chart.rs MAX_MARKS;
 /// Maximum tasks in the dashboard's task graph.
 -cli/src/ui/dashboard/html/graph.rs MAX_CARDS;
@@ -148,9 +150,9 @@ const LIMITS: &str = "
 /src/config.rs PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY; // ms
-/// How far the backend's clock can jump forward and still be trusted, if the client's clock doesn't agree.
+/// Maximum time counted toward deadlines when the backend's clock jumps forward but the client's clock doesn't.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
-/// Largest SQLite database that a short-lived command will automatically copy back once Redis recovers.
+/// Largest SQLite database that a short-lived command will automatically copy to Redis after an outage.
 /src/failover/failback/timing.rs SMALL; // bytes
 /// Maximum length of a namespace name.
 -fs/src/layout.rs NAMESPACE_BYTES; // bytes

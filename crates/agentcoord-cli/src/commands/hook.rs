@@ -35,8 +35,8 @@ const HOOK_TIMEOUT: Duration = Duration::from_secs(6);
 pub(crate) struct Args {
     /// The coding agent, such as claude-code. The event is read from stdin
     program: String,
-    /// `--check` only tests the connection to the backend; other arguments are ignored, for compatibility with hooks
-    /// set up by later versions
+    /// Extra arguments. Pass `--check` to test the connection to the backend instead of handling an event. Anything
+    /// else is ignored, so that hooks installed by later versions still work
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     rest: Vec<String>,
 }

@@ -29,7 +29,10 @@ const TOKEN: &str = "AGENTCOORD_MCP_TOKEN";
 
 /// Which transport to use.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Coding agents start this command. It speaks the Model Context Protocol on stdin and stdout.")]
+#[command(
+    after_help = "You don't normally run this command yourself. Your coding agent starts the server, and talks \
+        to it over stdin and stdout using the Model Context Protocol."
+)]
 pub(crate) struct Args {
     /// Serve over HTTP at this address, such as 127.0.0.1:7700. Each agent appends its name to the URL
     /// (http://127.0.0.1:7700/amber) and sends a bearer token. Set the token in AGENTCOORD_MCP_TOKEN, or use the one

@@ -39,7 +39,7 @@ const AGES: Duration = Duration::from_secs(10);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Keep the overview up to date until you press `q`. If the output isn't a terminal, print one line per event
-    /// (or, with JSON output, one object per update)
+    /// instead. With JSON output, print the whole overview as one object on each update
     #[arg(long)]
     watch: bool,
 }

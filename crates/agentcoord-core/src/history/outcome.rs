@@ -13,7 +13,7 @@ use crate::table::Table;
 use crate::time::LeaseMs;
 use crate::{check, limits};
 
-/// Records something that happened, such as a blocked edit or a landing, in the event log.
+/// Adds a note to the event log, for example about a blocked edit or a landing.
 ///
 /// Any actor may send it, even a session that has ended, and it doesn't count as progress.
 ///

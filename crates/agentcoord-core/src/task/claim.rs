@@ -192,7 +192,7 @@ impl Verb for ConfirmTask {
     }
 }
 
-/// Cancels a claim request that the caller is no longer waiting for.
+/// Cancels a claim request after the caller has stopped waiting for a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WithdrawTask {
     /// The claim's request number. It must come from the same client.

@@ -9,7 +9,8 @@ use crate::error::{Refusal, Result};
 use crate::limits;
 use crate::op::{Blob, Verb};
 
-/// Finishes a batch of tasks and claims the next ones. A large batch costs less than half as much as separate requests.
+/// Finishes a batch of tasks and claims the next ones. For a large batch, this is much faster than sending separate
+/// requests.
 ///
 /// # Behavior
 /// - `a_turn_ends_and_claims_tasks_in_one_step`, and repeating it returns the original reply.

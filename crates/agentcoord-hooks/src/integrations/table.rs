@@ -168,7 +168,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
                 off_value: false,
             }),
         }),
-        advice: Some("run `codex` here and type /hooks: Codex silently skips new hooks until you trust them"),
+        advice: Some("run `codex` here and type /hooks to trust the new hooks, or Codex will silently skip them"),
         mcp: Some(McpConfig::Toml {
             file: ".codex/config.toml",
         }),

@@ -118,8 +118,8 @@ keys! {
     HOOKS_ON_ERROR = "hooks.on_error", NeedsApproval, Choice(&["open", "closed"]),
         "what hooks do if the backend is unavailable: `open` allows edits, and `closed` blocks them";
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
-        "how long you have to answer a coding agent's permission prompt with `approve` or `reject`; at 0, prompts \
-         aren't forwarded to your inbox";
+        "how long a coding agent's permission prompt waits in your inbox for `approve` or `reject`; 0 keeps prompts \
+         out of the inbox";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),
@@ -133,7 +133,7 @@ keys! {
     REDIS_URL = "redis_url", NeedsApproval, Text("a URL"),
         "the Redis server to connect to";
     RETAINED = "retained", NeedsApproval, Number(limits::RETAINED),
-        "how many finished tasks to keep; threads, approvals and sessions each have the same limit";
+        "how many finished tasks, threads, approvals and sessions to keep; each kind is counted separately";
     RETENTION = "retention", NeedsApproval, Kind::Duration { default: limits::RETENTION, min: 0, max: limits::DURATION },
         "how long to keep finished tasks, threads, approvals and sessions";
     RETURN_AFTER = "return_after", NeedsApproval, timeout(limits::RETURN_AFTER),

@@ -29,7 +29,7 @@ super::noun! {
         /// Send a message to an agent
         #[command(alias = "message")]
         Tell(tell),
-        /// Leave an agent alone: stop reporting it as stuck for a while (people only)
+        /// Temporarily stop reporting an agent as stuck (people only)
         Leave(leave),
         /// End a hung agent's session, and optionally kill its process (people only)
         Evict(evict),

@@ -19,7 +19,8 @@ pub(crate) struct Args {
     /// What the agent is working on, in one line
     #[arg(long, value_name = "TEXT")]
     working_on: Option<String>,
-    /// Announce a long-running job, so the agent isn't reported as stuck for this long; 0 clears it
+    /// Announce a job that will take this long. The agent won't be reported as stuck during that time. Pass 0 to clear
+    /// the announcement
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     busy_for: Option<Duration>,
 }

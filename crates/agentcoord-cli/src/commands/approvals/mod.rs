@@ -21,7 +21,7 @@ super::noun! {
         List(list),
         /// Ask people to approve an action
         Request(request),
-        /// Wait for a decision. Once this command has reported an approval, it can't be used again
+        /// Wait for a decision. If the request is approved, this uses up the approval
         Wait(wait),
         /// Show the exact action that needs approval
         Show(show),

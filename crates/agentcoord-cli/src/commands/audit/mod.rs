@@ -18,7 +18,7 @@ super::noun! {
         Log(log),
         /// Check the log for tampering. If there is any, report the first bad entry and exit with code 8
         Verify(verify),
-        /// Record why entries are missing, and continue without them (people only)
+        /// Record why entries are missing, so that `audit verify` passes again (people only)
         Explain(explain),
         /// Store the log's latest hash elsewhere, so that tampering can be detected later
         Anchor(anchor),

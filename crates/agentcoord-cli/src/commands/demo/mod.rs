@@ -34,7 +34,7 @@ use crate::process::search::is_installed;
      explore. With --serve, it needs git, and deletes its directory when you press Ctrl-C."
 )]
 pub(crate) struct Args {
-    /// Watch in the dashboard as the agents prepare a release, then approve the deployment yourself
+    /// Use the dashboard to watch the agents prepare a release, then approve the deployment yourself
     #[arg(long, conflicts_with_all = ["agents", "tasks", "chaos", "kill_one", "repo"])]
     serve: bool,
     #[command(flatten)]

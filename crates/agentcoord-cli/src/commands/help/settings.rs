@@ -37,7 +37,8 @@ build = 2
 /// The text after the table.
 const AFTER: &str = "\
 | `machine.NAME` | how many commands may use `@machine/NAME` [at once](../guides/build-queue.md); 0 turns the queue \
-off | a whole number up to 64 | `1`, but `machine.build` defaults to a number based on your CPU cores and memory | no |
+off | a whole number up to 64 | based on your CPU cores and memory for `machine.build`, and `1` for any other name | \
+no |
 
 In the last column, \"yes\" means that a value in the repository's config file applies in every clone. \"After \
 `agentcoord trust`\" means that it only applies once you've [approved it](security.md#hostile-repositories).
@@ -55,7 +56,8 @@ the session needs a setting that you haven't approved with `agentcoord trust`, y
 
 | Variable you can set | Purpose |
 |---|---|
-| `AGENTCOORD_LOCK` | the same as [`--under-lock`](cli.md#global-options): only make changes while you hold this lock |
+| `AGENTCOORD_LOCK` | the same as [`--under-lock`](cli.md#global-options); if you set it to a lock's ID, commands \
+refuse to make changes unless that lock is still held |
 | `AGENTCOORD_TRUST` | approves a repository's settings without a prompt, for example in CI; set it to the digest that \
 [`agentcoord trust`](cli.md#agentcoord-trust) prints |
 | `AGENTCOORD_SERVE_TOKEN`, `AGENTCOORD_MCP_TOKEN` | the token that [`serve`](../guides/dashboard.md) and `mcp --http` \
@@ -68,7 +70,8 @@ When AgentCoord runs a command for you, it sets these variables:
 |---|---|---|
 | `AGENTCOORD_FENCING_TOKEN` | `locks run`, `tasks work` | the [fencing token](semantics/locks.md#fencing-tokens), \
 which other systems can use to reject writes from a previous holder of the lock or task |
-| `AGENTCOORD_LOCK` | `locks run` | the lock; nested `agentcoord` commands only make changes while it's held |
+| `AGENTCOORD_LOCK` | `locks run` | the lock's ID; nested `agentcoord` commands refuse to make changes unless the lock \
+is still held |
 | `AGENTCOORD_OWNER` | `run`, `locks run`, `tasks work` | the [owner](semantics/locks.md#owners) of any locks the \
 command takes |
 | `AGENTCOORD_PERMIT` | `locks run --slots` | the command's slot number, starting at 1 |

@@ -62,7 +62,8 @@ pub(crate) struct Args {
     /// otherwise no limit]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
-    /// Queue the branch and return at once; once it finishes, your next `agentcoord` command reports the outcome
+    /// Queue the branch and return immediately. After it lands or fails, your next `agentcoord` command reports the
+    /// outcome
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
     /// Also complete this task [default: your claimed task, if you have exactly one]

@@ -32,7 +32,7 @@ super::noun! {
         Run(run),
         /// Wait until files are free, without locking them
         Wait(wait),
-        /// Check that the lock with this token is still held; exit with code 9 if it isn't
+        /// Check a fencing token, and exit with code 9 if its lock is no longer held
         Verify(verify),
         /// Show who holds the given files and who is waiting for them
         Show(show),

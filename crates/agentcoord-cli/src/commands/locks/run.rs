@@ -36,8 +36,8 @@ pub(crate) struct Args {
     /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
-    /// What to do if the lock is lost: `warn` prints a warning, and `kill` also kills the command. This also applies if
-    /// the backend stops responding and the lock may be lost
+    /// What to do if the lock is lost: `warn` prints a warning, and `kill` also kills the command. The same action is
+    /// taken if the backend stops responding, because the lock may have been lost
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     on_loss: OnLoss,
     /// The command to run, and its arguments

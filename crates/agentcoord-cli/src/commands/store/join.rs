@@ -20,7 +20,7 @@ use crate::output::Fact;
         the list of hosts before you join. This clone's existing tasks and messages stay behind in its old namespace."
 )]
 pub(crate) struct Args {
-    /// Confirm joining; without this flag, the command only lists the hosts that use the workspace
+    /// Join the workspace. Without this flag, the command only lists the hosts that use the workspace
     #[arg(long)]
     yes: bool,
 }

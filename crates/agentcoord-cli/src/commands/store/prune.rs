@@ -24,7 +24,7 @@ use crate::output::text::count;
      running, old records are pruned automatically, according to the `retention` and `retained` settings."
 )]
 pub(crate) struct Args {
-    /// Delete records that have been finished for longer than this [default: the `retention` setting, or 7d]
+    /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     older_than: Option<Duration>,
     /// Keep only the newest N of each kind: tasks, threads, approvals and sessions [default: the `retained` setting, or

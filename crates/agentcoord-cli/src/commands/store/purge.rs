@@ -25,7 +25,7 @@ const NAMED_BY: &str = "--namespace";
     after_help = "You must pass --namespace; a namespace in the environment or a config file is ignored. The \
         command deletes the namespace's Redis keys and its folder in this machine's state directory. Other keys aren't \
         touched. A purge can't be undone, so make a backup first if you want a copy. It's refused while any agent has \
-        a live session. If a purge is interrupted, the namespace is unusable until you run it again."
+        a live session. If a purge is interrupted, run the command again. The namespace is unusable until you do."
 )]
 pub(crate) struct Args {
     /// Confirm the deletion; without this flag, the command only lists what would be deleted

@@ -12,10 +12,10 @@ use crate::output::Fact;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    after_help = "This only works if the workspace used to have a database, and it's now missing or empty. \
-        If Redis was the last active backend, its data is kept. Otherwise the workspace starts out empty. New fencing \
-        tokens are higher than all earlier ones, so an agent with an old lock can't overwrite newer work. To keep the \
-        old data, restore agentcoord.db from a backup instead."
+    after_help = "This only works if the workspace's database existed before and is now missing or empty. If Redis was \
+        the last active backend, its data is kept. Otherwise the workspace starts out empty. New fencing tokens are \
+        higher than all earlier ones, so an agent with an old lock can't overwrite newer work. To keep the old data, \
+        restore agentcoord.db from a backup instead."
 )]
 pub(crate) struct Args;
 

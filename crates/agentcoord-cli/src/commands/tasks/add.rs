@@ -36,7 +36,8 @@ pub(crate) struct Args {
     /// Block the task until this other task is completed (repeatable)
     #[arg(long, value_name = "ID")]
     depends_on: Vec<String>,
-    /// Declare a path that the task will change; tasks whose paths nobody else is using are claimed first (repeatable)
+    /// Declare a path that the task will change (repeatable). Agents prefer tasks that don't overlap with anyone else's
+    /// work
     #[arg(long, value_name = "PATH")]
     touches: Vec<String>,
     /// Delay the task until a time (2026-01-31T12:00:00Z) or by a duration (2h)

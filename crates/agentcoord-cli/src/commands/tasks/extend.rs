@@ -16,7 +16,7 @@ use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 pub(crate) struct Args {
     #[command(flatten)]
     claim: ClaimSelector,
-    /// How long from now the claim should expire
+    /// How long the claim should last, starting now
     #[arg(value_name = "DURATION", value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Duration,
 }

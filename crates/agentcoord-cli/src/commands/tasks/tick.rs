@@ -18,15 +18,15 @@ use crate::output::{Page, Render, Tone};
 /// Which plan to tick.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Only the checkboxes change, and nothing is ever unticked. An item is skipped if it has been reworded, moved to another \
-section or removed, or if it looks the same as another item. The command lists anything it skips.
+Only the checkboxes change, and nothing is ever unchecked. An item is skipped if it has been reworded, moved to \
+another section or removed, or if it looks the same as another item. The command lists anything it skips.
 
 This works for Markdown plans with checkboxes. Task lists that belong to other tools, such as Task Master and Beads, \
 aren't changed.")]
 pub(crate) struct Args {
     /// A Markdown plan that was imported [default: every plan with completed tasks]
     file: Option<String>,
-    /// Show what would be ticked, without changing anything
+    /// Show which items would be checked off, without changing anything
     #[arg(long)]
     dry_run: bool,
     /// Wait up to this long if another agent has locked the plan [default: fail immediately]

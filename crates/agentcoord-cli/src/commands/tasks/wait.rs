@@ -20,8 +20,8 @@ use crate::output::{Page, Render, json};
 A failed attempt doesn't end the wait if the task will be retried. Text output shortens long results, but --json always \
 has them in full. -o id prints the tasks that have finished.
 
-Exit codes: 0 completed, 3 unknown or pruned, 6 not finished in time, 8 failed, 11 cancelled. A task that can never \
-run, because a dependency failed or was cancelled, also counts as failed. With several tasks, the first one that \
+Exit codes: 0 completed, 3 task not found or pruned, 6 not finished in time, 8 failed, 11 cancelled. A task that can \
+never run, because a dependency failed or was cancelled, also counts as failed. With several tasks, the first one that \
 didn't complete determines the code. With --any, only the tasks that have finished count.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes, or issue numbers such as '#42'

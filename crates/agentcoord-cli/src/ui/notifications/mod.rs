@@ -50,7 +50,8 @@ pub(crate) struct Args {
     /// Post to this webhook instead of ntfy, for example on Slack or Discord. These messages have no Approve button
     #[arg(long, value_name = "URL", value_parser = parse_url, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Include payloads, diffs, commands and prompts. You need this flag to approve such requests from your phone
+    /// Include payloads, diffs, commands and prompts. Without this flag, you can't use your phone to approve a request
+    /// that contains any of them
     #[arg(long)]
     details: bool,
     /// Only show the Approve button for this type of action (can be repeated). `none` never shows it

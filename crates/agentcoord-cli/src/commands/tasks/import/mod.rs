@@ -24,14 +24,14 @@ deferred or blocked. If there are no checkboxes, numbered headings such as `### 
 there are no numbered headings either, list items are used.
 
 A task waits for the items nested under it, and for any items that it names, as in `(depends on T2)`. If the plan is \
-divided into phases, waves or steps, the task also waits for the earlier ones. A later import can't change the \
-dependencies of an existing task, so check them with --dry-run first.
+divided into phases, waves or steps, the task also waits for the tasks in earlier phases. A later import can't change \
+the dependencies of an existing task, so check them with --dry-run first.
 
 After changing a plan, import it again. New items become tasks. If you edited an item, its task is updated, and if you \
-checked it off, its task is closed. Tasks that an agent has started are left alone. A plan is recognized by its path. \
-A plan read from stdin has no path, so it only matches an earlier import if the text is identical or its items have \
-IDs. Finished tasks are deleted after 7 days, so run `agentcoord tasks tick` within that time to check them off in the \
-plan.
+checked it off, its task is closed. Tasks that an agent has started are left alone. AgentCoord uses a plan's path to \
+match it with earlier imports. A plan read from stdin has no path, so it only matches an earlier import if the text is \
+identical or its items have IDs. Finished tasks are deleted after 7 days, so run `agentcoord tasks tick` within that \
+time to check them off in the plan.
 
 You can also import from Task Master (`.taskmaster/tasks/tasks.json`), Beads (`.beads/issues.jsonl`), Cursor \
 (`.plan.md`), Backlog.md and similar tools. Priorities and dependencies are preserved.
@@ -41,7 +41,7 @@ import -`. Each issue becomes a task that you can refer to by number, as in '#42
 names, as in `Depends on #41`. A later import updates the task, or closes it if the issue was closed and no agent is \
 working on it.
 
-JSON lines, or an array: each object is a task, with these fields:
+You can also import JSON lines or a JSON array. Each object describes one task, using these fields:
 
 - title: one line of text; the only required field
 - description: longer text

@@ -31,13 +31,13 @@ use crate::process::{self, Signals};
 CMD gets the task on stdin, as the same JSON object that `tasks show --json` prints. The object's dependency_results \
 field has the results of the task's dependencies. CMD also gets these environment variables:
 
-- AGENTCOORD_TASK: the same JSON. If it's over 100 KiB, dependency_results is omitted; if it's still too big, so are \
-description and payload
+- AGENTCOORD_TASK: the same JSON. If it's over 100 KiB, dependency_results is omitted. If that isn't enough, \
+description and payload are omitted too
 - AGENTCOORD_TASK_ID: the task's ID, for `agentcoord tasks progress $AGENTCOORD_TASK_ID -m \"halfway\"`
 - AGENTCOORD_FENCING_TOKEN: the claim's fencing token, for resources that check tokens
 - AGENTCOORD_SESSION: the worker's session, which `agentcoord` uses when CMD calls it
-- AGENTCOORD_OWNER: makes this task the owner of CMD's locks, so other tasks can't take them. The locks are released \
-when the task finishes or returns to the queue
+- AGENTCOORD_OWNER: identifies this task as the owner of any locks that CMD takes, so other tasks can't take them. The \
+locks are released when the task finishes or returns to the queue
 
 If CMD exits with code 0, the task is completed. The --fatal code fails it without a retry, and a --snooze code \
 returns it to the queue later without using up an attempt. Any other code, or a signal, fails the attempt, and the \
@@ -48,11 +48,11 @@ prints each failure to stderr. If CMD can't be started, the task returns to the 
 The worker exits with code 8 if any task failed and won't be retried, and with code 0 otherwise. Use `agentcoord tasks \
 retry ID` to requeue such a task.
 
-On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. If you \
-send another signal, it's forwarded to the commands. They're killed after 5 seconds, or at once if you signal again, \
-and their tasks return to the queue. The exit code is then 128 plus the number of the first signal. A command is also \
-killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD runs in its own process \
-group, and any processes left in the group are killed when CMD exits.")]
+On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
+signal is forwarded to the commands, which are killed if they're still running 5 seconds later. A third signal kills \
+them immediately. Either way, their tasks return to the queue. The exit code is then 128 plus the number of the first \
+signal. A command is also killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD \
+runs in its own process group, and any processes left in the group are killed when CMD exits.")]
 pub(crate) struct Args {
     /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
