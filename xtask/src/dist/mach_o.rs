@@ -1,7 +1,8 @@
-//! Checks that macOS would load a binary or Python module that `zig` has linked. Two things can go wrong:
+//! Checks that macOS would load a binary or Python module that `zig` has linked. Three things can go wrong:
 //!
 //! - `zig` writes a load command for every `-l` that it's given, and macOS 26 refuses a file that links a library twice.
 //! - Unless it's told otherwise, `zig` marks the file as needing a recent version of macOS.
+//! - Stripping a file can leave its string table misaligned, which macOS 27 refuses (rust-lang/rust#157750).
 
 use std::collections::BTreeSet;
 use std::ffi::CStr;
@@ -20,8 +21,10 @@ const HEADER_SIZE: usize = 32;
 const LOAD_COMMANDS: [usize; 5] = [0xc, 0x8000_0018, 0x8000_001f, 0x20, 0x8000_0023];
 /// The command that records the oldest macOS that the file runs on.
 const BUILD_VERSION: usize = 0x32;
+/// The command that locates the symbol table and its strings.
+const SYMBOL_TABLE: usize = 0x2;
 
-/// Fails if the file links a library twice, or needs a newer system than [`OLDEST_MACOS`].
+/// Fails if the file wouldn't load on every macOS from [`OLDEST_MACOS`] on.
 pub(super) fn check(file: &Path) -> Result<()> {
     let check = || check_bytes(&std::fs::read(file)?);
     check().with_context(|| format!("{} wouldn't load on macOS", file.display()))
@@ -42,6 +45,10 @@ fn check_bytes(binary: &[u8]) -> Result<()> {
                 major <= OLDEST_MACOS,
                 "it needs macOS {major}, rather than {OLDEST_MACOS}"
             );
+        }
+        if kind == SYMBOL_TABLE {
+            let strings = read_u32(command, 16).context("its string table is missing")?;
+            ensure!(strings.is_multiple_of(8), "its string table isn't aligned to 8 bytes");
         }
     }
     Ok(())
@@ -104,18 +111,27 @@ mod tests {
         }
     }
 
+    fn binary_with(command: [u32; 6]) -> Vec<u8> {
+        let header = [0xfeed_facf, 0, 0, 0, 1, 0, 0, 0];
+        header.into_iter().chain(command).flat_map(u32::to_le_bytes).collect()
+    }
+
     #[test]
     fn a_file_may_not_need_a_newer_macos_than_the_oldest_supported() {
-        let needing = |major: u32| {
-            let header = [0xfeed_facf, 0, 0, 0, 1, 0, 0, 0];
-            let command = [0x32, 24, 1, major << 16, 0, 0];
-            let words = header.into_iter().chain(command);
-            words.flat_map(u32::to_le_bytes).collect::<Vec<u8>>()
-        };
+        let needing = |major: u32| binary_with([0x32, 24, 1, major << 16, 0, 0]);
 
         check_bytes(&needing(11)).expect("the oldest version");
         let error = check_bytes(&needing(15)).expect_err("a newer version");
         assert_eq!(error.to_string(), "it needs macOS 15, rather than 11");
+    }
+
+    #[test]
+    fn the_string_table_must_be_aligned() {
+        let strings_at = |offset: u32| binary_with([0x2, 24, 0, 0, offset, 0]);
+
+        check_bytes(&strings_at(4096)).expect("aligned");
+        let error = check_bytes(&strings_at(4100)).expect_err("misaligned");
+        assert_eq!(error.to_string(), "its string table isn't aligned to 8 bytes");
     }
 
     #[test]

@@ -125,6 +125,12 @@ impl Platform {
         format!("{SCRIPTS}/{}", self.program_name())
     }
 
+    /// Returns the cargo option that keeps a package's symbols on macOS, where stripping can break it; see [`mach_o`].
+    fn strip_override(&self, tools: &Tools, package: &str) -> Option<String> {
+        let profile = &tools.profile;
+        (self.os == "darwin").then(|| format!("--config=profile.{profile}.package.{package}.strip=false"))
+    }
+
     /// Builds the program, and puts it at its [`Platform::path`].
     pub(super) fn program(&self, tools: &Tools) -> Result<()> {
         let build = [
@@ -137,7 +143,8 @@ impl Platform {
             "--target",
             self.target,
         ];
-        command::run(&mut tools.call(command::cargo(&build)))?;
+        let mut cargo = tools.call(command::cargo(&build));
+        command::run(cargo.args(self.strip_override(tools, "agentcoord-cli")))?;
         // Cargo has another name for the folder of this profile.
         let folder = if tools.profile == "dev" {
             "debug"
@@ -175,6 +182,7 @@ impl Platform {
             if !self.is_windows() {
                 maturin.arg("--zig");
             }
+            maturin.args(self.strip_override(tools, "agentcoord-python"));
             command::run(maturin.args(["--compatibility", tag, "--out"]).arg(dist))?;
         }
         Ok(())
