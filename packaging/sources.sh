@@ -4,6 +4,13 @@
 set -eu
 cd "$(dirname "$0")/.."
 checkout=$PWD
+
+# pip makes a partial clone. If its source is shallow, git starts nested fetches until the machine runs out of processes.
+if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
+    echo "error: can't install from a shallow clone; run 'git fetch --unshallow' first" >&2
+    exit 1
+fi
+
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 

@@ -45,6 +45,8 @@ at_home 'mkdir old && cp "$TMPDIR/bin/uname" old/agentcoord && PATH=$HOME/old:$P
 
 echo "npm"
 at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")
+    # Without this file, npm would install into the nearest project above this directory.
+    echo {} >package.json
     npm install --loglevel error --engine-strict --offline "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz
     npx agentcoord demo
     PATH=$HOME/node_modules/.bin:$PATH "$QUICK_START"'

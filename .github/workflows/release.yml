@@ -14,7 +14,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # packaging/sources.sh installs from this clone, as if it were the remote repository.
+          # packaging/sources.sh installs from this clone, which mustn't be shallow.
           fetch-depth: 0
       - run: packaging/release/build.sh "$TAG"
         env:

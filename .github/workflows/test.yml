@@ -30,6 +30,9 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The `packages` stage installs from this clone, which mustn't be shallow.
+          fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
           node-version: 20
