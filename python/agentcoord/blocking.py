@@ -91,15 +91,15 @@ class CoordinationClient:
         """Opens a session.
 
         Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
-        `namespace` or `state_dir`, its value comes from the same environment variable that the `agentcoord` command
-        reads, such as `AGENTCOORD_REDIS_URL`.
+        `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
+        `AGENTCOORD_REDIS_URL`. The `agentcoord` command uses the same variables.
 
         With `use_settings=True`, the session uses the same settings as the CLI and hooks. These settings come from your
         user config file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
         arguments take precedence.
 
         `approvers` is the path of an SSH `allowed_signers` file. If you pass it, `Approval.wait` only counts votes that
-        are signed with a key in that file. Keys in the `revoked_approvers` file don't count.
+        are signed with a key in that file. It ignores votes signed with a key in the `revoked_approvers` file.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
         default = no_variable if use_settings else variable
@@ -140,7 +140,7 @@ class CoordinationClient:
         run(self._session.working_on(what))
 
     def busy_for(self, seconds: float) -> None:
-        """Announces a long job, so that the agent isn't reported as stuck for the given number of seconds."""
+        """Announces a job that will take this many seconds. The agent won't be reported as stuck during that time."""
         run(self._session.busy_for(seconds))
 
     def lock_file(
@@ -150,8 +150,7 @@ class CoordinationClient:
 
         A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
         `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is the number of
-        seconds until the lock expires. Pass `shared=True` for a shared lock, which doesn't conflict with other shared
-        locks.
+        seconds until the lock expires. Pass `shared=True` for a read lock, which several agents can hold at once.
 
         Raises `LockHeld` if there's a conflicting lock, even one that this session holds. Raises `Deadlock` if waiting
         would block forever.
@@ -163,8 +162,8 @@ class CoordinationClient:
     ) -> Callable[[Tool[P, T]], Tool[P, T]]:
         """Returns a decorator that keeps the files locked while a function runs.
 
-        Use it on functions that you expose to an LLM as tools. A path can refer to the function's arguments. For
-        example, `{name}` is replaced with the argument called `name`.
+        Use it on functions that you expose to an LLM as tools. A path can contain placeholders for the function's
+        arguments. For example, `{name}` is replaced with the argument called `name`.
         """
 
         def decorate(tool: Tool[P, T]) -> Tool[P, T]:
@@ -214,7 +213,7 @@ class CoordinationClient:
 
         `payload` can be any JSON-serializable value. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
-        that the work will change, which helps AgentCoord avoid handing out overlapping tasks at the same time.
+        that you expect the task to change. AgentCoord tries not to have two agents working on the same paths at once.
         `NewTask` describes the other options.
         """
         task = NewTask(

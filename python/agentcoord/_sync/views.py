@@ -64,7 +64,7 @@ class TaskQueue:
         text: str | None = None,
         limit: int | None = None,
     ) -> builtins.list[TaskInfo]:
-        """Lists the tasks that match all the filters. They're grouped by status, in the order they'd be claimed.
+        """Lists the tasks that match all the filters. The results are sorted by status, then in claim order.
 
         If you pass several statuses or tags, a task matches if it has any of the statuses and any of the tags. `text`
         is a string to search for in the tasks' titles.
