@@ -75,6 +75,11 @@ impl Certificates {
     pub(crate) fn load(&self) -> Result<ClientConfig, Fault> {
         let wrong =
             |error: &dyn Display| Fault::tls(format!("could not use the certificates in the Redis URL: {error}"));
+        // This only warns in users' builds, which may pick a newer rustls than our lock file does.
+        #[allow(
+            deprecated,
+            reason = "ring is already a dependency, and the alternative is a large C library"
+        )]
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
