@@ -121,10 +121,9 @@ fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way<'_>, tasks: &[&Tas
     let mut times = Vec::new();
     for (number, task) in tasks.iter().enumerate() {
         thread::sleep(CHECK * 3 + CHECK * u32::try_from(random.below(6))?);
-        git(
-            dir,
-            &["switch", "--quiet", "--create", &format!("b{agent}-{number}"), "main"],
-        )?;
+        // These are two steps, as in `agentcoord help agents`, because `git switch --create NAME main` races with landings.
+        git(dir, &["switch", "--quiet", "--detach", "main"])?;
+        git(dir, &["switch", "--quiet", "--create", &format!("b{agent}-{number}")])?;
         task.files.iter().try_for_each(|file| file.edit(dir))?;
         git(dir, &["add", "."])?;
         git(
@@ -166,8 +165,16 @@ fn land(program: &str, agent: usize, dir: &Path, check: &str) -> Outcome<bool> {
             run(agent, dir, check, &["sh", "-c", RESOLVE])?;
             Ok(false)
         }
-        exit => Err(format!("agentcoord land: exit code {exit}").into()),
+        exit => {
+            let error = std::fs::read_to_string(stderr_file(dir))?;
+            Err(format!("agentcoord land exited with code {exit}: {error}").into())
+        }
     }
+}
+
+/// Returns the file that holds the stderr of the last command that ran in a worktree.
+fn stderr_file(dir: &Path) -> PathBuf {
+    dir.with_extension("stderr")
 }
 
 fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
@@ -177,7 +184,7 @@ fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
         .current_dir(dir)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
-        .stderr(Stdio::null());
+        .stderr(std::fs::File::create(stderr_file(dir))?);
     command
         .env("AGENTCOORD_BACKEND", "files")
         .env("AGENTCOORD_CHECK", check);
