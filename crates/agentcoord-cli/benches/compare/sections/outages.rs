@@ -17,6 +17,6 @@ pub(super) async fn measure(bench: &mut Bench) {
     let row = TABLE
         .row("Redis hangs", Seconds)
         .goal(1.2)
-        .reason("The journals have to be replayed after the timeout.");
+        .reason("After the timeout, the latest changes still have to be copied to SQLite.");
     bench.row("outage-hangs", row, failover::hangs).await;
 }
