@@ -13,7 +13,7 @@ pub(crate) struct Verb {
     pub(crate) name: String,
     /// The request type.
     pub(crate) request: String,
-    /// The first line of the request type's doc comment.
+    /// The summary from the request type's doc comment.
     pub(crate) says: String,
 }
 
@@ -70,19 +70,21 @@ fn pairs(table: &str) -> Vec<(String, String)> {
     lines.collect()
 }
 
-/// Returns the first line of the doc comment on `pub struct Request`, or on `Request, "noun/verb"` in a macro call.
+/// Returns the summary of the doc comment on `pub struct Request`, or on `Request, "noun/verb"` in a macro call. The
+/// summary ends with the first line that ends a sentence.
 fn documentation(text: &str, request: &str) -> Option<String> {
     let (as_struct, in_macro) = (format!("pub struct {request} "), format!("{request}, \""));
-    let mut first = None;
+    let mut summary: Option<String> = None;
     for line in text.lines().map(str::trim) {
         if line.starts_with(&as_struct) || line.starts_with(&in_macro) {
-            return first;
+            return summary;
         }
-        match line.strip_prefix("/// ") {
-            Some(said) if first.is_none() => first = Some(said.to_owned()),
-            Some(_) => {}
-            None if line == "///" || line.starts_with("#[") => {}
-            None => first = None,
+        match (line.strip_prefix("/// "), &mut summary) {
+            (Some(text), None) => summary = Some(text.to_owned()),
+            (Some(text), Some(summary)) if !summary.ends_with('.') => summary.extend([" ", text]),
+            (Some(_), Some(_)) => {}
+            (None, _) if line == "///" || line.starts_with("#[") => {}
+            (None, _) => summary = None,
         }
     }
     None
@@ -100,8 +102,8 @@ mod tests {
             pairs(table),
             [pair("Register", "agent/register"), pair("Tick", "agent/tick")]
         );
-        let source = "/// Of something else.\npub struct Other;\n/// Says hello.\n/// More.\n///\n/// # Behavior\n#[derive(Debug)]\npub \
-                      struct Register {";
+        let source = "/// Of something else.\npub struct Other;\n/// Says\n/// hello.\n/// More.\n///\n\
+                      /// # Behavior\n#[derive(Debug)]\npub struct Register {";
         assert_eq!(documentation(source, "Register").as_deref(), Some("Says hello."));
         let source = "claim_verb! {\n    /// Begins.\n    StartTask, \"task/start\" {} |_t| Ok(())";
         assert_eq!(documentation(source, "StartTask").as_deref(), Some("Begins."));

@@ -22,7 +22,7 @@ pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
-/// Default duration of a claim made with the CLI. To override it, pass `--ttl` for the claim or the task.
+/// Default duration of a claim made with `tasks claim`. To override it, pass `--ttl` for the claim or the task.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
 /// Default number of attempts per task.
 pub const MAX_ATTEMPTS: u32 = 3;

@@ -123,11 +123,11 @@ keys! {
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),
-        "the remote that `land` pushes to after merging";
+        "the remote that `land` pushes the merged result to";
     LAND_TIMEOUT = "land.timeout", AnyFile, timeout(HOUR / 2),
         "the time limit for each check, setup command, fetch or push";
     NAMESPACE = "namespace", NeedsApproval, Text("a name"),
-        "the workspace's name; clones that use the same name and backend share a workspace";
+        "the workspace's name; clones that use the same name and Redis server share a workspace";
     OUTPUT = "output", AnyFile, Choice(&["table", "json", "jsonl", "id"]),
         "the output format";
     REDIS_URL = "redis_url", NeedsApproval, Text("a URL"),

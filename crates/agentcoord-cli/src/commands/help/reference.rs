@@ -13,8 +13,8 @@ pub(super) fn markdown(mut root: Command) -> String {
          local (`9:00`, `tomorrow 9:00`, `2026-01-31 12:00`) or include a time zone (`2026-01-31T12:00:00Z`). If you \
          give a local time, the command prints the full date and time that it used.\n\n\
          `lock PATH` is short for `locks acquire PATH`, `unlock PATH` for `locks release PATH`, and \
-         `message NAME TEXT` for `agents tell`. `list` is the default subcommand, so `tasks --mine` means \
-         `tasks list --mine`. To set options in the environment or a config file, see \
+         `message NAME TEXT` for `agents tell`. If a command has a `list` subcommand, that's the default, so \
+         `tasks --mine` means `tasks list --mine`. To set options in the environment or a config file, see \
          `agentcoord help settings`.\n\n\
          ## Global options\n\n",
     );
