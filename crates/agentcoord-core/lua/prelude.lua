@@ -438,10 +438,15 @@ local function digits(typed)
     return string.lower((string.gsub(typed, '[-# ]', '')))
 end
 
--- Returns the key and an editable record for an ID prefix, which must be at least as long as a short ID.
+-- Returns the key and an editable record for an ID prefix, which must be at least as long as a short ID. A key has to
+-- find its own record, even if another record's ID also starts with it.
 local function find(kind, typed)
     typed = digits(typed)
-    for length = SHORT_ID, math.min(#typed, 2 * SHORT_ID) do
+    local exact = #typed >= SHORT_ID and #typed <= 2 * SHORT_ID and get(kind, typed)
+    if exact then
+        return typed, copy(kind, exact)
+    end
+    for length = SHORT_ID, math.min(#typed - 1, 2 * SHORT_ID) do
         local key = string.sub(typed, 1, length)
         local record = get(kind, key)
         if record and string.sub(record.id, 1, #typed) == typed then

@@ -4,6 +4,7 @@
 //! that has at least [`SHORT_ID`] digits. Keys are what users type in commands, and what the tables are keyed by.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,18 @@ pub use crate::numbers::{
 
 /// The minimum length of a record's key, in hex digits.
 pub const SHORT_ID: usize = 8;
+
+/// The lengths that a record's key can have.
+pub(crate) const KEY_LENGTHS: RangeInclusive<usize> = SHORT_ID..=2 * SHORT_ID;
+
+/// Lists the keys under which a record whose ID starts with `digits` may be stored, in the order to try them.
+///
+/// The digits themselves come first. A key has to find its own record, even if another record's ID also starts with it.
+pub(crate) fn candidate_keys(digits: &str) -> impl Iterator<Item = &str> {
+    let exact = KEY_LENGTHS.contains(&digits.len()).then_some(digits);
+    let shorter = KEY_LENGTHS.take_while(|length| *length < digits.len());
+    exact.into_iter().chain(shorter.map(|length| &digits[..length]))
+}
 
 /// A random 128-bit ID in its canonical form: 32 lowercase hex digits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

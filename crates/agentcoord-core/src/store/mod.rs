@@ -25,7 +25,7 @@ use crate::board::Board;
 use crate::boxed;
 use crate::engine::{Engine, EngineKind};
 use crate::error::{Error, Noun, Result};
-use crate::ids::{Id, IdPrefix, SHORT_ID};
+use crate::ids::{Id, IdPrefix, candidate_keys};
 use crate::lock::FileLocks;
 use crate::op::{Blob, Call, Op, Verb, answer, decode};
 use crate::record::Event;
@@ -210,9 +210,7 @@ impl Store {
     async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<Keyed<T>> {
         let digits = typed.as_str();
         // The key could be any of these, so fetch them all in one round trip.
-        let keys: Vec<String> = (SHORT_ID..=digits.len().min(2 * SHORT_ID))
-            .map(|n| digits[..n].to_owned())
-            .collect();
+        let keys: Vec<String> = candidate_keys(digits).map(str::to_owned).collect();
         for (record, key) in self.get_all::<T>(&keys).await?.into_iter().zip(keys) {
             if let Some(record) = record.filter(|r| id_of(r).as_str().starts_with(digits)) {
                 return Ok(Keyed { key, record });

@@ -6,7 +6,7 @@ use futures_util::future::{try_join, try_join3};
 use super::pending::{self, Pending, Place};
 use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store, keys_of};
 use crate::error::{Error, Noun, Result};
-use crate::ids::{Id, IdPrefix, SHORT_ID};
+use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::op::Blob;
 use crate::page::{self, Page, entry_of};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
@@ -165,19 +165,22 @@ impl Store {
 
     /// Looks up tasks by their full IDs, in the order given. An unknown ID yields `None`.
     pub async fn tasks_of(&self, ids: &[Id]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
-        let short: Vec<String> = ids.iter().map(|id| id.as_str()[..SHORT_ID].to_owned()).collect();
-        let records = self.get_all::<TaskRecord>(&short).await?;
+        // A free short ID doesn't rule out a longer key, because the task that had the short one may have been pruned.
+        // This only looks one digit further, since anything longer takes three IDs with the same first eight digits.
+        let likely_keys = |id: &Id| [SHORT_ID, SHORT_ID + 1].map(|length| id.as_str()[..length].to_owned());
+        let keys: Vec<String> = ids.iter().flat_map(likely_keys).collect();
+        let records = self.get_all::<TaskRecord>(&keys).await?;
+        let mut stored = keys.into_iter().zip(records);
+
         let mut tasks = Vec::with_capacity(ids.len());
-        for ((id, key), record) in ids.iter().zip(short).zip(records) {
-            tasks.push(match record {
-                Some(record) if record.id != *id => {
-                    // Another task has the short id, so this one has a longer key.
-                    match self.resolve(Noun::Task, &id.into(), |t: &TaskRecord| &t.id).await {
-                        Err(Error::NotFound { .. }) => None,
-                        found => Some(found?),
-                    }
-                }
-                record => record.map(|record| Keyed { key, record }),
+        for id in ids {
+            tasks.push(match (stored.next(), stored.next()) {
+                (Some((key, Some(record))), _) if record.id == *id => Some(Keyed { key, record }),
+                (Some((_, None)), Some((_, None))) => None,
+                _ => match self.resolve(Noun::Task, &id.into(), |t: &TaskRecord| &t.id).await {
+                    Err(Error::NotFound { .. }) => None,
+                    found => Some(found?),
+                },
             });
         }
         Ok(tasks)
@@ -273,14 +276,14 @@ impl Store {
 impl TaskQueue for Store {
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>> {
         let mut keys = Vec::with_capacity(ids.len());
-        // Nearly every key has the minimum length, so the first lookup finds most of them.
-        let short: Vec<String> = ids
+        // The first candidate is nearly always the right one, so try all of those in a single lookup.
+        let first: Vec<String> = ids
             .iter()
-            .map(|id| id.as_str().chars().take(SHORT_ID).collect())
+            .map(|id| candidate_keys(id.as_str()).next().unwrap_or(id.as_str()).to_owned())
             .collect();
-        let records = self.get_all::<TaskRecord>(&short).await?;
-        for ((id, key), record) in ids.iter().zip(short).zip(records) {
-            let is_it = key.len() == SHORT_ID && record.is_some_and(|r| r.id.as_str().starts_with(id.as_str()));
+        let records = self.get_all::<TaskRecord>(&first).await?;
+        for ((id, key), record) in ids.iter().zip(first).zip(records) {
+            let is_it = record.is_some_and(|r| r.id.as_str().starts_with(id.as_str()));
             keys.push(if is_it {
                 key
             } else {

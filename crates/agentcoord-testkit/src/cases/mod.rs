@@ -30,6 +30,7 @@ pub mod people;
 pub mod recording;
 pub mod requests;
 pub mod retries;
+pub mod short_ids;
 pub mod snoozing;
 pub mod tasks;
 pub mod touches;

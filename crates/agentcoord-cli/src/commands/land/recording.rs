@@ -8,7 +8,6 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use agentcoord::CoordinationClient;
-use agentcoord::core::ids::SHORT_ID;
 use agentcoord::core::op::Actor;
 use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
@@ -169,7 +168,7 @@ pub(crate) async fn shorten_task_id(context: &Context, mut landing: Landing) -> 
     if let Some(typed) = &landing.task {
         // The landing can't complete a task that doesn't exist, and reports that itself.
         let task = find_task(context, typed).await.ok();
-        landing.task = task.map(|detail| detail.task.key.chars().take(SHORT_ID).collect());
+        landing.task = task.map(|detail| detail.task.key);
     }
     landing
 }

@@ -2,22 +2,21 @@
 
 use super::{Ruled, Step};
 use crate::error::{Noun, Policy, Refusal};
-use crate::ids::{Id, SHORT_ID, is_filler};
+use crate::ids::{Id, KEY_LENGTHS, candidate_keys, is_filler};
 use crate::record::KeyRecord;
 use crate::table::Record;
 
 impl Step<'_> {
     /// Finds a record by an ID prefix that's at least as long as a short ID.
     ///
-    /// A record's key is the shortest free prefix of its ID, so this tries each prefix of the typed digits, shortest
-    /// first. Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
+    /// Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
     pub(crate) fn find<T: Record>(&mut self, typed: &str, id_of: impl Fn(&T) -> &Id) -> Ruled<Option<(String, T)>> {
         let typed = digits(typed);
-        for length in key_lengths(typed.len()) {
-            if let Some(record) = self.get::<T>(&typed[..length])?
+        for key in candidate_keys(&typed) {
+            if let Some(record) = self.get::<T>(key)?
                 && id_of(&record).as_str().starts_with(&typed)
             {
-                return Ok(Some((typed[..length].to_owned(), record)));
+                return Ok(Some((key.to_owned(), record)));
             }
         }
         Ok(None)
@@ -38,7 +37,7 @@ impl Step<'_> {
 
     /// Finds the shortest free key for a new record.
     pub(crate) fn free_key<T: Record>(&mut self, id: &Id, id_of: impl Fn(&T) -> &Id) -> Ruled<String> {
-        for length in key_lengths(32) {
+        for length in KEY_LENGTHS {
             let key = &id.as_str()[..length];
             match self.get::<T>(key)? {
                 None => return Ok(key.to_owned()),
@@ -92,9 +91,4 @@ fn digits(typed: &str) -> String {
         .filter(|c| !is_filler(*c))
         .map(|c| c.to_ascii_lowercase())
         .collect()
-}
-
-/// A key is at least as long as a short ID, and at most twice as long.
-fn key_lengths(digits: usize) -> std::ops::RangeInclusive<usize> {
-    SHORT_ID..=digits.min(2 * SHORT_ID)
 }
