@@ -108,6 +108,14 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("- [~] Half done\n- [ ] Open", &["Open"]),
     ("- [ ] ~~Dropped~~\n- [ ] ~~Not~~ dropped", &["Not dropped"]),
     (
+        "- [ ] T7 ~~Dropped~~\n- [ ] **Task 8:** ~~Dropped~~\n- [ ] 2.1 ~~Dropped~~\n- [ ] T010 [P] [US1] ~~Dropped~~",
+        &[],
+    ),
+    (
+        "- [ ] T7 ~~Old~~ New\n- [ ] T8 Use ~~tabs~~\n- [ ] v2 ~~draft~~\n- [ ] T9",
+        &["T7 Old New", "T8 Use tabs", "v2 draft", "T9"],
+    ),
+    (
         concat!("- TO", "DO Fix the login\n- DONE Add a page"),
         &["Fix the login"],
     ),

@@ -19,10 +19,14 @@ enum Phase {
 }
 
 pub(super) fn is_spec_kit(items: &[Item]) -> bool {
-    let has_marker = |title: &str| is_parallel(title) || find_story_label(title).is_some();
     items
         .iter()
-        .any(|item| has_task_number(&item.title) && has_marker(&item.title))
+        .any(|item| has_task_number(&item.title) && item.title.split(' ').any(is_marker))
+}
+
+/// Whether a word is `[P]`, or names a user story as `[US1]` does.
+pub(super) fn is_marker(word: &str) -> bool {
+    is_parallel(word) || find_story_label(word).is_some()
 }
 
 /// Makes each task wait for the earlier phases and steps.

@@ -4,6 +4,9 @@ use std::ops::Range;
 
 use pulldown_cmark::{Event, LinkType, Tag, TagEnd};
 
+use super::spec_kit;
+use crate::formats::prose::parse_title_label;
+
 /// A longer paragraph is shortened to its first sentence.
 const MAX_TITLE_CHARS: usize = 120;
 /// A shorter line was broken on purpose, rather than wrapped.
@@ -30,7 +33,10 @@ pub(super) struct TitleBuilder {
     /// The length of the bold text at the start, or 0 if there is none. It's known once some bold text has ended.
     bold_prefix_length: Option<usize>,
     strikethrough_depth: usize,
-    has_unstruck_text: bool,
+    /// The offset in `text` of the first word that's struck out.
+    struck_from: Option<usize>,
+    /// Whether there's text after `struck_from` that isn't struck out.
+    has_unstruck_suffix: bool,
 }
 
 impl TitleBuilder {
@@ -76,9 +82,12 @@ impl TitleBuilder {
         }
     }
 
-    /// Whether the whole title is struck out.
+    /// Whether the whole title is struck out. People often leave the item's number alone, as in `T7 ~~Add a page~~`.
     pub(super) fn is_struck_out(&self) -> bool {
-        !self.has_unstruck_text && !self.is_empty()
+        !self.has_unstruck_suffix
+            && self
+                .struck_from
+                .is_some_and(|start| is_only_numbering(&self.text[..start]))
     }
 
     /// Finishes the title of the paragraph at this byte range.
@@ -132,10 +141,18 @@ impl TitleBuilder {
 
     /// Appends text, unless the title has already ended.
     fn push_text(&mut self, text: &str) {
-        if self.end.is_none() {
-            self.has_unstruck_text |= self.strikethrough_depth == 0 && !text.trim().is_empty();
-            self.text.push_str(text);
+        if self.end.is_some() {
+            return;
         }
+
+        if !text.trim().is_empty() {
+            if self.strikethrough_depth > 0 {
+                self.struck_from.get_or_insert(self.text.len());
+            } else {
+                self.has_unstruck_suffix |= self.struck_from.is_some();
+            }
+        }
+        self.text.push_str(text);
     }
 
     fn end_at(&mut self, offset: usize) {
@@ -152,6 +169,16 @@ impl TitleBuilder {
         let delimiter = self.literal_delimiters.pop().unwrap_or_default();
         self.push_text(delimiter);
     }
+}
+
+/// Whether the start of a title has nothing but the item's number and Spec Kit's markers, as in `T007 [P] [US1]`.
+fn is_only_numbering(prefix: &str) -> bool {
+    let rest = match parse_title_label(prefix) {
+        Some((label, rest)) if label.is_explicit() || label.is_bare() => rest,
+        _ => return prefix.trim().is_empty(),
+    };
+    rest.split_whitespace()
+        .all(|word| spec_kit::is_marker(word) || !word.contains(char::is_alphanumeric))
 }
 
 fn fits_in_title(text: &str) -> bool {
