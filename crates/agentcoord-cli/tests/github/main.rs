@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod fixture;
+mod no_wait;
 mod server;
 
 use crate::fixture::Project;
