@@ -269,7 +269,17 @@ fn workspace_on_files_moves_to_the_redis_of_all_hosts_on_request() {
         said.stderr
     );
     one.data(&["store", "use", "redis"]);
+
     let two = clones.far("two");
+    two.clone()
+        .variable("AGENTCOORD_REDIS_URL", "")
+        .data(&["tasks", "add", "Elsewhere"]);
+    let said = two.run(&["tasks"]);
+    assert!(
+        said.exit == 5 && said.stderr.contains("agentcoord store join"),
+        "{}",
+        said.stderr
+    );
     two.data(&["store", "join", "--yes"]);
     assert_eq!(two.data(&["tasks"])["items"][0]["title"], json!("Before"));
 }

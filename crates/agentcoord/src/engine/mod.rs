@@ -198,7 +198,8 @@ impl ActiveEngine {
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
                 "this workspace uses SQLite, but you asked for {}; run `agentcoord store use redis` to move it \
-                 there, or pass `--backend sqlite` to stay on SQLite",
+                 there (or `agentcoord store join` if another clone has already done that), or pass \
+                 `--backend sqlite` to stay on SQLite",
                 host.shown_url()
             );
             return Err(Error::Refused {

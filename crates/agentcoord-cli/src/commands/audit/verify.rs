@@ -75,7 +75,9 @@ impl Render for View {
             (Some(Bad { why, .. }), Some(missing)) => {
                 page.toned(Tone::Bad, format!("missing     {missing}"));
                 page.line(format!("            {why}"));
-                page.line("            Either someone removed them, or a crash, power failure or restore lost them.");
+                page.line(
+                    "            Someone removed or rewrote them, or a crash, power failure or restore lost them.",
+                );
                 page.line("            If you know the reason   agentcoord audit explain REASON");
             }
             (Some(Bad { seq, what, why }), None) => {
