@@ -116,6 +116,10 @@ const SAMPLES: &[(&str, &[&str])] = &[
         &["T7 Old New", "T8 Use tabs", "v2 draft", "T9"],
     ),
     (
+        "- [ ] Phase 1 ~~due Friday~~\n- [ ] #42 ~~blocked~~\n- [ ] Task 3 ~~(due Friday)~~",
+        &["Phase 1 due Friday", "#42 blocked", "Task 3 (due Friday)"],
+    ),
+    (
         concat!("- TO", "DO Fix the login\n- DONE Add a page"),
         &["Fix the login"],
     ),

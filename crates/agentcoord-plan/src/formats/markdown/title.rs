@@ -5,7 +5,7 @@ use std::ops::Range;
 use pulldown_cmark::{Event, LinkType, Tag, TagEnd};
 
 use super::spec_kit;
-use crate::formats::prose::parse_title_label;
+use crate::formats::prose::{Label, parse_title_label};
 
 /// A longer paragraph is shortened to its first sentence.
 const MAX_TITLE_CHARS: usize = 120;
@@ -84,10 +84,13 @@ impl TitleBuilder {
 
     /// Whether the whole title is struck out. People often leave the item's number alone, as in `T7 ~~Add a page~~`.
     pub(super) fn is_struck_out(&self) -> bool {
-        !self.has_unstruck_suffix
-            && self
-                .struck_from
-                .is_some_and(|start| is_only_numbering(&self.text[..start]))
+        let Some(start) = self.struck_from.filter(|_| !self.has_unstruck_suffix) else {
+            return false;
+        };
+
+        let (kept, struck) = self.text.split_at(start);
+        let is_remark = struck.starts_with('(');
+        kept.trim().is_empty() || (is_task_number(kept) && !is_remark)
     }
 
     /// Finishes the title of the paragraph at this byte range.
@@ -171,14 +174,15 @@ impl TitleBuilder {
     }
 }
 
-/// Whether the start of a title has nothing but the item's number and Spec Kit's markers, as in `T007 [P] [US1]`.
-fn is_only_numbering(prefix: &str) -> bool {
-    let rest = match parse_title_label(prefix) {
-        Some((label, rest)) if label.is_explicit() || label.is_bare() => rest,
-        _ => return prefix.trim().is_empty(),
-    };
-    rest.split_whitespace()
-        .all(|word| spec_kit::is_marker(word) || !word.contains(char::is_alphanumeric))
+/// Whether a text is just a task's number, possibly with Spec Kit's markers, as in `T007 [P] [US1]`.
+///
+/// `Phase 1` and `#42` don't count, because each of them can be a whole title.
+fn is_task_number(text: &str) -> bool {
+    let is_decoration = |word: &str| spec_kit::is_marker(word) || !word.contains(char::is_alphanumeric);
+
+    parse_title_label(text).is_some_and(|(label, rest)| {
+        (label.kind == Label::TASK || label.is_bare()) && rest.split_whitespace().all(is_decoration)
+    })
 }
 
 fn fits_in_title(text: &str) -> bool {
