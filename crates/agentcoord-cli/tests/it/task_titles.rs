@@ -122,3 +122,23 @@ fn ambiguous_id_lists_its_candidates_by_title() {
     let error = terminal.run(&["tasks", "show", &id[..4]]).stderr;
     assert!(error.contains(&format!("{id} \"Part {number}\"")), "{error}");
 }
+
+#[test]
+fn tasks_whose_ids_share_nine_digits_are_told_apart() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+
+    // An issue's task ID is derived from its number, and both of these start with 7ea48481e.
+    let issues = r#"[{"number": 78904, "title": "First"}, {"number": 86022, "title": "Second"}]"#;
+    std::fs::write(repository.root().join("issues.json"), issues).unwrap();
+    terminal.data(&["tasks", "import", "issues.json"]);
+    assert_eq!(
+        terminal.data(&["tasks", "show", "7ea48481e"])["task"]["title"],
+        "Second"
+    );
+
+    // Finished tasks are listed last, so the longer ID now comes first.
+    terminal.data(&["tasks", "cancel", "7ea48481"]);
+    let error = terminal.run(&["tasks", "show", "7ea4848"]).stderr;
+    assert!(error.contains(r#"7ea48481e "Second", 7ea48481 "First""#), "{error}");
+}

@@ -1,6 +1,7 @@
 //! Looks up the titles of tasks that a result or an error only has the IDs of.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use agentcoord::{Noun, Store};
 use serde_json::{Value, json};
@@ -41,9 +42,7 @@ pub(crate) async fn add_titles(context: &Context, mut error: CliError) -> CliErr
     // Work from the end, so that an ID inside a title that we've just inserted is never taken for one of ours.
     let mut mentions = Vec::from_iter(titles.iter().filter_map(|(key, title)| {
         let forms = [format!("`{key}`"), key.clone()];
-        let found = forms
-            .iter()
-            .find_map(|form| error.message.find(form).map(|at| at..at + form.len()));
+        let found = forms.iter().find_map(|form| find_whole_id(&error.message, form));
         Some((found?, task_label(key, title)))
     }));
     mentions.sort_by_key(|(range, _)| range.start);
@@ -55,4 +54,12 @@ pub(crate) async fn add_titles(context: &Context, mut error: CliError) -> CliErr
         error.details["title"] = json!(title);
     }
     error
+}
+
+/// Finds the first mention of an ID that isn't just the start of a longer one.
+fn find_whole_id(message: &str, id: &str) -> Option<Range<usize>> {
+    message
+        .match_indices(id)
+        .map(|(start, _)| start..start + id.len())
+        .find(|range| !message[range.end..].starts_with(|c: char| c.is_ascii_hexdigit()))
 }
