@@ -22,6 +22,10 @@ const MATCH_OPTIONS: MatchOptions = MatchOptions {
 };
 
 /// Lists the files that a word matches. As in a shell, a word that matches nothing stands for itself.
+///
+/// If earlier commands may have removed all the matches, either outcome is possible. The word is then listed after the
+/// matches, but only if it names an existing file, such as `[id].tsx`. Otherwise nobody's work is at risk, and the extra
+/// word would change how the program's other arguments are read.
 pub(super) fn expand_glob(word: &str, cwd: Option<&Path>, listings: &Listings, budget: &Budget) -> Vec<String> {
     let text = unescape(word);
     let is_pattern = find_unescaped(word, &['*', '?', '[']).is_some() && word.len() <= MAX_PATTERN_BYTES;
@@ -34,11 +38,16 @@ pub(super) fn expand_glob(word: &str, cwd: Option<&Path>, listings: &Listings, b
         listings,
         budget,
     };
-    match walk.find_matches(word) {
-        None => vec![UNKNOWN.into()],
-        Some(matches) if matches.is_empty() => vec![text],
-        Some(matches) => matches,
+    let Some(mut matches) = walk.find_matches(word) else {
+        return vec![UNKNOWN.into()];
+    };
+
+    let to_path = |name: &str| walk.cwd.join(path_in_sh(name));
+    let may_match_nothing = matches.iter().all(|name| listings.may_be_removed(&to_path(name)));
+    if matches.is_empty() || (may_match_nothing && !matches.contains(&text) && listings.exists(&to_path(&text))) {
+        matches.push(text);
     }
+    matches
 }
 
 /// A search for matching files. Its methods return `None` if they have to give up.

@@ -1,7 +1,7 @@
 //! Lists directories as a command will find them, including the files that earlier commands have written by then.
 
 use std::cell::RefCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,6 +15,8 @@ const READ_DIR_COST: usize = 256;
 pub(crate) struct Listings {
     /// The names of the files that have been written so far, by directory.
     written: RefCell<HashMap<PathBuf, BTreeSet<OsString>>>,
+    /// The paths that may have been removed so far. They're still listed, because a removal can fail or be skipped.
+    removed: RefCell<HashSet<PathBuf>>,
 }
 
 impl Listings {
@@ -23,6 +25,14 @@ impl Listings {
             let mut written = self.written.borrow_mut();
             written.entry(dir.to_owned()).or_default().insert(name.to_owned());
         }
+    }
+
+    pub(crate) fn record_removal(&self, path: &Path) {
+        self.removed.borrow_mut().insert(path.to_owned());
+    }
+
+    pub(super) fn may_be_removed(&self, path: &Path) -> bool {
+        self.removed.borrow().contains(path)
     }
 
     pub(super) fn exists(&self, path: &Path) -> bool {

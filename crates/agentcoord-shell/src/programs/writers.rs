@@ -161,6 +161,7 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
 /// Those that don't exist are left out. `rm -f` often names them, and locking them would only get in others' way.
 pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effects) {
     for path in resolve(names.iter().copied(), scope) {
+        scope.listings().record_removal(&path);
         let Ok(metadata) = path.symlink_metadata() else {
             continue;
         };

@@ -140,12 +140,17 @@ fn compare_with_bash(command: &str) -> Comparison {
     let changed: BTreeSet<&PathBuf> = all_files.filter(|file| before.get(*file) != after.get(*file)).collect();
 
     let is_predicted = |file: &&PathBuf| predicted.iter().any(|path| file.starts_with(path));
+    // A glob whose matches have just been removed stands for itself. A new file with such a name isn't anyone's work.
+    let is_unmatched_glob = |file: &&PathBuf| {
+        let is_pattern = |word: &&&str| word.contains(['*', '?', '[']);
+        !before.contains_key(*file) && FILE_LISTS.iter().filter(is_pattern).any(|glob| file.ends_with(glob))
+    };
     let is_untouched = |path: &&PathBuf| before.contains_key(*path) && !changed.contains(path);
     Comparison {
         missed: changed
             .iter()
             .copied()
-            .filter(|file| !is_predicted(file))
+            .filter(|file| !is_predicted(file) && !is_unmatched_glob(file))
             .cloned()
             .collect(),
         false_alarms: predicted.iter().filter(is_untouched).cloned().collect(),

@@ -139,6 +139,9 @@ fn written_files_are_predicted() {
         // Expansion
         ("touch src/*.rs", "src/a.rs | src/b.rs"),
         ("touch 'src/*.rs'", "src/*.rs"),
+        ("touch i.tsx; tee [id].tsx", "i.tsx"),
+        ("touch i.tsx; mv i.tsx new; tee [id].tsx", "[id].tsx | i.tsx | new"),
+        ("rm src/b.rs; make; ln -sf src/b*", "b.rs | src/b.rs"),
         ("touch src/{a,b}.rs", "src/a.rs | src/b.rs"),
         (
             "touch src/{a,deep/{c,d}}.rs",
