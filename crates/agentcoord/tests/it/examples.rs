@@ -51,15 +51,13 @@ async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClien
 
     let mut planner = start(place, "planner");
     let mut victim = start(place, "worker");
-    let is_in_line = async || {
-        coord
-            .locks()
-            .await
-            .unwrap()
-            .iter()
-            .any(|(path, _)| path.as_str() == "@model")
+    // Check who holds the semaphore's gate, because this session's own hold on it is released in the background.
+    let victim_is_in_line = async || {
+        let locks = coord.locks().await.unwrap();
+        let gate = locks.iter().find(|(path, _)| path.as_str() == "@model");
+        gate.is_some_and(|(_, state)| state.holders.iter().any(|lock| lock.name == "worker"))
     };
-    until(&coord, is_in_line).await;
+    until(&coord, victim_is_in_line).await;
     victim.kill().await.unwrap();
 
     let _workers = [start(place, "worker"), start(place, "worker")];
