@@ -158,13 +158,16 @@ async fn land(
         }
 
         // Commits that are made while we wait weren't part of this request.
-        let requested = checkout.git.find_head()?;
-        let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
+        // Ctrl-C kills these git commands too, so hold back their errors until `follow` has cancelled the landing.
+        let requested = checkout.git.find_head();
+        let requested_branch = checkout.git.current_branch();
 
         let Some((entry, outcome)) = follow(context, queue, &entry, signals, deadline).await? else {
             let position = queue.position(&entry)?;
             return Ok(View::waiting(entry.branch, entry.target.branch, position));
         };
+        let requested = requested?;
+        let was_here = requested_branch?.as_ref() == Some(&entry.branch);
         queue.mark_reported(&entry.id)?;
 
         let is_for_older_commit = was_here && requested.as_ref() != Some(&entry.tip);

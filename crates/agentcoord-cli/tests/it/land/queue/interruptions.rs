@@ -8,6 +8,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
 use super::yard::{LAND, Yard, assert_said, queued};
+use crate::land::fixture::{Gate, Project};
 use crate::terminal::named_pipe;
 
 #[test]
@@ -37,6 +38,30 @@ fn landing_outlives_its_command_and_ends_on_request() {
     assert_said(&landing.finish(), 130, &["cancelled"]);
     ann.until(&["locks"], |locks| locks["items"].as_array().unwrap().is_empty());
     assert_eq!(yard.main(), "ann changes a.rs\nstart\n");
+}
+
+#[test]
+fn ctrl_c_cancels_the_landing_even_if_it_also_kills_a_git_command() {
+    // Once the worker has started, this git interrupts both `land` and itself, as the terminal would.
+    let project = Project::new(
+        r#"branch ann
+        program ../bin/git '
+            if [ $PPID = $LAND_PID ] && [ -e "$TOP"/repo/.git/agentcoord/land/branches/*/worker.log ]; then
+                kill -INT $PPID $$
+            fi
+            exec '"$(command -v git)"' "$@"'"#,
+    )
+    .with_check(Gate::WAIT);
+    let _gate = Gate::new(&project);
+
+    let output = project.expect(
+        "ann",
+        130,
+        "change f new; LAND_PID=$$ PATH=$TOP/bin:$PATH exec agentcoord land --wait $PATIENCE",
+    );
+
+    output.assert_mentions(&["the landing was cancelled"]);
+    assert_eq!(project.log(), "start");
 }
 
 /// Kills a process that lands something, or its whole group.
