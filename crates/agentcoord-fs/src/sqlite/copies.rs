@@ -4,7 +4,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use agentcoord_system::files::replace;
+use agentcoord_system::files::{remove, replace};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, params};
 
@@ -35,7 +35,7 @@ pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result
 
 /// Deletes a copy, or any other file next to the database. Returns whether it existed.
 pub(crate) fn delete(path: &Path) -> Result<bool, Fault> {
-    match fs::remove_file(path) {
+    match remove(path) {
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(false),
         removed => removed.map(|()| true).map_err(Fault::io("delete", path)),
     }

@@ -95,6 +95,11 @@ pub fn replace(new: &Path, old: &Path) -> Result<()> {
     std::fs::rename(new, old)
 }
 
+/// Deletes a file.
+pub fn remove(path: &Path) -> Result<()> {
+    std::fs::remove_file(path)
+}
+
 /// Returns whether an open file still has a name.
 #[must_use]
 pub fn is_named(file: &File) -> bool {

@@ -19,7 +19,7 @@ use super::calls;
 /// Whether a directory can be renamed while a file in it is open.
 pub const MOVES_WHILE_OPEN: bool = false;
 
-/// How long to keep trying to replace a file that another program has open, and the delay between attempts.
+/// How long to keep trying when another program has a file open, and the delay between attempts.
 const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -179,9 +179,20 @@ pub fn real(path: &Path) -> Result<PathBuf> {
 ///
 /// Windows refuses this while a virus scanner briefly has either file open, so it's retried.
 pub fn replace(new: &Path, old: &Path) -> Result<()> {
+    retry_while_busy(|| std::fs::rename(new, old))
+}
+
+/// Deletes a file.
+///
+/// Windows refuses this while another process briefly has the file open, so it's retried.
+pub fn remove(path: &Path) -> Result<()> {
+    retry_while_busy(|| std::fs::remove_file(path))
+}
+
+fn retry_while_busy(mut operation: impl FnMut() -> Result<()>) -> Result<()> {
     let until = Instant::now() + PATIENCE;
     loop {
-        match std::fs::rename(new, old) {
+        match operation() {
             Err(error) if is_busy(&error) && Instant::now() < until => std::thread::sleep(PAUSE),
             done => return done,
         }
@@ -280,4 +291,21 @@ pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
         .access_mode(FILE_WRITE_ATTRIBUTES)
         .open(path)?
         .set_modified(time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deleting_an_open_file_succeeds_once_it_is_closed() -> Result<()> {
+        let path = std::env::temp_dir().join(format!("agentcoord-busy-{}", std::process::id()));
+        let mut holder = Some(File::options().append(true).create(true).share_mode(0).open(&path)?);
+        assert!(std::fs::remove_file(&path).is_err_and(|error| is_busy(&error)));
+
+        retry_while_busy(|| std::fs::remove_file(&path).inspect_err(|_| drop(holder.take())))?;
+
+        assert!(!path.exists());
+        Ok(())
+    }
 }
