@@ -168,10 +168,10 @@ async fn land(
         };
         let requested = requested?;
         let was_here = requested_branch?.as_ref() == Some(&entry.branch);
+        let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
         queue.mark_reported(&entry.id)?;
 
         let is_for_older_commit = was_here && requested.as_ref() != Some(&entry.tip);
-        let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
         if handoff.is_some() || outcome == Outcome::Cancelled && mode == Mode::Background {
             if is_here && should_queue_again(context, checkout, &entry, &outcome, is_for_older_commit)? {
                 if matches!(outcome, Outcome::Landed { .. }) {

@@ -64,6 +64,26 @@ fn ctrl_c_cancels_the_landing_even_if_it_also_kills_a_git_command() {
     assert_eq!(project.log(), "start");
 }
 
+#[test]
+fn outcome_is_shown_next_time_if_ctrl_c_comes_just_after_the_landing() {
+    // Once the worker has stored its outcome, this git interrupts both `land` and itself.
+    let project = Project::new(
+        r#"branch ann
+        program ../bin/git '
+            if [ $PPID = $LAND_PID ] && grep -qs "landed" "$TOP/repo/.git/agentcoord/land/queue.json"; then
+                kill -INT $PPID $$
+            fi
+            exec '"$(command -v git)"' "$@"'"#,
+    );
+    let interrupted = project.start(
+        "ann",
+        "change f new; LAND_PID=$$ PATH=$TOP/bin:$PATH exec agentcoord land --wait $PATIENCE",
+    );
+    assert_ne!(interrupted.finish().exit, 0);
+
+    project.land("ann", 0).assert_mentions(&["landed ann on main"]);
+}
+
 /// Kills a process that lands something, or its whole group.
 fn kill_one(yard: &Yard, random: &mut Random) {
     let state = std::fs::read_to_string(yard.scene.path(".git/agentcoord/land/queue.json")).unwrap_or_default();
