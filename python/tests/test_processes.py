@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -88,7 +89,12 @@ def test_agent_keeps_its_lock_when_redis_is_killed_and_the_log_tells_it(
             server.wait()
             amber.log_decision("test", "redis", "it was killed")
             assert lock.is_held()
-        assert "using SQLite until Redis is back" in caplog.text
+
+        # A background thread may log the warning after these calls have returned, and the next call delivers it.
+        deadline = time.monotonic() + PATIENCE
+        while "using SQLite until Redis is back" not in caplog.text:
+            assert time.monotonic() < deadline, "the failover was never logged"
+            amber.lock_file("a").release()
 
 
 @pytest.mark.parametrize("use_settings", [None, True])
