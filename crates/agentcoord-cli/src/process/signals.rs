@@ -1,5 +1,7 @@
 //! Catches signals, so that a command can clean up or pass them on before it exits.
 
+use std::time::Duration;
+
 use agentcoord_system::signals::{self, Caught, Signal};
 
 use crate::error::CliError;
@@ -34,6 +36,12 @@ impl Signals {
     /// Waits for the next signal.
     pub(crate) async fn wait(&mut self) -> Signal {
         self.0.next().await
+    }
+
+    /// Returns a signal that has already arrived, if any.
+    pub(crate) async fn take_pending(&mut self) -> Option<Signal> {
+        // Polling once isn't enough, because the runtime only delivers signals while it waits for something.
+        tokio::time::timeout(Duration::from_millis(1), self.wait()).await.ok()
     }
 }
 

@@ -2,16 +2,14 @@
 
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, Outcome, Queue, catch_up_branch, list_steps};
-use tokio::time::Instant;
 
-use super::follow::follow;
-use super::submit::start_worker;
+use super::follow::Follower;
+use super::spawn::start_worker;
 use super::view::{View, summarize};
 use crate::commands::tasks::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
-use crate::process::Signals;
 
 /// Starts a new worker for each interrupted landing that came from this worktree, or from one that's been removed.
 pub(super) async fn resume_interrupted(context: &Context, checkout: &Checkout, queue: &Queue) -> Result<(), CliError> {
@@ -41,14 +39,14 @@ pub(super) async fn wait_for_rest(
     checkout: &Checkout,
     queue: &Queue,
     landed: View,
-    deadline: Option<Instant>,
+    follower: &mut Follower<'_>,
 ) -> Result<View, CliError> {
     for (entry, _) in queue.pending_handoffs()? {
         if entry.root != checkout.root {
             continue;
         }
 
-        let finished = follow(context, queue, &entry, Signals::catch_termination()?, deadline).await;
+        let finished = follower.follow(&entry).await;
         if let Ok(Some((entry, Outcome::Landed { commit, .. }))) = &finished {
             // It's announced once the command has finished.
             catch_up(checkout, entry, commit);

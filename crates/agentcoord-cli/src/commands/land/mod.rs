@@ -7,10 +7,12 @@
 mod background;
 mod follow;
 mod handoff;
+mod interruption;
 pub(crate) mod listing;
 mod older;
 mod project;
 pub(crate) mod recording;
+mod spawn;
 mod submit;
 pub(crate) mod view;
 pub(crate) mod worker;
@@ -25,8 +27,9 @@ use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
 
 use self::background::{catch_up, describe, resume_interrupted, should_queue_again, wait_for_rest};
-use self::follow::follow;
+use self::follow::Follower;
 use self::older::finish_older_landing;
+use self::spawn::restart_worker;
 use self::submit::{DefaultTask, Mode, Submitted, submit};
 pub(crate) use self::view::View;
 use crate::context::Context;
@@ -34,7 +37,6 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::next::claim_next_task;
 use crate::output::Render;
-use crate::process::Signals;
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);
@@ -98,8 +100,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
 
     let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
+    let mut follower = Follower::new(context, &checkout, &queue, deadline);
     if args.cancel {
-        return cancel(context, &checkout, &queue, deadline).await;
+        let result = cancel(context, &checkout, &queue, &mut follower).await;
+        return follower.finish(result).await;
     }
 
     let options = Options {
@@ -115,10 +119,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     };
 
     resume_interrupted(context, &checkout, &queue).await?;
-    let mut view = land(context, &checkout, &queue, options, mode, deadline).await?;
-    if mode == Mode::Foreground && view.exit() == Exit::Done {
-        view = wait_for_rest(context, &checkout, &queue, view, deadline).await?;
-    }
+    let result = match land(context, &checkout, &queue, options, mode, &mut follower).await {
+        Ok(view) if mode == Mode::Foreground && view.exit() == Exit::Done => {
+            wait_for_rest(context, &checkout, &queue, view, &mut follower).await
+        }
+        result => result,
+    };
+    let mut view = follower.finish(result).await?;
 
     report_other_branches(context, &checkout, &queue, view.branch())?;
     if args.next && view.has_landed_or_is_queued() {
@@ -134,18 +141,18 @@ async fn land(
     queue: &Queue,
     mut options: Options,
     mode: Mode,
-    deadline: Option<Instant>,
+    follower: &mut Follower<'_>,
 ) -> Result<View, CliError> {
     let mut earlier_success = None;
     let mut default_task = DefaultTask::OnlyClaimed;
 
     for _ in 0..MAX_SUBMISSIONS {
-        let (entry, signals) =
-            match submit(context, checkout, queue, options.clone(), default_task, mode, deadline).await? {
-                Submitted::Queued(entry, signals) => (entry, signals),
-                Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
-                Submitted::Conflict(view) => return Ok(view),
-            };
+        let entry = match submit(context, checkout, queue, options.clone(), default_task, mode, follower).await? {
+            Submitted::Queued(entry) => entry,
+            Submitted::NothingToLand(view) => return Ok(earlier_success.unwrap_or(view)),
+            Submitted::Conflict(view) => return Ok(view),
+        };
+        follower.attach(&entry)?;
 
         let handoff = queue.find_handoff(&entry.id)?;
         if mode == Mode::Background && entry.outcome.is_none() {
@@ -158,16 +165,13 @@ async fn land(
         }
 
         // Commits that are made while we wait weren't part of this request.
-        // Ctrl-C kills these git commands too, so hold back their errors until `follow` has cancelled the landing.
-        let requested = checkout.git.find_head();
-        let requested_branch = checkout.git.current_branch();
+        let requested = checkout.git.find_head()?;
+        let was_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
 
-        let Some((entry, outcome)) = follow(context, queue, &entry, signals, deadline).await? else {
+        let Some((entry, outcome)) = follower.follow(&entry).await? else {
             let position = queue.position(&entry)?;
             return Ok(View::waiting(entry.branch, entry.target.branch, position));
         };
-        let requested = requested?;
-        let was_here = requested_branch?.as_ref() == Some(&entry.branch);
         let is_here = checkout.git.current_branch()?.as_ref() == Some(&entry.branch);
         queue.mark_reported(&entry.id)?;
 
@@ -254,7 +258,7 @@ async fn cancel(
     context: &Context,
     checkout: &Checkout,
     queue: &Queue,
-    deadline: Option<Instant>,
+    follower: &mut Follower<'_>,
 ) -> Result<View, CliError> {
     let lock = Queue::lock_worktree(checkout)?;
     let branch = checkout.git.current_branch()?;
@@ -273,15 +277,11 @@ async fn cancel(
     queue.request_cancel(&entry.branch)?;
     drop(lock);
 
-    let mut finished = follow(context, queue, &entry, Signals::catch_termination()?, deadline).await;
+    let mut finished = follower.follow(&entry).await;
     if finished.as_ref().is_err_and(|error| error.exit == Exit::Failed) {
         // Its worker was killed, perhaps after the branch had landed. A new one finds out.
-        let lock = Queue::lock_worktree(checkout)?;
-        if !queue.has_worker(&entry.branch) {
-            submit::start_worker(context, checkout, queue, &entry).await?;
-        }
-        drop(lock);
-        finished = follow(context, queue, &entry, Signals::catch_termination()?, deadline).await;
+        restart_worker(context, checkout, queue, &entry).await?;
+        finished = follower.follow(&entry).await;
     }
 
     let Some((entry, outcome)) = finished? else {

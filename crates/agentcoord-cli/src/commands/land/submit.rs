@@ -1,32 +1,28 @@
 //! Decides which landing a `land` command is about, and starts its worker if it's a new one.
 
-use std::io::Read;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::outcome::Landing;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
-use agentcoord_caller::{IfUnknown, workspace_variables};
+use agentcoord_caller::IfUnknown;
 use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{
     Entry, Foundation, LandError, Options, Outcome, Prepared, Queue, Request, find_free_branch, prepare,
     read_settings_in_tree, read_settings_on_branch,
 };
-use agentcoord_system::signals::in_background;
-use tokio::time::Instant;
 
+use super::follow::Follower;
 use super::handoff::{hand_off, list_candidates};
 use super::project::batch_key;
 use super::recording::record_conflict;
+use super::spawn::start_worker;
 use super::view::View;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::require_recipe;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
-use crate::process::Signals;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
@@ -47,7 +43,7 @@ pub(super) enum Mode {
 
 pub(super) enum Submitted {
     /// This entry is in the queue, or has an outcome to show.
-    Queued(Box<Entry>, Signals),
+    Queued(Box<Entry>),
     NothingToLand(View),
     Conflict(View),
 }
@@ -62,7 +58,7 @@ pub(super) async fn submit(
     options: Options,
     default_task: DefaultTask,
     mode: Mode,
-    deadline: Option<Instant>,
+    follower: &mut Follower<'_>,
 ) -> Result<Submitted, CliError> {
     let _lock = Queue::lock_worktree(checkout)?;
     let settings = context.settings();
@@ -97,22 +93,19 @@ pub(super) async fn submit(
                 continue;
             }
         }
-        return Ok(Submitted::Queued(Box::new(entry), Signals::catch_termination()?));
+        return Ok(Submitted::Queued(Box::new(entry)));
     }
     if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
-        return Ok(Submitted::Queued(entry, Signals::catch_termination()?));
+        return Ok(Submitted::Queued(entry));
     }
     // Only a command that waits can be about another branch.
     let earlier = earlier.filter(|_| mode == Mode::Foreground);
 
-    let time_left = deadline.map_or(Duration::MAX, |deadline| {
-        deadline.saturating_duration_since(Instant::now())
-    });
     let mut request = Request {
         options,
         onto: settings.value(LAND_ONTO),
         remote: settings.value(LAND_REMOTE),
-        max_fetch_time: time_left.max(MIN_FETCH_TIME),
+        max_fetch_time: follower.time_left().max(MIN_FETCH_TIME),
         snapshot: snapshot.clone(),
         is_stacked: false,
     };
@@ -139,7 +132,7 @@ pub(super) async fn submit(
     let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
     let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
         (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
-            return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
+            return Ok(Submitted::Queued(earlier));
         }
         (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
             if target.contains(git, &git.resolve_head()?)? =>
@@ -148,7 +141,7 @@ pub(super) async fn submit(
                 "reporting on {}; the current branch wasn't queued, because {error}",
                 earlier.branch
             ));
-            return Ok(Submitted::Queued(earlier, Signals::catch_termination()?));
+            return Ok(Submitted::Queued(earlier));
         }
         (Err(error), _) => return Err(error.into()),
         (Ok(Prepared::NothingToLand(name)), None) => {
@@ -167,10 +160,10 @@ pub(super) async fn submit(
             return Ok(Submitted::Conflict(View::conflict(branch, onto, conflicts)));
         }
         (Ok(Prepared::Interrupted(entry)), _) => {
-            let signals = Signals::catch_termination()?;
+            follower.attach(&entry)?;
             queue.submit(&entry)?;
             start_worker(context, checkout, queue, &entry).await?;
-            return Ok(Submitted::Queued(entry, signals));
+            return Ok(Submitted::Queued(entry));
         }
         (Ok(Prepared::Ready(entry, tree)), _) => {
             let committed = read_settings_in_tree(settings, checkout, &tree)?;
@@ -196,8 +189,8 @@ pub(super) async fn submit(
         git.update_refs([(branch_ref(&entry.branch), Some(&entry.tip))])?;
     }
 
-    // Catch signals first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
-    let signals = Signals::catch_termination()?;
+    // Attach first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
+    follower.attach(&entry)?;
     match mode {
         Mode::Foreground => {
             foundation.take_over(queue, &entry)?;
@@ -206,7 +199,7 @@ pub(super) async fn submit(
         Mode::Background => hand_off(context, queue, &mut entry, &foundation, snapshot.is_some()).await?,
     }
     start_worker(context, checkout, queue, &entry).await?;
-    Ok(Submitted::Queued(entry, signals))
+    Ok(Submitted::Queued(entry))
 }
 
 /// Adapts a request to the handed-off commits below the branch, or refuses it. This happens before any rebase, which
@@ -313,50 +306,4 @@ async fn complete_entry(
         entry.agent = Some(caller.name);
     }
     Ok(entry)
-}
-
-/// Starts an entry's worker. When this returns, the worker either holds its lock or has exited.
-pub(super) async fn start_worker(
-    context: &Context,
-    checkout: &Checkout,
-    queue: &Queue,
-    entry: &Entry,
-) -> Result<(), CliError> {
-    let variables = workspace_variables(context.settings(), context.connection().await?.namespace());
-    // Its log is always kept, so that a later `land -v` can show it.
-    let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
-
-    let is_handed_off = queue.find_handoff(&entry.id)?.is_some();
-
-    let start = || -> std::io::Result<()> {
-        let mut command = Command::new(std::env::current_exe()?);
-        command
-            .args([&verbosity, "land-worker", "--", &entry.branch])
-            .current_dir(&checkout.root);
-        command
-            .envs(variables)
-            .envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
-
-        // Any lock that this command runs under is released long before the landing ends.
-        if is_handed_off {
-            for name in [LOCK, FENCING_TOKEN, FENCE, FENCE_NAMESPACE] {
-                command.env_remove(name);
-            }
-        }
-
-        // It must not lead a process group, or it couldn't leave the terminal's session.
-        let log = std::fs::File::create(queue.worker_log(&entry.branch))?;
-        let worker = in_background(&mut command)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .spawn()?;
-
-        // It writes one line once it has the lock.
-        worker
-            .stdout
-            .map_or(Ok(0), |mut stdout| stdout.read(&mut [0]))
-            .map(drop)
-    };
-    start().map_err(|cause| CliError::internal("could not start the landing's worker", cause))
 }

@@ -180,7 +180,7 @@ pub(super) fn expect_exit(script: Running, exit: i32) -> Output {
 }
 
 /// What a script printed.
-pub(super) struct Output(Said);
+pub(super) struct Output(pub(super) Said);
 
 impl Output {
     pub(super) fn text(&self) -> String {

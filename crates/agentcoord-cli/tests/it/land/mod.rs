@@ -3,6 +3,7 @@
 mod auto_merge;
 mod commits;
 mod conflicts;
+mod ctrl_c;
 mod dependencies;
 mod estimate;
 pub(crate) mod fixture;

@@ -11,7 +11,7 @@ const ANN: &str = "branch ann; cd ../ann; change x x";
 /// A check that never passes, but exits with 0 when it's asked to stop, as many test runners do.
 const POLITE_CHECK: &str = "trap 'exit 0' TERM INT; sh $TOP/gate & wait; exit 1";
 
-fn kill_worker(project: &Project, branch: &str) {
+pub(super) fn kill_worker(project: &Project, branch: &str) {
     let queue = std::fs::read(project.path("repo/.git/agentcoord/land/queue.json")).unwrap();
     let queue: Value = serde_json::from_slice(&queue).unwrap();
     let entry = queue["entries"]

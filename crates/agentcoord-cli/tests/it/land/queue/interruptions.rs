@@ -8,8 +8,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
 use super::yard::{LAND, Yard, assert_said, queued};
-use crate::land::fixture::{Gate, Project, expect_exit};
-use crate::terminal::{Running, named_pipe};
+use crate::terminal::named_pipe;
 
 #[test]
 fn landing_outlives_its_command_and_ends_on_request() {
@@ -38,41 +37,6 @@ fn landing_outlives_its_command_and_ends_on_request() {
     assert_said(&landing.finish(), 130, &["cancelled"]);
     ann.until(&["locks"], |locks| locks["items"].as_array().unwrap().is_empty());
     assert_eq!(yard.main(), "ann changes a.rs\nstart\n");
-}
-
-/// Commits on `ann` and starts `land`. Once the shell `condition` holds, the next git command that `land` runs
-/// interrupts both `land` and itself, as Ctrl-C would.
-fn land_until_ctrl_c(project: &Project, condition: &str) -> Running {
-    let script = format!(
-        r#"change f new
-        program ../bin/git '
-            if [ $PPID = $LAND_PID ] && {condition}; then kill -INT $PPID $$; fi
-            exec '"$(command -v git)"' "$@"'
-        LAND_PID=$$ PATH=$TOP/bin:$PATH exec agentcoord land --wait $PATIENCE"#
-    );
-    project.start("ann", &script)
-}
-
-#[test]
-fn ctrl_c_cancels_the_landing_even_if_it_also_kills_a_git_command() {
-    let project = Project::new("branch ann").with_check(Gate::WAIT);
-    let _gate = Gate::new(&project);
-    let worker_has_started = r#"[ -e "$TOP"/repo/.git/agentcoord/land/branches/*/worker.log ]"#;
-
-    let output = expect_exit(land_until_ctrl_c(&project, worker_has_started), 130);
-
-    output.assert_mentions(&["the landing was cancelled"]);
-    assert_eq!(project.log(), "start");
-}
-
-#[test]
-fn outcome_is_shown_next_time_if_ctrl_c_comes_just_after_the_landing() {
-    let project = Project::new("branch ann");
-    let outcome_is_stored = r#"grep -qs landed "$TOP/repo/.git/agentcoord/land/queue.json""#;
-
-    assert_ne!(land_until_ctrl_c(&project, outcome_is_stored).finish().exit, 0);
-
-    project.land("ann", 0).assert_mentions(&["landed ann on main"]);
 }
 
 /// Kills a process that lands something, or its whole group.
