@@ -160,6 +160,11 @@ impl Queue {
         self.update_entry(id, |entry| entry.is_reported = true)
     }
 
+    /// Undoes [`mark_reported`](Self::mark_reported), if the outcome wasn't shown after all.
+    pub fn mark_unreported(&self, id: &Id) -> Result<()> {
+        self.update_entry(id, |entry| entry.is_reported = false)
+    }
+
     /// Asks a branch's worker to stop. It does so promptly, unless the target is already being moved for it.
     pub fn request_cancel(&self, branch: &str) -> Result<()> {
         let marker = self.cancel_marker(branch);

@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::last_lines;
-use crate::output;
+use crate::output::{self, Render};
 use crate::process::Signals;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -26,7 +26,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// Tracks the landing that a `land` command is about.
 ///
 /// From the first [`attach`](Self::attach) on, no signal is lost: it's handled by [`follow`](Self::follow) or, however
-/// the command ends, by [`finish`](Self::finish). Before that, there's nothing to cancel, so a signal kills the command.
+/// the command ends, by [`settle`](Self::settle). Before that, there's nothing to cancel, so a signal kills the command.
 pub(super) struct Follower<'a> {
     context: &'a Context,
     checkout: &'a Checkout,
@@ -89,21 +89,22 @@ impl<'a> Follower<'a> {
     }
 
     /// Handles a signal that arrived while the command wasn't waiting, and otherwise returns its result unchanged.
-    pub(super) async fn finish(self, result: Result<View, CliError>) -> Result<View, CliError> {
-        let Some(Attachment { entry, mut signals }) = self.attached else {
+    pub(super) async fn settle(&mut self, result: Result<View, CliError>) -> Result<View, CliError> {
+        let Some(Attachment { entry, signals }) = &mut self.attached else {
             return result;
         };
         let Some(signal) = signals.take_pending().await else {
             return result;
         };
 
-        // An error is most likely from a git command that the same signal killed. A result stands, unless it's about a
+        // A failure may be due to a git command that the same signal killed. A success stands, unless it's about a
         // landing that Ctrl-C can still cancel.
+        let is_success = result.as_ref().is_ok_and(|view| view.exit() == Exit::Done);
         let is_unfinished = |latest: Entry| latest.id == entry.id && latest.outcome.is_none();
-        if result.is_ok() && (signal != Signal::INT || !self.queue.find(&entry.branch)?.is_some_and(is_unfinished)) {
+        if is_success && (signal != Signal::INT || !self.queue.find(&entry.branch)?.is_some_and(is_unfinished)) {
             return result;
         }
-        Err(interrupt(self.context, self.checkout, self.queue, &entry, signal).await?)
+        Err(interrupt(self.context, self.checkout, self.queue, entry, signal).await?)
     }
 
     async fn wait_for_worker(&mut self, entry: &Entry) -> Result<Option<(Entry, Outcome)>, CliError> {
@@ -146,7 +147,7 @@ impl<'a> Follower<'a> {
             }
 
             if let Ok(signal) = tokio::time::timeout(POLL_INTERVAL, signals.wait()).await {
-                // Detach, so that `finish` doesn't start over if Ctrl-C is pressed twice.
+                // Detach, so that `settle` doesn't start over if Ctrl-C is pressed twice.
                 self.attached = None;
                 return Err(interrupt(context, checkout, queue, entry, signal).await?);
             }

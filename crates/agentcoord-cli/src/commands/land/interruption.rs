@@ -44,12 +44,25 @@ pub(super) async fn interrupt(
             error(format!("the landing of {branch} was cancelled")).notes(latest.notes)
         }
         Some(outcome) => {
+            // The command may have been about to show the outcome, so let the next one show it in full.
+            queue.mark_unreported(&entry.id)?;
+
             let finished = error(format!("interrupted after the landing of {branch} had finished"));
-            finished.notes(vec![summarize(&latest, outcome)])
+            if queue.find_handoff(&entry.id)?.is_some() {
+                // Those are announced after every command.
+                finished
+            } else {
+                finished
+                    .notes(vec![summarize(&latest, outcome)])
+                    .next("show the outcome", "agentcoord land")
+            }
         }
         None if signal == Signal::INT => error(format!("it may have been too late to cancel the landing of {branch}"))
             .next("show the outcome", "agentcoord land"),
-        None => error(format!("the landing of {branch} continues")).next("keep waiting", "agentcoord land"),
+        None if queue.has_worker(branch) => {
+            error(format!("the landing of {branch} continues")).next("keep waiting", "agentcoord land")
+        }
+        None => error(format!("the landing of {branch} was interrupted")).next("resume it", "agentcoord land"),
     })
 }
 
@@ -81,7 +94,7 @@ fn report_other_landings(
     for entry in queue.entries()? {
         if entry.root == checkout.root && entry.id != cancelled.id && queue.is_active(&entry) {
             context.note(&format!(
-                "{} is still in the merge queue; to remove it, run `agentcoord land --cancel`",
+                "{} is still in the merge queue; to remove it, switch to it and run `agentcoord land --cancel`",
                 entry.branch
             ));
         }

@@ -103,7 +103,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut follower = Follower::new(context, &checkout, &queue, deadline);
     if args.cancel {
         let result = cancel(context, &checkout, &queue, &mut follower).await;
-        return follower.finish(result).await;
+        return follower.settle(result).await;
     }
 
     let options = Options {
@@ -125,12 +125,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         }
         result => result,
     };
-    let mut view = follower.finish(result).await?;
+    let mut view = follower.settle(result).await?;
 
     report_other_branches(context, &checkout, &queue, view.branch())?;
     if args.next && view.has_landed_or_is_queued() {
-        let caller = context.invocation().caller(IfUnknown::Register).await?;
-        view.set_next(claim_next_task(context, &caller).await?.into());
+        let claim = async {
+            let caller = context.invocation().caller(IfUnknown::Register).await?;
+            claim_next_task(context, &caller).await
+        };
+        match claim.await {
+            // It's too late for Ctrl-C now, because the agent has to hear about its new task.
+            Ok(task) => view.set_next(task.into()),
+            Err(error) => return follower.settle(Err(error)).await,
+        }
     }
     Ok(view)
 }

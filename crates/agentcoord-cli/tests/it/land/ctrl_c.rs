@@ -13,7 +13,7 @@ const INTERRUPTED: i32 = 130;
 /// Describes a Ctrl-C that comes during one of the git commands that `land` runs.
 #[derive(Debug)]
 struct CtrlC<'a> {
-    /// Git commands only count once the queue's state contains this JSON string.
+    /// Git commands only count once the queue's state contains this text.
     after: &'a str,
     /// Which of those commands it is, starting at 1.
     number: usize,
@@ -30,12 +30,12 @@ impl CtrlC<'_> {
         let script = format!(
             r#"change f new
             program ../bin/git '
-                if [ $PPID = $LAND_PID ] && grep -qs \"{after}\" "$TOP/repo/.git/agentcoord/land/queue.json"; then
+                if [ $PPID = $LAND_PID ] && grep -qsF "$AFTER" "$TOP/repo/.git/agentcoord/land/queue.json"; then
                     echo >> "$TOP/calls"
                     if [ $(wc -l < "$TOP/calls") = {number} ]; then kill -INT {victims}; fi
                 fi
                 exec '"$(command -v git)"' "$@"'
-            LAND_PID=$$ PATH=$TOP/bin:$PATH exec agentcoord land {flags}"#
+            AFTER='{after}' LAND_PID=$$ PATH=$TOP/bin:$PATH exec agentcoord land {flags}"#
         );
 
         let said = project.start("ann", &script).finish();
@@ -80,7 +80,7 @@ fn landing_is_cancelled_at_any_step_after_it_was_queued() {
             project.sh("ann", "agentcoord tasks add one; agentcoord tasks claim");
 
             let ctrl_c = CtrlC {
-                after: "ann",
+                after: r#""ann""#,
                 number,
                 kills_git,
             };
@@ -103,7 +103,7 @@ fn outcome_is_shown_at_any_step_after_the_landing() {
     for number in 1.. {
         let project = Project::new("branch ann");
         let ctrl_c = CtrlC {
-            after: "landed",
+            after: r#""landed""#,
             number,
             kills_git: true,
         };
@@ -112,6 +112,36 @@ fn outcome_is_shown_at_any_step_after_the_landing() {
         };
 
         output.assert_mentions(&["ann has landed on main"]);
+        project.land("ann", 0).assert_mentions(&["landed ann on main"]);
+    }
+}
+
+#[test]
+fn recovery_steps_are_shown_if_ctrl_c_interrupts_the_report_of_a_failure() {
+    for number in 1.. {
+        let project = Project::new("branch ann").with_check(&format!("{}; false", Gate::WAIT));
+        let gate = Gate::new(&project);
+        project.sh("ann", "change g new; agentcoord land --no-wait");
+        gate.wait_for_arrival();
+        gate.open();
+
+        // Wait for the worker without running a command, which would report the failure.
+        let mut branches = std::fs::read_dir(project.path("repo/.git/agentcoord/land/branches")).unwrap();
+        let worker_lock = File::open(branches.next().unwrap().unwrap().path().join("worker.lock")).unwrap();
+        worker_lock.lock_shared().unwrap();
+        drop(worker_lock);
+
+        let ctrl_c = CtrlC {
+            after: r#""is_reported":true"#,
+            number,
+            kills_git: true,
+        };
+        let Some(output) = ctrl_c.interrupt(&project, "--wait $PATIENCE") else {
+            break;
+        };
+
+        output.assert_mentions(&["ann-fix"]);
+        assert!(!output.text().contains("Recreate its worktree"), "{}", output.text());
     }
 }
 
@@ -145,7 +175,7 @@ fn other_landings_continue_and_are_named() {
     gate.wait_for_arrival();
 
     let ctrl_c = CtrlC {
-        after: "second",
+        after: r#""second""#,
         number: 1,
         kills_git: true,
     };
