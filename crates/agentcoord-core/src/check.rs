@@ -76,7 +76,7 @@ pub(crate) fn note(field: &'static str, text: &str, most: usize) -> Result<()> {
         return Err(Error::invalid(
             field,
             format!("{} bytes", text.len()),
-            format!("at most {most} bytes"),
+            format!("at most {most} bytes of UTF-8"),
         ));
     }
     if text.contains('\0') {
@@ -94,7 +94,7 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
         Some(b) if b.len() > limits::BLOB_BYTES => Err(Error::invalid(
             field,
             format!("{} bytes", b.len()),
-            format!("at most {} bytes", limits::BLOB_BYTES),
+            format!("at most {} bytes of UTF-8", limits::BLOB_BYTES),
         )),
         _ => Ok(()),
     }

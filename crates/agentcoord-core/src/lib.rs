@@ -18,6 +18,8 @@ pub mod formats;
 pub mod history;
 pub mod ids;
 pub mod invisible;
+#[doc(hidden)]
+pub mod json;
 pub mod limits;
 pub mod lock;
 pub mod machine;

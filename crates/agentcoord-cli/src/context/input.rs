@@ -3,8 +3,9 @@
 use std::fs::File;
 use std::io::{IsTerminal, Read};
 
+use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
-use serde_json::Value;
+use serde::de::IgnoredAny;
 
 use super::Context;
 use crate::error::CliError;
@@ -35,24 +36,34 @@ pub(crate) fn text_or_file(context: &Context, field: &str, typed: String) -> Res
     read(field, name, file)
 }
 
-/// Reads JSON from the same sources as [`text_or_file`]. Plain text becomes a JSON string, but anything that starts
-/// like an object, array or string must be valid JSON.
+/// Reads a JSON value from `--FIELD` or `--FIELD-text`, which have the same sources as [`text_or_file`].
+///
+/// `--FIELD-text` always becomes a JSON string. `--FIELD` does too if it's plain text, but anything that starts like an
+/// object, array or string must be valid JSON.
 ///
 /// # Errors
 /// The same as [`text_or_file`], or if the JSON is invalid.
-pub(crate) fn json(context: &Context, field: &str, typed: String) -> Result<String, CliError> {
+pub(crate) fn json(
+    context: &Context,
+    field: &str,
+    typed: Option<String>,
+    typed_as_text: Option<String>,
+) -> Result<Option<String>, CliError> {
+    let is_text = typed_as_text.is_some();
+    let Some(typed) = typed_as_text.or(typed) else {
+        return Ok(None);
+    };
     let text = text_or_file(context, field, typed)?;
-    match serde_json::from_str::<serde::de::IgnoredAny>(&text) {
-        Ok(_) => Ok(text),
-        Err(_) if !text.trim_start().starts_with(['{', '[', '"']) => Ok(Value::String(text).to_string()),
-        Err(cause) => Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
-            .next("read from a file or stdin", "@FILE or -")),
-    }
-}
 
-/// Parses stored JSON. Text that isn't valid JSON becomes a string.
-pub(crate) fn value(stored: String) -> Value {
-    serde_json::from_str(&stored).unwrap_or(Value::String(stored))
+    match serde_json::from_str::<IgnoredAny>(&text) {
+        Ok(_) if !is_text => Ok(Some(text)),
+        Err(cause) if !is_text && text.trim_start().starts_with(['{', '[', '"']) => {
+            Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
+                .next("store it as text", format!("--{field}-text TEXT"))
+                .next("read from a file or stdin", "@FILE or -"))
+        }
+        _ => Ok(Some(JsonText::quote(&text).to_string())),
+    }
 }
 
 /// Asks a yes-or-no question. Returns `None` if there's nobody to ask.
@@ -82,7 +93,7 @@ fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> 
         .map_err(|e| CliError::invalid(format!("{field}: could not read {name}: {e}")))?;
     if bytes.len() > limits::BLOB_BYTES {
         return Err(CliError::invalid(format!(
-            "{field}: {name} is larger than {} bytes",
+            "{field}: {name} is larger than {} bytes of UTF-8",
             limits::BLOB_BYTES
         )));
     }

@@ -71,5 +71,6 @@ mod turns;
 mod typed;
 mod untrusted;
 mod upkeep;
+mod values;
 mod watch;
 mod working;

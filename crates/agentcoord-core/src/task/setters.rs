@@ -5,7 +5,8 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 
 use super::{Backoff, NewTask};
-use crate::error::{Error, Result};
+use crate::error::Result;
+use crate::json;
 use crate::time::millis;
 
 impl NewTask {
@@ -19,11 +20,9 @@ impl NewTask {
     /// Sets the data for the worker, which is stored as JSON.
     ///
     /// # Errors
-    /// Returns `Invalid` if the value can't be represented as JSON.
+    /// Returns `Invalid` if the value can't be represented as JSON, for example because it contains NaN.
     pub fn payload(mut self, payload: impl Serialize) -> Result<Self> {
-        let json = serde_json::to_string(&payload)
-            .map_err(|e| Error::invalid("payload", e.to_string(), "a value that can be serialized as JSON"))?;
-        self.payload = Some(json);
+        self.payload = Some(json::encode("payload", &payload)?);
         Ok(self)
     }
 

@@ -1,10 +1,10 @@
 //! Detects a source's format from its content. A file name says little, and stdin doesn't have one.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::json::{self, ObjectKind};
 use super::trackers::TaskList;
-use super::{cursor, unsupported};
+use super::{cursor, payloads, unsupported};
 use crate::error::PlanError;
 use crate::reporter::Reporter;
 use crate::source::{Source, text};
@@ -113,10 +113,12 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 /// Handles JSON that's read into memory: a sequence of objects, an array of them, or an object with lists of them.
 fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
     let json = text::normalize_json_whitespace(&String::from_utf8_lossy(&source.read_all()?));
-    let values = json::parse_values(&json).map_err(|cause| PlanError::InvalidJson {
-        file: source.name().to_owned(),
+    let file = source.name().to_owned();
+    let invalid = |cause| PlanError::InvalidJson {
+        file: file.clone(),
         cause,
-    })?;
+    };
+    let values = json::parse_values(&json).map_err(invalid)?;
 
     if let Some(warning) = Warning::skipped(SkipReason::OtherList, json::name_ignored_lists(&values)) {
         reporter.warn(&warning);
@@ -127,25 +129,16 @@ fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<
         return Err(unsupported_format(source, "a JSON object without a list of tasks"));
     }
 
-    let kind = json::classify_lists(&lists);
-    if kind == ObjectKind::TrackerTask {
-        return Ok(Content::Tracker(lists));
-    }
-
-    let entries = lists.into_iter().flat_map(|list| list.entries);
-    if kind == ObjectKind::Issue {
-        return Ok(Content::Issues(entries.collect()));
-    }
-
-    source.replace_content(&entries.map(to_json_line).collect::<String>())?;
-    Ok(Content::JsonLines)
-}
-
-/// A bare string stands for a task with that title.
-fn to_json_line(entry: Value) -> String {
-    match entry {
-        Value::String(title) => format!("{}\n", json!({ "title": title })),
-        entry => format!("{entry}\n"),
+    match json::classify_lists(&lists) {
+        ObjectKind::TrackerTask => Ok(Content::Tracker(lists)),
+        ObjectKind::Issue => Ok(Content::Issues(
+            lists.into_iter().flat_map(|list| list.entries).collect(),
+        )),
+        ObjectKind::Task => {
+            drop(lists);
+            source.replace_content(&payloads::to_json_lines(&json).map_err(invalid)?)?;
+            Ok(Content::JsonLines)
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use agentcoord::core::json::JsonText;
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
 use agentcoord::duration::{self, DurationError};
@@ -87,7 +88,7 @@ struct TaskFields {
     touches: Vec<String>,
     #[serde(default)]
     depends_on: Vec<String>,
-    payload: Option<Value>,
+    payload: Option<JsonText>,
     key: Option<String>,
 }
 

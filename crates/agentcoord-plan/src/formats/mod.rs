@@ -8,6 +8,7 @@ pub(crate) mod issues;
 mod json;
 pub(crate) mod json_lines;
 pub(crate) mod markdown;
+mod payloads;
 mod prose;
 pub(crate) mod trackers;
 pub(crate) mod unsupported;

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::fmt::Display;
 use std::time::Duration;
 
-use agentcoord_core::{Error, Result, limits};
+use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
 
 /// The outcome of an attempt, which is either an optional JSON result or a failure.
@@ -103,8 +103,7 @@ impl<E: std::error::Error> From<E> for Failure {
 /// # Errors
 /// `Invalid` if the value can't be represented as JSON.
 pub(crate) fn as_json(value: &impl Serialize) -> Result<Option<String>> {
-    let text = serde_json::to_string(value)
-        .map_err(|e| Error::invalid("result", e.to_string(), "a value that can be written as JSON"))?;
+    let text = json::encode("result", value)?;
     Ok((text != "null").then_some(text))
 }
 
@@ -137,7 +136,7 @@ mod tests {
     #[test]
     fn error_becomes_a_failure_with_its_causes() {
         let cause = std::io::Error::other("disk on fire");
-        let error = Error::backend("the file", cause);
+        let error = agentcoord_core::Error::backend("the file", cause);
         let failure = Failure::from(error);
         assert!(failure.reason().ends_with("disk on fire"), "{}", failure.reason());
         assert_eq!(failure.policy, RetryPolicy::Retry);

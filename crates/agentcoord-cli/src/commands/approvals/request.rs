@@ -23,6 +23,9 @@ pub(crate) struct Args {
     /// The exact action, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     payload: Option<String>,
+    /// Like --payload, but always stored as text, even if it looks like JSON
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "payload")]
+    payload_text: Option<String>,
     /// The diff to approve; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "DIFF", allow_hyphen_values = true)]
     diff: Option<String>,
@@ -54,10 +57,7 @@ pub(crate) struct Args {
 /// `INVALID` for bad input, or `REFUSED` if the key belongs to a different request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let mut body = RequestApproval::new(args.action_type, args.description);
-    body.payload = args
-        .payload
-        .map(|typed| input::json(context, "payload", typed))
-        .transpose()?;
+    body.payload = input::json(context, "payload", args.payload, args.payload_text)?;
     body.diff = args
         .diff
         .map(|typed| input::text_or_file(context, "diff", typed))

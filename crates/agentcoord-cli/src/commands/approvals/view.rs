@@ -1,12 +1,13 @@
 //! How approvals appear in command output, and the exit code for each state.
 
+use std::collections::BTreeMap;
+
 use agentcoord::Connection;
 use agentcoord::approver::Doubt;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
+use agentcoord::core::json::JsonText;
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::context::input;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::shorten_principal;
@@ -48,7 +49,7 @@ struct VoteView {
 /// Fields that lists leave out.
 #[derive(Clone, Debug, Serialize)]
 struct Long {
-    payload: Option<Value>,
+    payload: Option<JsonText>,
     diff: Option<String>,
     /// True if the stored action doesn't match the digest.
     changed: bool,
@@ -113,7 +114,7 @@ impl ApprovalView {
     pub(super) fn whole(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
         let long = Long {
-            payload: detail.payload.map(input::value),
+            payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
             diff: detail.diff,
             changed,
         };
@@ -205,19 +206,21 @@ impl ApprovalView {
 }
 
 /// Prints a payload. An object's multiline strings are repeated below it, so that they can be read line by line.
-fn show_payload(page: &mut Page, payload: &Value) {
+fn show_payload(page: &mut Page, payload: &JsonText) {
     page.gap();
     page.line("payload");
-    match payload {
-        Value::String(text) => page.text(text, 2),
-        other => page.block(serde_json::to_string_pretty(other).unwrap_or_default(), 2),
+    match payload.to_text() {
+        Some(text) => page.text(&text, 2),
+        None => page.block(payload.pretty(), 2),
     }
-    let fields = payload.as_object().into_iter().flatten();
-    for (name, text) in fields.filter_map(|(name, value)| Some((name, value.as_str()?))) {
+
+    // Only an object has fields.
+    let fields: BTreeMap<String, JsonText> = serde_json::from_str(payload.get()).unwrap_or_default();
+    for (name, text) in fields.iter().filter_map(|(name, value)| Some((name, value.to_text()?))) {
         if text.trim_end().contains('\n') {
             page.gap();
             page.line(format!("payload, {name}"));
-            page.text(text, 2);
+            page.text(&text, 2);
         }
     }
 }

@@ -57,6 +57,9 @@ pub(crate) struct Args {
     /// Data for the agent, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     payload: Option<String>,
+    /// Like --payload, but always stored as text, even if it looks like JSON
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "payload")]
+    payload_text: Option<String>,
     /// Idempotency key; repeating the call with the same key returns the original task
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
@@ -73,10 +76,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .description
         .map(|typed| input::text("description", typed))
         .transpose()?;
-    task.payload = args
-        .payload
-        .map(|typed| input::json(context, "payload", typed))
-        .transpose()?;
+    task.payload = input::json(context, "payload", args.payload, args.payload_text)?;
     task.priority = args.priority;
     task.tags = args.tags;
     task.requires = args.requires;

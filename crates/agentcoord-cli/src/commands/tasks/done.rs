@@ -21,6 +21,9 @@ pub(crate) struct Args {
     /// The task's result, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     result: Option<String>,
+    /// Like --result, but always stored as text, even if it looks like JSON
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "result")]
+    result_text: Option<String>,
     /// Also claim and show the next task
     #[arg(long)]
     next: bool,
@@ -54,10 +57,7 @@ impl Render for View {
 /// # Errors
 /// `STALE` if the caller hasn't claimed the task, or `INVALID` if the result is malformed JSON.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let result = args
-        .result
-        .map(|typed| input::json(context, "result", typed))
-        .transpose()?;
+    let result = input::json(context, "result", args.result, args.result_text)?;
 
     let task = match ClaimedTask::find(context, &args.claim).await {
         Ok(task) => task,

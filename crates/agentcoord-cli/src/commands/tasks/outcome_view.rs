@@ -1,11 +1,10 @@
 //! The outcomes of tasks, as `tasks wait` and a task's dependency results show them.
 
+use agentcoord::core::json::JsonText;
 use agentcoord::escape::escape_line;
 use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::context::input;
 use crate::operations::tasks::titles::Titles;
 use crate::output::Page;
 use crate::output::text::task_label;
@@ -20,7 +19,7 @@ pub(crate) struct OutcomeView {
     title: Option<String>,
     outcome: &'static str,
     status: Option<TaskStatus>,
-    pub(super) result: Option<Value>,
+    pub(super) result: Option<JsonText>,
     /// Why the task has no result. `None` if it completed.
     reason: Option<String>,
     /// The dependency that makes the task unreachable.
@@ -55,7 +54,7 @@ impl From<TaskOutcome> for OutcomeView {
         view.status = match outcome.kind {
             OutcomeKind::Completed { result } => {
                 view.reason = None;
-                view.result = result.map(input::value);
+                view.result = result.as_deref().map(JsonText::parse_or_quote);
                 Some(TaskStatus::Completed)
             }
             OutcomeKind::Failed { status, reason } => {
@@ -103,8 +102,7 @@ pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mu
 fn result_text(outcome: &OutcomeView) -> String {
     match &outcome.result {
         None => String::new(),
-        Some(Value::String(text)) => text.clone(),
-        Some(value) => value.to_string(),
+        Some(result) => result.to_text().unwrap_or_else(|| result.to_string()),
     }
 }
 

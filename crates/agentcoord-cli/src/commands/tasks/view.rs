@@ -2,12 +2,11 @@
 
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
+use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
 use serde::Serialize;
-use serde_json::Value;
 
 use super::outcome_view::{OutcomeView, print_outcomes};
-use crate::context::input;
 use crate::exit::Exit;
 use crate::operations::tasks::next::ClaimOutcome;
 use crate::operations::tasks::remaining::RemainingTasks;
@@ -76,8 +75,8 @@ struct Long {
     dependencies: Vec<DependencyView>,
     failed_attempts: Vec<FailedAttemptView>,
     description: Option<String>,
-    payload: Option<Value>,
-    result: Option<Value>,
+    payload: Option<JsonText>,
+    result: Option<JsonText>,
 }
 
 /// A task that this one depends on. `status` is `None` if it no longer exists.
@@ -169,8 +168,8 @@ impl From<TaskDetail> for TaskView {
                 .map(FailedAttemptView::from)
                 .collect(),
             description: detail.description,
-            payload: detail.payload.map(input::value),
-            result: detail.result.map(input::value),
+            payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
+            result: detail.result.as_deref().map(JsonText::parse_or_quote),
         };
         Self {
             long: Some(long),
@@ -312,11 +311,10 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     let Some(long) = &task.long else { return };
     dependencies(&long.dependencies, page);
     failed_attempts(&long.failed_attempts, page);
-    let json = |value: &Value| serde_json::to_string_pretty(value).unwrap_or_default();
     let texts = [
         ("description", long.description.clone()),
-        ("payload", long.payload.as_ref().map(json)),
-        ("result", long.result.as_ref().map(json)),
+        ("payload", long.payload.as_ref().map(JsonText::pretty)),
+        ("result", long.result.as_ref().map(JsonText::pretty)),
     ];
     for (name, text) in texts {
         if let Some(text) = text {

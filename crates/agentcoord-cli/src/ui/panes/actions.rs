@@ -1,6 +1,8 @@
 //! What a person can do with a row. Each action runs one command.
 
-use serde_json::Value;
+use std::collections::HashMap;
+
+use agentcoord::core::json::JsonText;
 
 use crate::output::Answer;
 use crate::ui::runner::CommandLine;
@@ -263,8 +265,14 @@ pub(in crate::ui) fn available_actions(show_command: &str, state: Option<&str>) 
 
 /// Extracts the digest from the output of `approvals show`, shortened for `--digest`. Other output has no digest.
 pub(in crate::ui) fn approval_digest(details: &dyn Answer) -> Option<String> {
-    let json: Value = serde_json::from_str(&details.json().ok()?).ok()?;
-    let digest = json.pointer("/approval/digest")?.as_str()?;
+    // The payload can be any JSON, including some that doesn't fit in a `Value`.
+    let field = |json: &str, name: &str| {
+        serde_json::from_str::<HashMap<String, JsonText>>(json)
+            .ok()?
+            .remove(name)
+    };
+    let approval = field(&details.json().ok()?, "approval")?;
+    let digest = field(approval.get(), "digest")?.to_text()?;
 
     digest.get(..DIGEST_DIGITS).map(str::to_owned)
 }

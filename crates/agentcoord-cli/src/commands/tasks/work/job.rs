@@ -5,20 +5,19 @@ use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::escape_line;
 use agentcoord::{Failure, Task};
 use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID};
 use agentcoord_system::signals::{Signal, send_to_group};
-use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
 use super::exit_codes::ExitCodes;
 use crate::commands::tasks::view::TaskView;
-use crate::context::input;
 use crate::exit::Exit;
 use crate::output;
 use crate::process::{self, Signals};
@@ -120,7 +119,7 @@ impl Crew {
         std::future::pending::<()>().await;
     }
 
-    pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<Value>, Failure> {
+    pub(super) async fn perform(self: Arc<Self>, task: Arc<Task>) -> Result<Option<JsonText>, Failure> {
         let view = TaskView::from(task.detail().clone()).with_dependency_results(task.dependency_results().await?);
         let whole = serde_json::to_string(&view)?;
         let mut command = self.command(&task, &whole)?;
@@ -300,7 +299,7 @@ fn keep(result: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 /// Converts a command's output to a task result.
-fn result_of(bytes: Vec<u8>) -> Result<Option<Value>, Failure> {
+fn result_of(bytes: Vec<u8>) -> Result<Option<JsonText>, Failure> {
     if bytes.len() > limits::BLOB_BYTES {
         return Err(Failure::fatal(format!(
             "the result has more than {} bytes",
@@ -309,5 +308,5 @@ fn result_of(bytes: Vec<u8>) -> Result<Option<Value>, Failure> {
     }
     let text = String::from_utf8(bytes).map_err(|_| Failure::fatal("the result is not UTF-8"))?;
     let text = text.trim();
-    Ok((!text.is_empty()).then(|| input::value(text.to_owned())))
+    Ok((!text.is_empty()).then(|| JsonText::parse_or_quote(text)))
 }
