@@ -1,6 +1,5 @@
 //! Follows the event log. While any process is following it, each commit writes to a file called the feed.
 
-use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use agentcoord_core::engine::{Engine, Feed, Follower};
 use agentcoord_core::ids::Csn;
 use agentcoord_core::record::Event;
 use agentcoord_core::{Error, Result};
+use agentcoord_system::locks::LockFile;
 use agentcoord_system::watch::{Changes, Noticed};
 use async_trait::async_trait;
 
@@ -56,7 +56,7 @@ struct FsFollower {
     engine: Arc<dyn Engine>,
     changes: Changes,
     /// Holds the lock that commits test to find out whether anyone is following.
-    _followed: File,
+    _followed: LockFile,
 }
 
 impl FsFollower {

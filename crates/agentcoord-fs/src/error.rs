@@ -7,7 +7,7 @@ use std::sync::Arc;
 use agentcoord_core::Error;
 use agentcoord_core::ids::RequestNo;
 use rusqlite::ErrorCode;
-use rusqlite::ffi::SQLITE_IOERR_SHMSIZE;
+use rusqlite::ffi::{self, SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_VNODE};
 
 /// An internal error. It's cheap to clone, because a failed commit is reported to every request in its batch.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -38,6 +38,11 @@ pub(crate) enum Fault {
         path.display()
     )]
     Removed { path: PathBuf },
+    #[error(
+        "{} was removed or replaced while this process was using it; restart the process",
+        path.display()
+    )]
+    LogRemoved { path: PathBuf },
     #[error(
         "{} is a symbolic link, which isn't allowed in a state directory; remove it, or use another state \
          directory", path.display()
@@ -142,7 +147,7 @@ impl From<Fault> for Error {
         match &fault {
             Fault::Sqlite { source, .. } => match source.sqlite_error_code() {
                 Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => Error::corrupt("database", fault),
-                code => match code.and_then(hint) {
+                _ => match source.sqlite_error().and_then(hint) {
                     Some(hint) => unavailable(format!("{reason}: {hint}"), fault),
                     None => Error::backend(reason, fault),
                 },
@@ -152,16 +157,21 @@ impl From<Fault> for Error {
                 policy: "state_directory",
                 reason,
             },
-            Fault::Stuck { .. } | Fault::Removed { .. } | Fault::NoMode | Fault::NotCommitted { .. } => {
-                unavailable(reason, fault)
-            }
+            Fault::Stuck { .. }
+            | Fault::Removed { .. }
+            | Fault::LogRemoved { .. }
+            | Fault::NoMode
+            | Fault::NotCommitted { .. } => unavailable(reason, fault),
         }
     }
 }
 
 /// Explains a failure that's caused by the environment rather than by a bug.
-fn hint(code: ErrorCode) -> Option<&'static str> {
-    Some(match code {
+fn hint(error: &ffi::Error) -> Option<&'static str> {
+    Some(match error.code {
+        _ if error.extended_code == SQLITE_IOERR_VNODE => {
+            "its -wal or -shm file was deleted while another process was using it; stop the agents that were running then"
+        }
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => "the database is locked by another program",
         ErrorCode::ReadOnly => "the database is read-only",
         ErrorCode::PermissionDenied | ErrorCode::AuthorizationForStatementDenied => "permission denied",

@@ -1,12 +1,13 @@
 //! Small state files that the processes on one host read and update under a lock. They hold IDs, and whatever a coding
 //! agent's hooks need to remember between calls.
 
-use std::fs::File;
-use std::io::{Read, Seek, Write};
+use std::io::{Read, Seek};
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
+use agentcoord_system::files::FileExt;
+use agentcoord_system::locks::LockFile;
 
 use crate::error::Fault;
 use crate::ipc::file_lock;
@@ -20,7 +21,7 @@ const USUAL: usize = 4 << 10;
 /// An open state file. Other processes that open it wait until this is dropped.
 #[derive(Debug)]
 pub struct Note {
-    file: File,
+    file: LockFile,
     path: PathBuf,
 }
 
@@ -46,10 +47,8 @@ impl Note {
     pub fn read(&mut self) -> Result<String> {
         // With an empty vector, the first reads would only fetch 32 bytes each.
         let mut bytes = Vec::with_capacity(USUAL);
-        let read = self
-            .file
-            .rewind()
-            .and_then(|()| (&self.file).take(MOST).read_to_end(&mut bytes));
+        let mut file = &*self.file;
+        let read = file.rewind().and_then(|()| file.take(MOST).read_to_end(&mut bytes));
         read.map_err(Fault::io("read", &self.path))?;
         Ok(String::from_utf8(bytes).unwrap_or_default())
     }
@@ -61,7 +60,7 @@ impl Note {
     pub fn write(&mut self, text: &str) -> Result<()> {
         // Truncate last, because ext4 waits for the disk when an emptied file is rewritten. A process that's killed in
         // between leaves invalid contents, which readers treat as empty.
-        let written = self.file.rewind().and_then(|()| self.file.write_all(text.as_bytes()));
+        let written = self.file.write_all_at(text.as_bytes(), 0);
         let written = written.and_then(|()| self.file.set_len(text.len() as u64));
         Ok(written.map_err(Fault::io("write", &self.path))?)
     }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_core::ids::Id;
 use agentcoord_system::files::{self, FileId};
+use agentcoord_system::locks::LockFile;
 use agentcoord_system::machine::foreign_file_system;
 
 use crate::error::Fault;
@@ -19,24 +20,27 @@ const TEXT: u64 = 64 * 1024;
 pub(crate) fn file(path: &Path) -> Result<File, Fault> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
-    let opened = files::open_itself(&mut options, path).and_then(regular);
-    opened
+    open_regular(&mut options, path)
         .and_then(|file| file_owner::hand_over(path).map(|()| file))
         .map_err(|e| fault(path, e))
 }
 
 /// Opens a file for reading, or returns `None` if it doesn't exist.
 pub(crate) fn existing(path: &Path) -> Result<Option<File>, Fault> {
-    if_there(OpenOptions::new().read(true), path)
+    unless_missing(open_regular(OpenOptions::new().read(true), path), path)
 }
 
 /// Opens a file for writing, or returns `None` if it doesn't exist.
 pub(crate) fn existing_for_writes(path: &Path) -> Result<Option<File>, Fault> {
-    if_there(OpenOptions::new().write(true), path)
+    unless_missing(open_regular(OpenOptions::new().write(true), path), path)
 }
 
-fn if_there(options: &mut OpenOptions, path: &Path) -> Result<Option<File>, Fault> {
-    match files::open_itself(options, path).and_then(regular) {
+fn open_regular(options: &mut OpenOptions, path: &Path) -> IoResult<File> {
+    files::open_itself(options, path).and_then(regular)
+}
+
+fn unless_missing<T>(opened: IoResult<T>, path: &Path) -> Result<Option<T>, Fault> {
+    match opened {
         Ok(file) => Ok(Some(file)),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
         Err(e) => Err(fault(path, e)),
@@ -69,9 +73,22 @@ pub(crate) fn replace_from(path: &Path, mut content: impl Read) -> Result<(), Fa
     written.map_err(Fault::io("write", path))
 }
 
+/// Like [`file`], for a file that will be locked.
+pub(crate) fn lock_file(path: &Path) -> Result<LockFile, Fault> {
+    LockFile::open(|| file(path))
+}
+
+/// Like [`existing`], for a file that will be locked.
+pub(crate) fn existing_lock_file(path: &Path) -> Result<Option<LockFile>, Fault> {
+    unless_missing(
+        LockFile::open(|| open_regular(OpenOptions::new().read(true), path)),
+        path,
+    )
+}
+
 /// Opens the handle that's used to lock a directory.
-pub(crate) fn directory_lock(path: &Path) -> Result<File, Fault> {
-    files::open_directory_lock(path).map_err(|e| fault(path, e))
+pub(crate) fn directory_lock(path: &Path) -> Result<LockFile, Fault> {
+    LockFile::open(|| files::open_directory_lock(path)).map_err(|e| fault(path, e))
 }
 
 /// Creates a directory that only the user can read, along with its parents, unless it already exists.

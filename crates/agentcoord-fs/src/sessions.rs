@@ -3,11 +3,12 @@
 //!
 //! The leader decides what to do when a process exits.
 
-use std::fs::{File, remove_file};
+use std::fs::remove_file;
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
+use agentcoord_system::locks::LockFile;
 
 use crate::ipc::file_lock;
 use crate::ipc::process::Liveness;
@@ -17,7 +18,7 @@ use crate::open;
 /// The lock that makes a process a namespace's leader. It's released on drop, or when the process exits.
 #[derive(Debug)]
 pub struct LeaderLock {
-    _file: File,
+    _file: LockFile,
 }
 
 impl LeaderLock {
@@ -46,7 +47,7 @@ impl LeaderLock {
 /// A lock that shows that a session's process is alive, to processes that can't see it directly. It's released on drop.
 #[derive(Debug)]
 pub struct SessionLock {
-    _file: File,
+    _file: LockFile,
     path: PathBuf,
 }
 

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use agentcoord_system::files::{self, path_of};
-use agentcoord_system::{locks, machine, signals};
+use agentcoord_system::locks::{self, LockFile};
+use agentcoord_system::{machine, signals};
 
 use crate::checkout::Checkout;
 use crate::command::Git;
@@ -38,7 +39,7 @@ pub struct ScratchWorktree {
     pub root: PathBuf,
     /// Its own git directory, which also lasts until the worktree is replaced.
     pub git_dir: PathBuf,
-    _lock: File,
+    _lock: LockFile,
 }
 
 impl ScratchWorktree {
@@ -48,7 +49,7 @@ impl ScratchWorktree {
         files::create_private_directories(pool).map_err(GitError::io("create", pool))?;
 
         // Otherwise a worktree that's still being created would look abandoned.
-        let pool_lock = File::create(pool.join(LOCK_FILE)).and_then(|file| locks::lock(&file).map(|()| file));
+        let pool_lock = open_lock(pool).and_then(|file| locks::lock(&file).map(|()| file));
         let _pool_lock = pool_lock.map_err(GitError::io("lock", pool))?;
 
         let entries = std::fs::read_dir(pool).map_err(GitError::io("list", pool))?;
@@ -95,7 +96,7 @@ impl ScratchWorktree {
     }
 
     fn reuse(git_dir: &Path) -> Option<Self> {
-        let lock = File::create(git_dir.join(LOCK_FILE)).ok()?;
+        let lock = open_lock(git_dir).ok()?;
         locks::try_lock(&lock).ok()?;
 
         // In a copy of a repository, the pointer still leads to the original's worktree.
@@ -142,7 +143,7 @@ impl ScratchWorktree {
         for dir in ["refs", "info", "reftable"] {
             files::create_private_directories(&git_dir.join(dir))?;
         }
-        let lock = File::create(git_dir.join(LOCK_FILE))?;
+        let lock = open_lock(&git_dir)?;
         locks::lock(&lock)?;
 
         let line = |prefix: &str, path: &Path| [prefix.as_bytes(), path.as_os_str().as_encoded_bytes(), b"\n"].concat();
@@ -159,6 +160,10 @@ impl ScratchWorktree {
             _lock: lock,
         })
     }
+}
+
+fn open_lock(dir: &Path) -> io::Result<LockFile> {
+    LockFile::open(|| File::create(dir.join(LOCK_FILE)))
 }
 
 fn git_dir_of(root: &Path) -> Option<PathBuf> {

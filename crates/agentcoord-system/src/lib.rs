@@ -3,6 +3,8 @@
 //! Every platform has the same modules with the same items, so no other crate needs platform-specific code:
 //!
 //! - [`files`]: opening and identifying files, and taking [`locks`] on them;
+//! - [`sqlite`]: locks for SQLite that the rest of the program can't release by accident;
+//! - [`fork`]: global state that a forked child doesn't inherit;
 //! - [`watch`]: notifications about writes to a file;
 //! - [`machine`]: clocks, IDs and the current user;
 //! - [`programs`]: naming and finding programs, and how to [`quote`] their arguments;
@@ -19,8 +21,9 @@ mod system;
 #[path = "windows/mod.rs"]
 mod system;
 
+pub mod fork;
 pub mod processes;
 pub mod quote;
 pub mod watch;
 
-pub use system::{files, locks, machine, programs, signals, terminal};
+pub use system::{files, locks, machine, programs, signals, sqlite, terminal};

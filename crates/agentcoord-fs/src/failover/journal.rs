@@ -283,7 +283,7 @@ impl Journal {
             if writing.synced == writing.slot.appended() {
                 return Ok(());
             }
-            (writing.slot.files()?, writing.slot.appended(), writing.known)
+            (writing.slot.files(), writing.slot.appended(), writing.known)
         };
         // Sync without holding the mutex, so that other replies can be journaled in the meantime.
         for (file, path) in files {

@@ -4,13 +4,13 @@
 //! Every change is made under the mode lock, first to the row and then to the word. A process that sees a mismatch
 //! takes the lock and republishes the row, so a change completes even if the process that started it has died.
 
-use std::fs::File;
 use std::sync::atomic::{Ordering, fence};
 
 use agentcoord_core::ids::{TOKEN_LIMIT, TOKENS_OF_EPOCH};
 use agentcoord_core::mode::{ModeRow, Phase};
 use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_system::locks::LockFile;
 
 use super::journal::Found;
 use super::replica;
@@ -23,7 +23,7 @@ use crate::sqlite::mode_row;
 pub struct ModeLock {
     namespace: Namespace,
     // Closing the file releases the lock.
-    _file: Option<File>,
+    _file: Option<LockFile>,
 }
 
 /// The result of a failover.

@@ -6,7 +6,6 @@
 //! a thread to do the waiting, and the caller waits for that thread with a timeout. Locks are released when their
 //! process exits, and are never broken.
 
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +13,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use agentcoord_system::files::FileExt;
-use agentcoord_system::locks;
+use agentcoord_system::locks::{self, LockFile};
 use parking_lot::Mutex;
 
 use super::file_lock::{is_locked, uninterrupted};
@@ -66,7 +65,7 @@ struct Request {
 /// The open lock files. A caller locks them in order, and can resume where it was interrupted.
 #[derive(Debug, Default)]
 struct LockFiles {
-    all: Vec<File>,
+    all: Vec<LockFile>,
     /// How many files have been locked so far. Only the last of them is still locked.
     passed: usize,
 }
@@ -148,7 +147,7 @@ impl FairFileLock {
                 all: self
                     .paths
                     .iter()
-                    .map(|path| open::file(path))
+                    .map(|path| open::lock_file(path))
                     .collect::<Result<_, _>>()?,
                 passed: 0,
             }),
@@ -200,7 +199,7 @@ impl FairFileLock {
 
 impl Guard<'_> {
     /// Returns the last file, which stays locked until it's closed.
-    pub(crate) fn keep(mut self) -> Option<File> {
+    pub(crate) fn keep(mut self) -> Option<LockFile> {
         std::mem::take(&mut self.files).all.pop()
     }
 }
@@ -263,7 +262,7 @@ impl WaiterThread {
 
 impl LockFiles {
     /// Locks each file in turn, releasing the previous one.
-    fn lock(&mut self, lock: impl Fn(&File) -> io::Result<()>) -> Result<(), Failure> {
+    fn lock(&mut self, lock: impl Fn(&LockFile) -> io::Result<()>) -> Result<(), Failure> {
         while let Some(file) = self.all.get(self.passed) {
             let at = self.passed;
             lock(file).map_err(|error| (at, error))?;
@@ -288,7 +287,7 @@ impl LockFiles {
 
 /// Writes our PID to the file, so that a caller that times out can report it. It's only informational, so a failed
 /// write (on a full disk, say) doesn't matter.
-fn sign(file: &File) {
+fn sign(file: &LockFile) {
     let pid = format!("{:<width$}\n", std::process::id(), width = PID_BYTES - 1);
     drop(file.write_all_at(pid.as_bytes(), 0));
 }
@@ -326,7 +325,7 @@ mod tests {
         let lock = lock(dir.path(), PATIENCE);
         let mut files = lock.files(&mut None).expect("writable");
         let tries = std::cell::Cell::new(0);
-        let second_fails = |_: &File| match tries.replace(tries.get() + 1) {
+        let second_fails = |_: &LockFile| match tries.replace(tries.get() + 1) {
             1 => Err(io::Error::from(io::ErrorKind::Unsupported)),
             _ => Ok(()),
         };

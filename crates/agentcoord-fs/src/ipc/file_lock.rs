@@ -1,38 +1,38 @@
 //! File locks. A lock is released when its file is closed, so it never outlives its process.
 
-use std::fs::{File, TryLockError};
+use std::fs::TryLockError;
 use std::io;
 use std::path::Path;
 
-use agentcoord_system::locks;
+use agentcoord_system::locks::{self, LockFile};
 
 use crate::error::Fault;
 use crate::open;
 
 /// Opens a file, creating it if necessary, and waits for an exclusive lock on it.
-pub(crate) fn lock(path: &Path) -> Result<File, Fault> {
-    wait(open::file(path)?, path, locks::lock)
+pub(crate) fn lock(path: &Path) -> Result<LockFile, Fault> {
+    wait(open::lock_file(path)?, path, locks::lock)
 }
 
-pub(crate) fn lock_directory(path: &Path) -> Result<File, Fault> {
+pub(crate) fn lock_directory(path: &Path) -> Result<LockFile, Fault> {
     wait(open::directory_lock(path)?, path, locks::lock)
 }
 
 /// Waits for a shared lock on a file.
-pub(crate) fn share(path: &Path) -> Result<File, Fault> {
-    wait(open::file(path)?, path, locks::lock_shared)
+pub(crate) fn share(path: &Path) -> Result<LockFile, Fault> {
+    wait(open::lock_file(path)?, path, locks::lock_shared)
 }
 
 /// Like [`share`], but returns `None` instead of creating a missing file.
-pub(crate) fn share_existing(path: &Path) -> Result<Option<File>, Fault> {
-    open::existing(path)?
+pub(crate) fn share_existing(path: &Path) -> Result<Option<LockFile>, Fault> {
+    open::existing_lock_file(path)?
         .map(|file| wait(file, path, locks::lock_shared))
         .transpose()
 }
 
 /// Locks a file, or returns `None` if another process has it locked.
-pub(crate) fn lock_if_free(path: &Path) -> Result<Option<File>, Fault> {
-    let file = open::file(path)?;
+pub(crate) fn lock_if_free(path: &Path) -> Result<Option<LockFile>, Fault> {
+    let file = open::lock_file(path)?;
     match locks::try_lock(&file) {
         Ok(()) => Ok(Some(file)),
         Err(TryLockError::WouldBlock) => Ok(None),
@@ -42,14 +42,14 @@ pub(crate) fn lock_if_free(path: &Path) -> Result<Option<File>, Fault> {
 
 /// Returns whether a process has a file locked, or `None` if the file is missing or unreadable.
 pub(crate) fn is_locked(path: &Path) -> Option<bool> {
-    match locks::try_lock_shared(&open::existing(path).ok()??) {
+    match locks::try_lock_shared(&open::existing_lock_file(path).ok()??) {
         Ok(()) => Some(false),
         Err(TryLockError::WouldBlock) => Some(true),
         Err(TryLockError::Error(_)) => None,
     }
 }
 
-fn wait(file: File, path: &Path, lock: fn(&File) -> io::Result<()>) -> Result<File, Fault> {
+fn wait(file: LockFile, path: &Path, lock: fn(&LockFile) -> io::Result<()>) -> Result<LockFile, Fault> {
     uninterrupted(|| lock(&file)).map_err(Fault::io("lock", path))?;
     Ok(file)
 }

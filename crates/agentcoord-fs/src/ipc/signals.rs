@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_core::engine::Channel;
 use agentcoord_system::files::FileExt;
-use agentcoord_system::locks;
+use agentcoord_system::locks::{self, LockFile};
 use agentcoord_system::watch::{Listener, Waker};
 
 use super::{file_lock, subscriber};
@@ -26,7 +26,7 @@ pub(crate) struct Signals {
     database: (u64, u64),
     wakes: File,
     waiters: PathBuf,
-    feed: File,
+    feed: LockFile,
 }
 
 impl Signals {
@@ -35,7 +35,7 @@ impl Signals {
             database,
             waiters: files.waiters.clone(),
             wakes: open::file(&files.wakes)?,
-            feed: open::file(&files.feed)?,
+            feed: open::lock_file(&files.feed)?,
         })
     }
 
@@ -66,7 +66,7 @@ impl Signals {
 }
 
 /// Makes commits write to the feed for as long as the returned file is open.
-pub(crate) fn follow(files: &Files) -> Result<File, Fault> {
+pub(crate) fn follow(files: &Files) -> Result<LockFile, Fault> {
     // This may wait briefly, because a commit takes the lock to test for followers.
     file_lock::share(&files.feed)
 }

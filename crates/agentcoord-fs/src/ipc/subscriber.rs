@@ -5,10 +5,14 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::{Channel, Wake, WakeSink};
-use parking_lot::Mutex;
+use agentcoord_system::fork::PerProcess;
+use parking_lot::{Mutex, MutexGuard};
 
-/// All the subscribers in this process, one per agent.
-static ALL: Mutex<Vec<Weak<Subscriber>>> = Mutex::new(Vec::new());
+/// Locks the list of all subscribers in this process, one per agent.
+fn subscribers() -> MutexGuard<'static, Vec<Weak<Subscriber>>> {
+    static ALL: PerProcess<Mutex<Vec<Weak<Subscriber>>>> = PerProcess::new();
+    ALL.get_or_init(Mutex::default).lock()
+}
 
 /// A database file's device and inode.
 type FileId = (u64, u64);
@@ -35,7 +39,7 @@ impl Subscriber {
             sink,
             channels: Mutex::default(),
         });
-        let mut all = ALL.lock();
+        let mut all = subscribers();
         all.retain(|known| known.strong_count() > 0);
         all.push(Arc::downgrade(&subscriber));
         subscriber
@@ -58,7 +62,7 @@ impl Subscriber {
 /// Delivers one of a commit's topics to the waiters in this process. Returns whether other processes might be waiting
 /// for it too.
 pub(super) fn deliver_here(database: FileId, topic: &str) -> bool {
-    let all: Vec<_> = ALL.lock().iter().filter_map(Weak::upgrade).collect();
+    let all: Vec<_> = subscribers().iter().filter_map(Weak::upgrade).collect();
     let here = all
         .iter()
         .filter(|subscriber| subscriber.database == database && subscriber.deliver(topic))

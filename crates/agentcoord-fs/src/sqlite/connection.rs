@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::{Error, Result};
+use agentcoord_system::sqlite::vfs;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::Wal;
 use rusqlite::{Connection, OpenFlags, ToSql, ffi};
@@ -74,7 +75,7 @@ pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
         .map(|byte| format!("%{byte:02x}"))
         .collect();
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | SAFE;
-    let conn = Connection::open_with_flags(format!("file:{name}?readonly_shm=1"), flags);
+    let conn = Connection::open_with_flags_and_vfs(format!("file:{name}?readonly_shm=1"), flags, vfs());
     let conn = conn
         .and_then(|conn| conn.busy_timeout(BUSY).map(|()| conn))
         .map_err(Fault::sqlite(OPEN))?;
@@ -116,8 +117,8 @@ fn open(path: &Path, more: OpenFlags) -> Result<Connection> {
     }
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | SAFE | more;
     let set_up = || {
-        let conn = Connection::open_with_flags(path, flags)?;
-        // The last process to close the database checkpoints the log and deletes it. A one-shot command is often the
+        let conn = Connection::open_with_flags_and_vfs(path, flags, vfs())?;
+        // The last process to close the database checkpoints the log and empties it. A one-shot command is often the
         // only process, so it only does this if the log was already long when it started.
         let log = std::fs::metadata(path.with_extension("db-wal")).map_or(0, |meta| meta.len());
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, log < LEFT)?;

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use agentcoord_core::Result;
-use agentcoord_system::files::id;
+use agentcoord_system::files::{FileId, id};
 use parking_lot::{Mutex, MutexGuard};
 use rusqlite::{Connection, Transaction, TransactionBehavior};
 
@@ -33,7 +33,9 @@ pub(crate) struct Database {
 #[derive(Debug)]
 struct Opened {
     /// Device and inode.
-    file: (u64, u64),
+    file: FileId,
+    /// The write-ahead log and its index. SQLite leaves them in place for as long as the reader is open.
+    log_files: Mutex<[Option<FileId>; 2]>,
     reader: Mutex<Reader>,
 }
 
@@ -73,9 +75,14 @@ impl Database {
         connection::count_log(&mut reader.conn, &self.log)?;
         self.opened.get_or_init(|| Opened {
             file,
+            log_files: Mutex::new(self.identify_log_files()),
             reader: Mutex::new(reader),
         });
         Ok(true)
+    }
+
+    fn identify_log_files(&self) -> [Option<FileId>; 2] {
+        self.files.database_log.each_ref().map(|path| id(path).ok())
     }
 
     /// Creates the database if it doesn't exist. The caller must hold the mode lock.
@@ -108,8 +115,8 @@ impl Database {
         connection::connect(&self.files.database, durability)
     }
 
-    /// Reopens the reader if it was opened while the disk was full. All of a process's connections share one index of
-    /// the log, so until then none of them can write.
+    /// Reopens the reader if it was opened while the disk was full. Until then it can't write, and on Windows neither
+    /// can the process's other connections, which share its index of the log.
     fn find_space(&self) -> Result<()> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
         let mut reader = opened.reader.lock();
@@ -117,10 +124,12 @@ impl Database {
             return Ok(());
         }
         // SQLite only releases the index when the last connection closes.
+        *opened.log_files.lock() = [None; 2];
         *reader = Reader {
             conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN))?,
         };
         *reader = schema::open(&self.files.database)?.ok_or_else(|| self.removed())?;
+        *opened.log_files.lock() = self.identify_log_files();
         connection::count_log(&mut reader.conn, &self.log)?;
         if reader.can_write()? {
             Ok(())
@@ -169,15 +178,21 @@ impl Database {
         self.opened.get().map(|opened| opened.file).unwrap_or_default()
     }
 
-    /// Fails if the database has been removed or replaced since this process opened it, because other processes would
-    /// then be using a different one.
-    ///
-    /// This compares inodes instead of opening the file, because closing it again would release SQLite's locks on it.
+    /// Fails if the database or its log has been removed or replaced since this process opened it, because other
+    /// processes would then be using a different one.
     pub(crate) fn still_there(&self) -> Result<(), Fault> {
-        match self.opened.get() {
-            Some(opened) if is_replaced(&self.files.database, opened.file) => Err(self.removed()),
-            _ => Ok(()),
+        let Some(opened) = self.opened.get() else { return Ok(()) };
+        if is_replaced(&self.files.database, opened.file) {
+            return Err(self.removed());
         }
+
+        let log_files = *opened.log_files.lock();
+        for (path, file) in self.files.database_log.iter().zip(log_files) {
+            if file.is_some_and(|file| is_replaced(path, file)) {
+                return Err(Fault::LogRemoved { path: path.clone() });
+            }
+        }
+        Ok(())
     }
 
     fn removed(&self) -> Fault {

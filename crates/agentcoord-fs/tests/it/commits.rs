@@ -5,7 +5,7 @@ use std::fs::File;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Disposition, Error};
-use agentcoord_system::locks;
+use agentcoord_system::locks::{self, LockFile};
 use rusqlite::Connection;
 
 use crate::stage::{Agent, Store, engine, open, run, tasks};
@@ -26,7 +26,7 @@ fn poison(store: &Store, how: &str) {
 async fn together(store: &Store, titles: &[String]) -> (Vec<Result<(), Error>>, Vec<String>) {
     let engine = store.engine();
     let agent = Agent::register(engine.clone(), "ada").await;
-    let shut = File::open(store.file("writer.lock")).unwrap();
+    let shut = LockFile::open(|| File::open(store.file("writer.lock"))).unwrap();
     locks::lock(&shut).unwrap();
     let steps: Vec<_> = titles
         .iter()

@@ -5,7 +5,7 @@ use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::{Disposition, Error};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase};
 use agentcoord_system::files::FileExt;
-use agentcoord_system::locks;
+use agentcoord_system::locks::{self, LockFile};
 
 use crate::stage::{Agent, EPOCH, Store, open, run, tasks};
 
@@ -133,11 +133,7 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
         let agent = Agent::register(store.engine(), "ada").await;
         // Simulates a stopped process that holds both locks.
         let mode_lock = ModeLock::take(&store.namespace).unwrap();
-        let file = std::fs::OpenOptions::new()
-            .read(true)
-            .write(true)
-            .open(store.file("writer.lock"))
-            .unwrap();
+        let file = LockFile::open(|| std::fs::File::create(store.file("writer.lock"))).unwrap();
         locks::lock(&file).unwrap();
         file.write_all_at(b"4242      \n", 0).unwrap();
 
@@ -161,7 +157,7 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
 #[test]
 fn waiting_again_for_a_lock_that_is_not_released_opens_no_further_files() {
     let store = Store::new();
-    let file = std::fs::File::open(store.file("mode.lock")).unwrap();
+    let file = LockFile::open(|| std::fs::File::open(store.file("mode.lock"))).unwrap();
     locks::lock(&file).unwrap();
     let identity = |meta: std::fs::Metadata| std::os::unix::fs::MetadataExt::ino(&meta);
     let locked = identity(file.metadata().unwrap());

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::core::ids::Id;
 use agentcoord_git::raw_path;
-use agentcoord_system::{files, locks};
+use agentcoord_system::files;
+use agentcoord_system::locks::{self, LockFile};
 use serde::{Deserialize, Serialize};
 
 use super::entry::{Entry, Outcome};
@@ -94,7 +95,7 @@ pub struct Position {
 /// Shows that a branch's worker is alive, until it's dropped or the process dies.
 #[derive(Debug)]
 pub struct WorkerLock {
-    _file: File,
+    _file: LockFile,
 }
 
 /// A repository's merge queue.
@@ -180,7 +181,7 @@ impl Queue {
 
     /// Returns whether a branch has a live worker.
     pub fn has_worker(&self, branch: &str) -> bool {
-        let lock = File::open(self.branch_dir(branch).join("worker.lock"));
+        let lock = LockFile::open(|| File::open(self.branch_dir(branch).join("worker.lock")));
         lock.is_ok_and(|file| matches!(locks::try_lock_shared(&file), Err(TryLockError::WouldBlock)))
     }
 
@@ -286,10 +287,10 @@ impl Queue {
 }
 
 /// Locks a file, creating it if necessary.
-pub(super) fn lock_file(path: &Path, max_wait: Duration) -> Result<File> {
+pub(super) fn lock_file(path: &Path, max_wait: Duration) -> Result<LockFile> {
     let lock = || {
         files::create_private_directories(path.parent().unwrap_or(path))?;
-        let file = File::options().append(true).read(true).create(true).open(path)?;
+        let file = LockFile::open(|| File::options().append(true).read(true).create(true).open(path))?;
         let started = Instant::now();
         loop {
             match locks::try_lock(&file) {

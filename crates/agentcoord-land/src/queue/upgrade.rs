@@ -1,11 +1,11 @@
 //! Opens the queue, taking over whatever 45eb191e has left in it.
 
-use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::notes;
 use agentcoord_git::{Checkout, RepoPath, checkout_roots};
+use agentcoord_system::locks::LockFile;
 
 use super::entry::{Entry, FailedCheck, Options, Outcome};
 use super::legacy;
@@ -52,7 +52,7 @@ impl Queue {
     }
 
     /// Keeps other `land` commands out of a worktree while one prepares a branch and starts its worker.
-    pub fn lock_worktree(checkout: &Checkout) -> Result<File> {
+    pub fn lock_worktree(checkout: &Checkout) -> Result<LockFile> {
         lock_file(&checkout.private_dir("")?.join("land.lock"), WORKTREE_LOCK_WAIT)
     }
 

@@ -84,6 +84,12 @@ pub fn id(path: &Path) -> Result<FileId> {
     path.metadata().map(|meta| (meta.dev(), meta.ino()))
 }
 
+/// Returns whether `path` still leads to an open file.
+pub(crate) fn is_at(file: &File, path: &Path) -> bool {
+    let opened = file.metadata().map(|meta| (meta.dev(), meta.ino()));
+    opened.is_ok_and(|opened| id(path).is_ok_and(|found| found == opened))
+}
+
 /// Returns the absolute path of an existing file, with links resolved. On a case-insensitive file system, the names are
 /// spelled as they are on disk.
 pub fn real(path: &Path) -> Result<PathBuf> {

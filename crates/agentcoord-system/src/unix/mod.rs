@@ -4,10 +4,12 @@
 compile_error!("AgentCoord supports Linux, macOS and Windows; another Unix needs its own machine_*.rs");
 
 pub mod files;
+pub(crate) mod fork;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;
 pub mod programs;
 pub mod signals;
+pub mod sqlite;
 pub mod terminal;
 pub(crate) mod watch;

@@ -3,33 +3,53 @@
 
 use std::fs::{File, TryLockError};
 use std::io::Result;
+use std::ops::Deref;
 
 use windows_sys::Win32::Foundation::{ERROR_IO_PENDING, ERROR_LOCK_VIOLATION};
 use windows_sys::Win32::Storage::FileSystem::{LOCKFILE_EXCLUSIVE_LOCK, LOCKFILE_FAIL_IMMEDIATELY};
 
 use super::calls;
 
+/// An open file that can be locked.
+#[derive(Debug)]
+pub struct LockFile(File);
+
+impl LockFile {
+    /// Opens a file by calling `open`.
+    pub fn open<E>(open: impl Fn() -> std::result::Result<File, E>) -> std::result::Result<Self, E> {
+        open().map(Self)
+    }
+}
+
+impl Deref for LockFile {
+    type Target = File;
+
+    fn deref(&self) -> &File {
+        &self.0
+    }
+}
+
 /// Takes an exclusive lock, waiting until all other locks are released.
-pub fn lock(file: &File) -> Result<()> {
+pub fn lock(file: &LockFile) -> Result<()> {
     calls::lock(file, LOCKFILE_EXCLUSIVE_LOCK)
 }
 
 /// Takes a shared lock, waiting until any exclusive lock is released.
-pub fn lock_shared(file: &File) -> Result<()> {
+pub fn lock_shared(file: &LockFile) -> Result<()> {
     calls::lock(file, 0)
 }
 
 /// Takes an exclusive lock, unless the file is already locked.
-pub fn try_lock(file: &File) -> std::result::Result<(), TryLockError> {
+pub fn try_lock(file: &LockFile) -> std::result::Result<(), TryLockError> {
     attempt(file, LOCKFILE_EXCLUSIVE_LOCK)
 }
 
 /// Takes a shared lock, unless the file is locked exclusively.
-pub fn try_lock_shared(file: &File) -> std::result::Result<(), TryLockError> {
+pub fn try_lock_shared(file: &LockFile) -> std::result::Result<(), TryLockError> {
     attempt(file, 0)
 }
 
-fn attempt(file: &File, flags: u32) -> std::result::Result<(), TryLockError> {
+fn attempt(file: &LockFile, flags: u32) -> std::result::Result<(), TryLockError> {
     calls::lock(file, flags | LOCKFILE_FAIL_IMMEDIATELY).map_err(|error| {
         let code = error.raw_os_error().map(i32::cast_unsigned);
         match code {
@@ -40,6 +60,6 @@ fn attempt(file: &File, flags: u32) -> std::result::Result<(), TryLockError> {
 }
 
 /// Releases a lock.
-pub fn unlock(file: &File) -> Result<()> {
+pub fn unlock(file: &LockFile) -> Result<()> {
     calls::unlock(file)
 }

@@ -2,10 +2,12 @@
 
 mod calls;
 pub mod files;
+pub(crate) mod fork;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;
 pub mod programs;
 pub mod signals;
+pub mod sqlite;
 pub mod terminal;
 pub(crate) mod watch;

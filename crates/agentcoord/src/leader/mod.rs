@@ -15,7 +15,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_fs::sessions::LeaderLock;
-use parking_lot::Mutex;
+use agentcoord_system::fork::PerProcess;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use crate::connection::Connection;
@@ -23,8 +24,11 @@ use crate::connection::Connection;
 /// The interval of the checks that cover for lost wake-ups, and the delay after a failure.
 const SAFETY: Duration = Duration::from_secs(2);
 
-/// The number of candidacies in this process, by leader file. Each entry has one candidate thread.
-static CANDIDACIES: Mutex<BTreeMap<PathBuf, watch::Sender<usize>>> = Mutex::new(BTreeMap::new());
+/// Locks the number of candidacies in this process, by leader file. Each entry has one candidate thread.
+fn candidacies() -> MutexGuard<'static, BTreeMap<PathBuf, watch::Sender<usize>>> {
+    static ALL: PerProcess<Mutex<BTreeMap<PathBuf, watch::Sender<usize>>>> = PerProcess::new();
+    ALL.get_or_init(Mutex::default).lock()
+}
 
 /// A session's entry in the election. A process gives up the leader lock when it has no candidacies left.
 #[derive(Debug)]
@@ -34,7 +38,7 @@ pub(crate) struct Candidacy {
 
 impl Drop for Candidacy {
     fn drop(&mut self) {
-        if let Some(members) = CANDIDACIES.lock().get(&self.file) {
+        if let Some(members) = candidacies().get(&self.file) {
             members.send_modify(|n| *n -= 1);
         }
     }
@@ -61,7 +65,7 @@ fn register(
     file: PathBuf,
     start: impl FnOnce(watch::Receiver<usize>) -> std::io::Result<()>,
 ) -> std::io::Result<Candidacy> {
-    let mut candidacies = CANDIDACIES.lock();
+    let mut candidacies = candidacies();
     if let Some(members) = candidacies.get(&file) {
         members.send_modify(|n| *n += 1);
         return Ok(Candidacy { file });
@@ -96,7 +100,7 @@ fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
         }
         drop(leadership);
         // Hold the lock for both steps, so that a session joining now either keeps this thread or starts a new one.
-        let mut candidacies = CANDIDACIES.lock();
+        let mut candidacies = candidacies();
         if *members.borrow() == 0 {
             candidacies.remove(LeaderLock::path(namespace));
             return;
@@ -122,6 +126,6 @@ mod tests {
         assert_eq!(*count.borrow(), 1);
         drop(candidacy);
         assert_eq!(*count.borrow(), 0);
-        CANDIDACIES.lock().remove(&file);
+        candidacies().remove(&file);
     }
 }

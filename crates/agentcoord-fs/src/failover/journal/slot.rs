@@ -4,10 +4,12 @@ use std::collections::HashSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use agentcoord_core::ids::{Csn, Epoch, Id, RequestNo};
 use agentcoord_core::{Error, Result};
 use agentcoord_system::files::FileExt;
+use agentcoord_system::locks::LockFile;
 
 use super::records::{Answered, InDoubtRequest, Record, decode_all};
 use crate::error::Fault;
@@ -34,7 +36,7 @@ pub(super) struct Slot {
 
 #[derive(Debug)]
 struct Half {
-    file: File,
+    file: Arc<LockFile>,
     path: PathBuf,
     end: u64,
     /// The latest epoch of its records.
@@ -67,7 +69,7 @@ impl Slot {
         let Some(first) = file_lock::lock_if_free(&paths[0])? else {
             return Ok(None);
         };
-        let second = open::file(&paths[1])?;
+        let second = open::lock_file(&paths[1])?;
         let [one, two] = paths;
         let ((one, some), (two, others)) = (Half::load(first, one)?, Half::load(second, two)?);
         let active = usize::from(two.end > 0 && two.end < one.end);
@@ -99,10 +101,10 @@ impl Slot {
     }
 
     /// Returns both files with their paths. The handles stay open independently of the slot.
-    pub(super) fn files(&self) -> Result<[(File, PathBuf); 2]> {
-        let clone = |half: &Half| half.file.try_clone().map_err(Fault::io("open", &half.path));
-        let [one, two] = &self.halves;
-        Ok([(clone(one)?, one.path.clone()), (clone(two)?, two.path.clone())])
+    pub(super) fn files(&self) -> [(Arc<LockFile>, PathBuf); 2] {
+        self.halves
+            .each_ref()
+            .map(|half| (Arc::clone(&half.file), half.path.clone()))
     }
 
     pub(super) fn in_doubt(&self, epoch: Epoch) -> Vec<InDoubtRequest> {
@@ -200,10 +202,10 @@ impl Slot {
 
 impl Half {
     /// Loads a file, and returns the replies in it.
-    fn load(file: File, path: PathBuf) -> Result<(Self, Vec<Answered>)> {
+    fn load(file: LockFile, path: PathBuf) -> Result<(Self, Vec<Answered>)> {
         let (records, end) = read(&file).map_err(Fault::io("read", &path))?;
         let mut half = Self {
-            file,
+            file: Arc::new(file),
             path,
             end,
             epoch: Epoch(0),
