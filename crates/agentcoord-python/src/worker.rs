@@ -112,10 +112,7 @@ async fn handle(claim: Arc<Claim>, claim_over: ClaimOver, orders: UnboundedSende
         }
     };
 
-    match claim.ending().await {
-        Some(Ending(outcome)) => Handled::Recorded(outcome),
-        None => Handled::Returned(ending.unwrap_or_else(|_| Ending::release()).0),
-    }
+    ending.unwrap_or_else(|_| Ending::release()).0
 }
 
 /// How far Python has asked the worker to wind down.

@@ -138,6 +138,8 @@ pub use events::{EventStream, Live};
 pub use lock::{FileLock, LockBuilder};
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
 pub use session::{CoordinationClient, SessionBuilder};
+#[doc(hidden)]
+pub use task::Fate;
 pub use task::{
     ClaimBuilder, CompleteAndClaimBuilder, Failure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
     WaitTasksBuilder,

@@ -10,6 +10,9 @@ use serde::Serialize;
 /// The outcome of an attempt, which is either an optional JSON result or a failure.
 pub(crate) type Outcome = Result<Option<String>, Failure>;
 
+/// Ends a result or a reason that was too long to store.
+const TRUNCATED: &str = " [truncated]";
+
 /// What happens to a task after an unsuccessful attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
@@ -107,6 +110,27 @@ pub(crate) fn as_json(value: &impl Serialize) -> Result<Option<String>> {
     Ok((text != "null").then_some(text))
 }
 
+/// Makes a JSON result fit in a task. One that's too long becomes a string with as much of its start as fits.
+pub(crate) fn fit_result(json: String) -> String {
+    if json.len() <= limits::BLOB_BYTES {
+        return json;
+    }
+    let text: String = serde_json::from_str(&json).unwrap_or(json);
+
+    // The limit includes the quotes and escapes.
+    let mut room = limits::BLOB_BYTES - TRUNCATED.len() - 2;
+    let fits = |character: &char| {
+        let size = match character {
+            '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
+            ..' ' => 6,
+            _ => character.len_utf8(),
+        };
+        room.checked_sub(size).map(|left| room = left).is_some()
+    };
+    let start: String = text.chars().take_while(fits).collect();
+    serde_json::Value::String(start + TRUNCATED).to_string()
+}
+
 /// Turns text into a valid failure reason, which can't be empty or too long.
 fn line(text: &str) -> String {
     let clean = text.replace('\0', " ");
@@ -114,10 +138,12 @@ fn line(text: &str) -> String {
     if clean.is_empty() {
         return "no reason was given".to_owned();
     }
-    let end = (0..=clean.len().min(limits::NOTE_BYTES))
-        .rev()
-        .find(|at| clean.is_char_boundary(*at));
-    clean[..end.unwrap_or(0)].to_owned()
+    if clean.len() <= limits::NOTE_BYTES {
+        return clean.to_owned();
+    }
+
+    let end = (0..=limits::NOTE_BYTES - TRUNCATED.len()).rfind(|at| clean.is_char_boundary(*at));
+    format!("{}{TRUNCATED}", &clean[..end.unwrap_or(0)])
 }
 
 #[cfg(test)]
@@ -131,6 +157,21 @@ mod tests {
         let long = "é".repeat(limits::NOTE_BYTES);
         let reason = Failure::retry(&long).reason().len();
         assert!(reason <= limits::NOTE_BYTES && reason > limits::NOTE_BYTES - 2);
+    }
+
+    #[test]
+    fn result_that_is_too_long_keeps_as_much_as_fits_with_its_escapes() {
+        for unit in ["x", "é", "\"", "\n", "\0", "\u{7f}", "😀"] {
+            let json = serde_json::Value::String(unit.repeat(limits::BLOB_BYTES)).to_string();
+            let fitted = fit_result(json);
+
+            assert!((limits::BLOB_BYTES - 5..=limits::BLOB_BYTES).contains(&fitted.len()));
+            let text: String = serde_json::from_str(&fitted).expect("a JSON string");
+            assert_eq!(text.trim_start_matches(unit), TRUNCATED);
+        }
+
+        let list = format!("[{}1]", "1,".repeat(limits::BLOB_BYTES));
+        assert!(fit_result(list).starts_with("\"[1,1,"));
     }
 
     #[test]

@@ -2,12 +2,15 @@
 
 mod complete_and_claim;
 mod failure;
+mod fate;
+mod idle;
 mod outcome;
 mod tags;
 mod wait;
 
 use std::fmt::Display;
 use std::future::IntoFuture;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::ids::{IdPrefix, Token};
@@ -24,7 +27,9 @@ use agentcoord_core::{Error, Result, boxed};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::Ending;
 pub use failure::Failure;
-pub(crate) use failure::{Outcome, RetryPolicy, as_json};
+pub(crate) use failure::{Outcome, RetryPolicy, as_json, fit_result};
+pub use fate::Fate;
+pub(crate) use fate::Standing;
 pub use outcome::{OutcomeKind, TaskOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -32,7 +37,7 @@ pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 
 use crate::audit_entry::Entry;
-use crate::connection::{Claimed, News, SAFETY};
+use crate::connection::Claimed;
 use crate::lock::{FileLock, LockBuilder};
 use crate::lock_paths::lock_paths;
 use crate::session::{CoordinationClient, Pending, waits};
@@ -222,6 +227,9 @@ pub struct Task {
     client: CoordinationClient,
     claim: ClaimRef,
     detail: TaskDetail,
+    /// The last event after which the claim is known to have stood.
+    stood_at: AtomicU64,
+    is_completed: AtomicBool,
 }
 
 impl Task {
@@ -235,6 +243,8 @@ impl Task {
             },
             client,
             detail,
+            stood_at: AtomicU64::new(0),
+            is_completed: AtomicBool::new(false),
         })
     }
 
@@ -298,13 +308,6 @@ impl Task {
         self.claim.attempt
     }
 
-    /// Returns the longest possible retry delay if this attempt fails, or `None` if it's the last attempt.
-    pub(crate) fn longest_pause(&self) -> Option<Duration> {
-        let task = &self.detail.task;
-        let has_more = self.attempt() < task.max_attempts;
-        has_more.then(|| Duration::from_millis(task.backoff.unwrap_or_default().longest_pause(self.attempt())))
-    }
-
     /// Decodes the task's payload. A missing payload is treated as `null`.
     ///
     /// # Errors
@@ -320,73 +323,6 @@ impl Task {
     /// `Unavailable` if the backend is unreachable.
     pub async fn dependency_results(&self) -> Result<Vec<TaskOutcome>> {
         self.client.connection().dependency_results(&self.detail).await
-    }
-
-    /// Waits until the claim is lost. That happens when the task is cancelled, its lease expires, another agent takes
-    /// it over, or the session ends.
-    ///
-    /// # Cancel safety
-    /// This method is cancel safe.
-    pub async fn lost(&self) {
-        self.over(None).await;
-    }
-
-    /// Like [`Task::lost`], but skips the initial check, which a brand-new claim doesn't need.
-    pub(crate) async fn lost_later(&self) {
-        self.over(Some(self.lease())).await;
-    }
-
-    /// Returns the length of the claim's lease, as of when the task was fetched.
-    fn lease(&self) -> Duration {
-        let task = &self.detail.task;
-        let bounds = task.claimed_at.zip(task.deadline_at);
-        bounds.map_or(Duration::MAX, |(from, to)| {
-            Duration::from_millis(to.saturating_sub(from))
-        })
-    }
-
-    /// Waits until the claim is over. If the caller knows how much time is left, passing it as `known` saves a query.
-    #[boxed]
-    async fn over(&self, mut known: Option<Duration>) {
-        let taken = async {
-            let mut news = News::about(self.detail.task.ticket.as_ref(), self.client.connection());
-            loop {
-                let left = match known.take() {
-                    Some(left) => Ok(Some(left)),
-                    None => self.time_left().await,
-                };
-                let pause = match left {
-                    Ok(None) => return,
-                    Ok(Some(left)) => left.min(SAFETY),
-                    // A failed check says nothing about the claim. If the session ends, we hear about that separately.
-                    Err(_) => SAFETY,
-                };
-                news.next(pause).await;
-            }
-        };
-        tokio::select! {
-            () = self.client.lost() => {}
-            () = taken => {}
-        }
-    }
-
-    /// Returns how much time the claim has left, or `None` if it's over.
-    async fn time_left(&self) -> Result<Option<Duration>> {
-        let connection = self.client.connection();
-        // Subscribe before checking, so that we don't miss a change.
-        connection.subscribe_to_tickets().await?;
-        let store = connection.store().await?;
-        let now = store.tasks().find(&IdPrefix::parse("id", self.id())?).await?;
-        if now.token != Some(self.claim.token) {
-            return Ok(None);
-        }
-        let Some(deadline) = now.deadline else {
-            return Ok(Some(Duration::MAX));
-        };
-        let (_, clock) = store.now().await?;
-        let left = deadline.saturating_sub(clock.now);
-        // The lease clock counts whole milliseconds.
-        Ok((left > 0).then(|| Duration::from_millis(left + 1)))
     }
 
     /// Releases the task in the background, for use in `Drop`.
@@ -449,8 +385,20 @@ impl Task {
     /// - `Stale` if the claim is over. Nothing is written.
     /// - `Invalid` if the result is too large or can't be encoded as JSON. The task stays claimed.
     pub async fn complete(&self, result: impl Serialize + Send) -> Result<()> {
-        let body = self.completion(as_json(&result)?);
-        self.change(body).await.map(drop)
+        self.complete_raw(as_json(&result)?).await
+    }
+
+    /// Like [`Task::complete`], for a result that's already JSON text.
+    #[doc(hidden)]
+    pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
+        self.change(self.completion(result)).await?;
+        self.is_completed.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Returns whether the task was completed through this handle, which saves a worker from asking the backend.
+    pub(crate) fn is_completed(&self) -> bool {
+        self.is_completed.load(Ordering::Relaxed)
     }
 
     fn completion(&self, result: Option<String>) -> CompleteTask {
@@ -504,8 +452,8 @@ impl Task {
         )))
     }
 
-    /// Returns the task to the queue after `delay`, without counting the attempt. In a worker's handler, return
-    /// [`Failure::snooze`] instead.
+    /// Returns the task to the queue after `delay`, without counting the attempt. A worker's handler can also return
+    /// [`Failure::snooze`].
     ///
     /// This frees the claim's locks. The task keeps its place in the queue, and shows `reason` as its note in the
     /// meantime. It can be snoozed any number of times, so fail it outright if waiting won't help.

@@ -1,7 +1,12 @@
 //! Workers claim tasks, pass each one to a handler, and record the results.
 
+mod backoff;
 mod handler;
 mod held;
+mod isolation;
+mod pace;
+mod phase;
+mod recorder;
 mod slot;
 mod turns;
 mod worked;
@@ -15,15 +20,15 @@ use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 pub use handler::{ClaimOver, Handled};
-use handler::{Handler, drop_when_over};
+use handler::{Handler, RawHandler};
+use phase::{Phase, Phases};
 use serde::Serialize;
-use slot::{OnFailure, Phase, Shared};
-use tokio::sync::watch;
+use slot::{Orders, Slots, Until};
 use tokio::task::JoinSet;
 pub use worked::Worked;
 
 use crate::session::CoordinationClient;
-use crate::task::{Failure, Tags, Task, as_json};
+use crate::task::{Failure, Fate, Tags, Task, as_json};
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -33,11 +38,13 @@ impl CoordinationClient {
     pub fn worker(&self, tags: impl Tags) -> Worker {
         Worker {
             client: self.patient(),
-            claim: ClaimTask::new(tags.into_list()),
+            orders: Orders {
+                claim: ClaimTask::new(tags.into_list()),
+                limit: u64::MAX,
+                until: Until::Stopped,
+                on_fate: Box::new(|_, _| {}),
+            },
             concurrency: 1,
-            most: u64::MAX,
-            until_empty: false,
-            on_failure: Box::new(|_, _, _| {}),
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
         }
@@ -51,13 +58,18 @@ impl CoordinationClient {
 ///
 /// - If a handler returns a [`Failure`] or panics, its task fails with that reason. Use `?` to turn any error into a
 ///   failure.
-/// - A handler must not complete or fail its own task, because the worker would see that as a lost claim.
-/// - If the task is cancelled or its lease expires, the handler is dropped at its next `await`.
+/// - A handler may complete, fail, snooze or release its task itself, or have a command do that. It then runs to its
+///   end, and its return value is ignored.
+/// - If the task is cancelled or its lease expires, the handler is dropped at its next `await`. If it's blocking its
+///   thread, the slot moves on without it.
+/// - If five different tasks fail in a row, the worker suspects an outage. It logs a warning and backs off, trying one
+///   task after each pause until one succeeds.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
 ///   `Stale`.
 /// - If the process dies, its tasks return to their places in the queue, so a task may run more than once. External
-///   resources can use the fencing token from [`Task::token`] to reject an outdated attempt.
+///   resources can use the fencing token from [`Task::token`] to reject an outdated attempt. The next worker runs
+///   those tasks one at a time at first, in case one of them caused the crash.
 ///
 /// ```no_run
 /// # async fn resize(_: &str) -> std::io::Result<u32> { Ok(0) }
@@ -86,11 +98,8 @@ impl CoordinationClient {
 #[must_use = "a worker does nothing until it runs"]
 pub struct Worker {
     client: CoordinationClient,
-    claim: ClaimTask,
+    orders: Orders,
     concurrency: usize,
-    most: u64,
-    until_empty: bool,
-    on_failure: OnFailure,
     until: Signal,
     release: Signal,
 }
@@ -98,9 +107,9 @@ pub struct Worker {
 impl fmt::Debug for Worker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Worker")
-            .field("claim", &self.claim)
+            .field("claim", &self.orders.claim)
             .field("concurrency", &self.concurrency)
-            .field("most", &self.most)
+            .field("limit", &self.orders.limit)
             .finish_non_exhaustive()
     }
 }
@@ -115,27 +124,49 @@ impl Worker {
     /// Sets the lease for each claim, which the handler can extend. Defaults to the task's own lease. If it has none,
     /// the claim lasts as long as the session.
     pub fn lease(mut self, lease: Duration) -> Self {
-        self.claim.lease = Some(millis(lease));
+        self.orders.claim.lease = Some(millis(lease));
         self
     }
 
     /// Sets the maximum number of tasks to claim. By default, there's no limit.
     pub fn limit(mut self, tasks: u64) -> Self {
-        self.most = tasks;
+        self.orders.limit = tasks;
         self
     }
 
-    /// Stops the worker once there's nothing left to claim, and no task that it failed or snoozed is still due to
-    /// return to the queue. If another worker claims one of those tasks, this one doesn't wait for the result.
+    /// Stops the worker once there's nothing left to claim, none of its tasks is running, and none that it failed or
+    /// snoozed is still due to return to the queue. It doesn't wait for other workers' tasks, unlike
+    /// [`Worker::until_done`].
     pub fn until_empty(mut self) -> Self {
-        self.until_empty = true;
+        self.orders.until = self.orders.until.max(Until::Empty);
+        self
+    }
+
+    /// Stops the worker once there's nothing left to claim, and no task in the workspace is claimed or scheduled.
+    ///
+    /// Use this if the worker's tasks depend on tasks that other workers run. It doesn't wait for tasks that can't
+    /// start, such as those that depend on a dead task, or for tasks that no worker is taking.
+    pub fn until_done(mut self) -> Self {
+        self.orders.until = Until::Done;
         self
     }
 
     /// Sets a callback to run after each failed attempt is recorded. It receives the task, the reason and the longest
     /// possible delay before the next attempt, which is `None` if the task won't be retried.
-    pub fn on_failure(mut self, tell: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
-        self.on_failure = Box::new(tell);
+    pub fn on_failure(self, tell: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
+        self.on_fate(move |task, fate| match fate {
+            Fate::Retried(reason, delay) => tell(task, reason, Some(*delay)),
+            Fate::Dead(reason) | Fate::Failed(reason) | Fate::Lost { reason, is_dead: true } => {
+                tell(task, reason, None)
+            }
+            _ => {}
+        })
+    }
+
+    /// Like [`Worker::on_failure`], which it replaces, but for every claim.
+    #[doc(hidden)]
+    pub fn on_fate(mut self, tell: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
+        self.orders.on_fate = Box::new(tell);
         self
     }
 
@@ -160,7 +191,8 @@ impl Worker {
     }
 
     /// Claims and runs tasks until the worker is stopped. The handler's return value is encoded as JSON and stored as
-    /// the task's result. Return `()` for no result.
+    /// the task's result. Return `()` for no result. A result of more than 1 MiB is stored as a string that has the
+    /// start of it, and ends in `[truncated]`.
     ///
     /// Each handler is spawned as a separate task on the current Tokio runtime.
     ///
@@ -176,56 +208,48 @@ impl Worker {
         F: Future<Output = Result<T, Failure>> + Send + 'static,
         T: Serialize + 'static,
     {
-        let handler: Handler = Arc::new(move |task, claim_over| {
+        let start: RawHandler = Arc::new(move |task, _| {
             let running = handler(task);
-            let encoded = async move { as_json(&running.await?).map_err(Failure::fatal) };
-            drop_when_over(Box::pin(encoded), claim_over)
+            Box::pin(async move { as_json(&running.await?).map_err(Failure::fatal) })
         });
-        self.run_slots(handler).await
+        let stops_itself = false;
+        self.run_slots(Handler { start, stops_itself }).await
     }
 
-    /// Like [`Worker::run`], for the Python package.
+    /// Like [`Worker::run`], for handlers that need time to stop, such as Python's and those that run commands. They're
+    /// only dropped when the worker releases its tasks.
     #[doc(hidden)]
-    pub async fn run_raw(self, handler: Handler) -> Result<Worked> {
-        self.run_slots(handler).await
+    pub async fn run_raw(self, start: RawHandler) -> Result<Worked> {
+        let stops_itself = true;
+        self.run_slots(Handler { start, stops_itself }).await
     }
 
     #[boxed]
     async fn run_slots(self, handler: Handler) -> Result<Worked> {
         let Self {
             client,
-            claim,
+            orders,
             concurrency,
-            most,
-            until_empty,
-            on_failure,
             until,
             release,
         } = self;
-        let (phase, phases) = watch::channel(Phase::Claiming);
-        let shared = Arc::new(Shared::new(
-            client.clone(),
-            claim,
-            most,
-            until_empty,
-            on_failure,
-            phases,
-            handler,
-        ));
-        let mut slots = JoinSet::new();
+        let phases = Phases::new();
+        let slots = Arc::new(Slots::new(client.clone(), orders, phases.clone(), handler));
+        let mut working = JoinSet::new();
         for _ in 0..concurrency {
-            slots.spawn(Arc::clone(&shared).work());
+            working.spawn(Arc::clone(&slots).work());
         }
-        let conduct = conduct(&client, &phase, until, release);
+
+        let conduct = conduct(&client, &phases, until, release);
         tokio::pin!(conduct);
         let mut failure = None;
         loop {
             tokio::select! {
-                ended = slots.join_next() => {
+                ended = working.join_next() => {
                     let Some(ended) = ended else { break };
                     let ended = ended.unwrap_or_else(|e| Err(Error::backend("a worker slot stopped unexpectedly", e)));
                     if let Err(error) = ended {
-                        phase.send_replace(Phase::Releasing);
+                        phases.advance(Phase::Releasing);
                         failure.get_or_insert(error);
                     }
                 }
@@ -240,31 +264,26 @@ impl Worker {
             return Err(error);
         }
 
-        let worked = shared.worked();
+        let worked = slots.worked();
         if worked.released > 0 {
-            // A released task may have been handed to an idle slot whose claim is still being withdrawn. If that takes
-            // too long, it carries on in the background.
-            let connection = client.connection();
-            let withdrawn = connection.cancellations().all_over();
-            tokio::time::timeout(connection.config().patience, withdrawn)
-                .await
-                .unwrap_or(());
+            // A released task may have been handed to an idle slot whose claim is still being withdrawn.
+            slots.wait_for_withdrawals().await;
         }
         Ok(worked)
     }
 }
 
 /// Advances the worker through its phases. This never returns.
-async fn conduct(client: &CoordinationClient, phase: &watch::Sender<Phase>, until: Signal, release: Signal) {
+async fn conduct(client: &CoordinationClient, phases: &Phases, until: Signal, release: Signal) {
     let orders = async {
         until.await;
-        phase.send_if_modified(|now| now.advance(Phase::Finishing));
+        phases.advance(Phase::Finishing);
         release.await;
     };
     tokio::select! {
         () = client.lost() => {}
         () = orders => {}
     }
-    phase.send_replace(Phase::Releasing);
+    phases.advance(Phase::Releasing);
     std::future::pending::<()>().await;
 }

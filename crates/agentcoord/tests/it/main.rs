@@ -45,3 +45,5 @@ mod upgrades;
 mod upkeep;
 mod waits;
 mod worker;
+mod worker_fates;
+mod worker_pace;

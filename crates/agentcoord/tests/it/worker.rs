@@ -20,7 +20,7 @@ use crate::place::Place;
 on_both_engines!(
     worker_gets_tasks_as_they_are_created_and_keeps_their_results,
     handler_that_fails_or_panics_fails_its_task_with_the_reason,
-    result_that_no_record_takes_fails_the_task_for_good,
+    result_that_is_too_long_is_truncated,
     worker_until_empty_tries_again_what_it_has_failed,
     worker_until_empty_ends_when_another_one_has_its_retry,
     worker_until_empty_waits_for_what_it_has_snoozed,
@@ -34,13 +34,13 @@ on_both_engines!(
     task_of_a_killed_worker_runs_again_elsewhere,
 );
 
-async fn create(client: &CoordinationClient, titles: &[&str]) -> Vec<String> {
+pub(crate) async fn create(client: &CoordinationClient, titles: &[&str]) -> Vec<String> {
     let tasks = titles.iter().map(|title| NewTask::titled(*title)).collect();
     let created = client.run(CreateTasks::new(tasks)).await.unwrap();
     created.items.into_iter().map(|task| task.key).collect()
 }
 
-async fn show(client: &CoordinationClient, key: &str) -> TaskDetail {
+pub(crate) async fn show(client: &CoordinationClient, key: &str) -> TaskDetail {
     client
         .store()
         .await
@@ -136,7 +136,7 @@ async fn handler_that_fails_or_panics_fails_its_task_with_the_reason(place: &Pla
     assert_eq!(said[3], (TaskStatus::Completed, 2, "panicked: lost my head".to_owned()));
 }
 
-async fn result_that_no_record_takes_fails_the_task_for_good(place: &Place) {
+async fn result_that_is_too_long_is_truncated(place: &Place) {
     let agent = place.session("worker").await.unwrap();
     let keys = create(&agent, &["talkative"]).await;
     let worked = agent
@@ -145,10 +145,9 @@ async fn result_that_no_record_takes_fails_the_task_for_good(place: &Place) {
         .run(|_| async { Ok("x".repeat(1 << 20)) })
         .await
         .unwrap();
-    assert_eq!(worked.failed, 1);
-    let task = show(&agent, &keys[0]).await.task;
-    assert_eq!(task.status, TaskStatus::Failed);
-    assert!(task.record.error.unwrap().contains("result"));
+    assert_eq!(worked.completed, 1);
+    let result = show(&agent, &keys[0]).await.result.unwrap();
+    assert!(result.starts_with("\"xxx") && result.ends_with("x [truncated]\""));
 }
 
 async fn worker_until_empty_waits_for_what_it_has_snoozed(place: &Place) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
-use agentcoord::{Connection, TaskOutcome, duration};
+use agentcoord::{TaskOutcome, duration};
 use agentcoord_caller::Caller;
 
 use super::remaining::RemainingTasks;
@@ -58,7 +58,7 @@ pub(crate) async fn claim_task(
             // A successful claim takes priority over finding the queue empty.
             biased;
             claimed = connection.claim_and_read(&caller.actor, request) => return Ok(claimed),
-            emptied = wait_until_empty(connection, caller), if wait.until_empty && waited => emptied,
+            emptied = connection.wait_for_idle_queue(Some(&caller.session)), if wait.until_empty && waited => emptied,
             () = wait_for_failed_landing(context, &caller.name), if waited => return Ok(Ok(None)),
         };
         emptied?;
@@ -104,22 +104,4 @@ pub(crate) async fn claim_task(
 pub(crate) async fn claim_next_task(context: &Context, caller: &Caller) -> Result<ClaimOutcome, CliError> {
     let any_task = ClaimTask::new(Vec::<String>::new());
     Ok(claim_task(context, caller, any_task, Wait::default()).await??)
-}
-
-/// Resolves once no task can become available anymore.
-async fn wait_until_empty(connection: &Connection, caller: &Caller) -> agentcoord::Result<()> {
-    // Subscribe before reading the queue, so that no change is missed in between.
-    let mut events = connection.events(None);
-    events.begin().await?;
-
-    loop {
-        // An unavailable backend says nothing about the queue, so we keep waiting.
-        let remaining = RemainingTasks::read(&connection.store().await?, caller).await;
-        if remaining.is_ok_and(|remaining| !remaining.may_become_available()) {
-            return Ok(());
-        }
-
-        events.next().await?;
-        while events.ready().is_some() {}
-    }
 }

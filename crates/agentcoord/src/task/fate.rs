@@ -1,0 +1,254 @@
+//! Watches a claim, and finds out what became of it.
+//!
+//! Any process that acts as the claim's session can end the claim, so only the backend knows how it ended. The task's
+//! record isn't enough to tell: it may have moved on to another attempt, and it looks the same whether the holder
+//! released the task or a person took it away. The event that ended the claim has both facts.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use agentcoord_core::ids::{Csn, IdPrefix};
+use agentcoord_core::op::{Verb, decode};
+use agentcoord_core::record::{Event, TaskRecord};
+use agentcoord_core::store::Backend;
+use agentcoord_core::table::Table;
+use agentcoord_core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, TaskStatus, TurnTasks};
+use agentcoord_core::{Result, boxed, limits};
+
+use super::{Outcome, RetryPolicy, Task};
+use crate::connection::{News, SAFETY};
+
+/// The verbs that only a claim's holder can end it with.
+const HOLDER_VERBS: [&str; 5] = [
+    CompleteTask::NAME,
+    FailTask::NAME,
+    TurnTasks::NAME,
+    ReleaseTask::NAME,
+    SnoozeTask::NAME,
+];
+
+/// How many events are read at once while looking for the end of a claim.
+const EVENT_PAGE: u64 = 100;
+
+/// What became of a claim.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// The task was completed.
+    Completed,
+    /// The attempt failed for this reason, and the task will be retried within this time.
+    Retried(String, Duration),
+    /// The task's last attempt failed for this reason.
+    Dead(String),
+    /// The task failed for this reason, and retrying wouldn't help.
+    Failed(String),
+    /// The task returns to the queue after this delay, and the attempt didn't count.
+    Released(Duration),
+    /// Another session holds the claim on this one's behalf, as the merge queue does.
+    Delegated,
+    /// The claim was taken away from its holder.
+    Lost {
+        /// How that happened.
+        reason: String,
+        /// Whether the task has now lost too many workers to be retried.
+        is_dead: bool,
+    },
+}
+
+impl Fate {
+    pub(crate) fn lost(reason: impl Into<String>) -> Self {
+        Self::Lost {
+            reason: reason.into(),
+            is_dead: false,
+        }
+    }
+}
+
+/// Whether a claim still stands.
+pub(crate) enum Standing {
+    /// This session holds it, and has this much time left.
+    Held(Duration),
+    Delegated,
+    Over,
+}
+
+impl Task {
+    /// Waits until the claim is lost. That happens when the task is cancelled, its lease expires, another agent takes
+    /// it over, or the session ends.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe.
+    pub async fn lost(&self) {
+        self.over(None).await;
+    }
+
+    /// Waits until a brand-new claim is over, and returns what became of it. The first check isn't immediate, so a
+    /// short task costs no reads.
+    pub(crate) async fn fate(&self) -> Fate {
+        match self.over(Some(self.lease())).await {
+            Some(record) => self.read_fate(record).await,
+            None => Fate::lost("the session ended"),
+        }
+    }
+
+    /// Returns the length of the claim's lease, as of when the task was fetched.
+    fn lease(&self) -> Duration {
+        let task = &self.detail.task;
+        let bounds = task.claimed_at.zip(task.deadline_at);
+        bounds.map_or(Duration::MAX, |(from, to)| {
+            Duration::from_millis(to.saturating_sub(from))
+        })
+    }
+
+    /// Waits until the claim is over and returns the task's record, or `None` if the session has ended. If the caller
+    /// knows how much time is left, passing it as `known` saves a query.
+    #[boxed]
+    async fn over(&self, known: Option<Duration>) -> Option<TaskRecord> {
+        let taken = async {
+            let mut news = News::about(self.detail.task.ticket.as_ref(), self.client.connection());
+            if let Some(left) = known {
+                news.next(left.min(SAFETY)).await;
+            }
+
+            loop {
+                let pause = match self.standing().await {
+                    Ok((Standing::Over, record)) => return record,
+                    Ok((Standing::Held(left), _)) => left.min(SAFETY),
+                    // A failed check says nothing about the claim. If the session ends, we hear about that separately.
+                    Ok((Standing::Delegated, _)) | Err(_) => SAFETY,
+                };
+                news.next(pause).await;
+            }
+        };
+        tokio::select! {
+            () = self.client.lost() => None,
+            record = taken => Some(record),
+        }
+    }
+
+    /// Checks on the claim, and returns the task's current record too.
+    #[boxed]
+    pub(crate) async fn standing(&self) -> Result<(Standing, TaskRecord)> {
+        let connection = self.client.connection();
+        // Subscribe before checking, so that we don't miss a change.
+        connection.subscribe_to_tickets().await?;
+        let store = connection.store().await?;
+        let state = store.state().await?;
+        let record = store.tasks().find(&IdPrefix::parse("id", self.id())?).await?.record;
+        if record.token != Some(self.token()) {
+            return Ok((Standing::Over, record));
+        }
+        self.stood_at.fetch_max(state.csn.0, Ordering::Relaxed);
+
+        let standing = match record.deadline.map(|at| at.saturating_sub(state.clock.now)) {
+            Some(0) => Standing::Over,
+            _ if record.session.as_ref() != Some(self.client.session_id()) => Standing::Delegated,
+            // The lease clock counts whole milliseconds.
+            Some(left) => Standing::Held(Duration::from_millis(left + 1)),
+            None => Standing::Held(Duration::MAX),
+        };
+        Ok((standing, record))
+    }
+
+    /// Returns what becomes of the claim once `outcome` has been recorded.
+    pub(crate) fn fate_after(&self, outcome: &Outcome) -> Fate {
+        let Err(failure) = outcome else {
+            return Fate::Completed;
+        };
+        let reason = failure.reason().to_owned();
+
+        match failure.policy() {
+            RetryPolicy::PutBack => Fate::Released(Duration::ZERO),
+            RetryPolicy::Snooze(delay) => Fate::Released(delay),
+            RetryPolicy::Fatal => Fate::Failed(reason),
+            RetryPolicy::Retry if self.attempt() < self.detail.task.max_attempts => {
+                Fate::Retried(reason, self.longest_pause())
+            }
+            RetryPolicy::Retry => Fate::Dead(reason),
+        }
+    }
+
+    /// Returns the longest possible retry delay if this attempt fails.
+    fn longest_pause(&self) -> Duration {
+        let backoff = self.detail.task.backoff.unwrap_or_default();
+        Duration::from_millis(backoff.longest_pause(self.attempt()))
+    }
+
+    /// Finds out what became of a claim that's over, given the task's current record.
+    #[boxed]
+    pub(crate) async fn read_fate(&self, current: TaskRecord) -> Fate {
+        let claimed = &self.detail.task;
+        let expired = |is_dead| Fate::Lost {
+            reason: "its lease expired".to_owned(),
+            is_dead,
+        };
+        // The backend hasn't got around to the expired lease yet.
+        if current.token == Some(self.token()) {
+            return expired(current.crashes + 1 >= limits::MAX_CRASHES);
+        }
+
+        let (is_by_holder, record) = match self.find_ending().await {
+            Ok(Some((verb, record))) => (HOLDER_VERBS.contains(&verb.as_str()), record),
+            // Without the log, as after a backend switch, only a finished task says whose claim finished it.
+            Ok(None) | Err(_) => (current.status.is_final() && current.agent == claimed.agent, current),
+        };
+        let reason = record.error.clone().unwrap_or_default();
+
+        match record.status {
+            TaskStatus::Cancelled => Fate::lost(reason),
+            // Any request can be the one that notices an expired lease, including the holder's.
+            status if record.crashes > claimed.crashes => expired(status == TaskStatus::Dead),
+            _ if !is_by_holder => Fate::lost("it was taken away"),
+            TaskStatus::Completed => Fate::Completed,
+            TaskStatus::Failed => Fate::Failed(reason),
+            TaskStatus::Dead => Fate::Dead(reason),
+            _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.longest_pause()),
+            _ => Fate::Released(self.time_until(record.retry_at).await),
+        }
+    }
+
+    /// Returns how long it is until a time on the lease clock, or zero if there's none or the clock can't be read.
+    async fn time_until(&self, at: Option<u64>) -> Duration {
+        let Some(at) = at else { return Duration::ZERO };
+
+        let now = async { self.client.store().await?.now().await };
+        let left = now.await.map_or(0, |(_, clock)| at.saturating_sub(clock.now));
+        Duration::from_millis(left)
+    }
+
+    /// Searches the log backwards for the event that ended the claim. Returns its verb and the task as it left it, or
+    /// `None` if the log doesn't go back far enough.
+    async fn find_ending(&self) -> Result<Option<(String, TaskRecord)>> {
+        let store = self.client.store().await?;
+        let stood_at = self.stood_at.load(Ordering::Relaxed);
+        let mut last = store.state().await?.csn.0;
+        let mut ending = None;
+
+        while last > stood_at {
+            let after = last.saturating_sub(EVENT_PAGE).max(stood_at);
+            let mut events = store.events(Csn(after), (last - after) as usize).await?;
+            let is_complete = events.first().is_some_and(|event| event.csn.0 == after + 1);
+            events.retain(|event| event.csn.0 <= last);
+
+            for event in events.into_iter().rev() {
+                match self.image_in(&event) {
+                    Some(record) if record.token == Some(self.token()) => return Ok(ending),
+                    Some(record) => ending = Some((event.verb, record)),
+                    None => {}
+                }
+            }
+            if !is_complete {
+                return Ok(None);
+            }
+            last = after;
+        }
+        Ok(ending)
+    }
+
+    /// Returns this task's record after an event, if the event changed it.
+    fn image_in(&self, event: &Event) -> Option<TaskRecord> {
+        let mut images = event.images.iter();
+        let image = images.find(|image| image.table == Table::Task && image.key == self.id())?;
+        // A deleted task's image is empty.
+        decode(&image.record, &image.key).ok()
+    }
+}

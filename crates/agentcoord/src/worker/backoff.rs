@@ -1,0 +1,143 @@
+//! Slows a worker down while everything that it runs fails, so that an outage doesn't use up every task's attempts.
+//!
+//! The worker can't tell an outage from a queue full of bad tasks, except by waiting. So it tries one task after each
+//! pause, and once it has paused for long enough, it blames the tasks and returns to full speed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use agentcoord_core::time::millis;
+use tokio::time::Instant;
+
+use crate::duration::format_short;
+
+/// How many different tasks have to fail in a row before the worker backs off.
+const MIN_FAILED_TASKS: usize = 5;
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long a worker is prepared to pause.
+#[derive(Clone, Copy)]
+pub(super) struct Patience {
+    longest_pause: Duration,
+    total: Duration,
+}
+
+impl Patience {
+    /// For a worker that stops by itself. Someone is waiting for that.
+    pub(super) const BATCH: Self = Self {
+        longest_pause: Duration::from_secs(15),
+        total: Duration::from_secs(75),
+    };
+
+    /// For a worker that runs until it's told to stop.
+    pub(super) const SERVICE: Self = Self {
+        longest_pause: Duration::from_secs(60),
+        total: Duration::from_secs(15 * 60),
+    };
+}
+
+/// The failures since a worker's last success.
+pub(super) struct Backoff {
+    patience: Patience,
+    /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
+    failed: BTreeSet<String>,
+    /// The sum of all pauses.
+    paused: Duration,
+    pause: Duration,
+    resume_at: Option<Instant>,
+}
+
+impl Backoff {
+    pub(super) fn new(patience: Patience) -> Self {
+        Self {
+            patience,
+            failed: BTreeSet::new(),
+            paused: Duration::ZERO,
+            pause: Duration::ZERO,
+            resume_at: None,
+        }
+    }
+
+    /// Returns when the next task may start, or `None` if the worker isn't backing off.
+    pub(super) fn resume_at(&self) -> Option<Instant> {
+        self.resume_at
+    }
+
+    /// Notes that a task has started. The next one may follow after a pause, in case this one takes long.
+    pub(super) fn start(&mut self, now: Instant) {
+        self.resume_at = self.resume_at.map(|_| now + self.pause);
+    }
+
+    pub(super) fn succeed(&mut self) {
+        if self.resume_at.is_some() {
+            tracing::info!("a task has succeeded, so the worker is back to full speed");
+        }
+        *self = Self::new(self.patience);
+    }
+
+    /// Notes a failed attempt, and returns whether it starts a pause. `is_recent` is false for a task that was claimed
+    /// before the last pause, and so says nothing about whether the pause helped.
+    pub(super) fn fail(&mut self, task: &str, is_recent: bool, now: Instant) -> bool {
+        if self.failed.len() < MIN_FAILED_TASKS {
+            self.failed.insert(task.to_owned());
+        }
+        if self.failed.len() < MIN_FAILED_TASKS || (self.resume_at.is_some() && !is_recent) {
+            return false;
+        }
+
+        if self.paused >= self.patience.total {
+            if self.resume_at.take().is_some() {
+                tracing::warn!("backing off hasn't helped, so the worker is returning to full speed");
+            }
+            return false;
+        }
+
+        self.pause = (self.paused + FIRST_PAUSE).min(self.patience.longest_pause);
+        self.paused += self.pause;
+        self.resume_at = Some(now + self.pause);
+        tracing::warn!(
+            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an outage",
+            format_short(millis(self.pause))
+        );
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Fails tasks, and returns the pauses that follow, in seconds.
+    fn pauses(backoff: &mut Backoff, tasks: impl IntoIterator<Item = u32>) -> Vec<u64> {
+        let now = Instant::now();
+        let fail = |task: u32| {
+            backoff.fail(&task.to_string(), true, now);
+            Some((backoff.resume_at()? - now).as_secs())
+        };
+        tasks.into_iter().filter_map(fail).collect()
+    }
+
+    #[test]
+    fn pauses_grow_and_then_stop_so_that_a_queue_of_bad_tasks_drains() {
+        let mut backoff = Backoff::new(Patience::BATCH);
+        assert_eq!(pauses(&mut backoff, 0..1_000), [1, 2, 4, 8, 15, 15, 15, 15]);
+
+        backoff.succeed();
+        assert_eq!(pauses(&mut backoff, 0..6), [1, 2]);
+    }
+
+    #[test]
+    fn a_few_bad_tasks_cause_no_pause_however_often_they_fail() {
+        let mut backoff = Backoff::new(Patience::BATCH);
+        assert!(pauses(&mut backoff, (0..100).map(|n| n % 4)).is_empty());
+    }
+
+    #[test]
+    fn tasks_that_were_already_running_do_not_lengthen_a_pause() {
+        let mut backoff = Backoff::new(Patience::BATCH);
+        assert_eq!(pauses(&mut backoff, 0..5), [1]);
+
+        assert!(!backoff.fail("5", false, Instant::now()));
+        assert_eq!(pauses(&mut backoff, [6]), [2]);
+    }
+}

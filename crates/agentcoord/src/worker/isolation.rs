@@ -1,0 +1,73 @@
+//! Runs a task alone if a worker has died while running it.
+//!
+//! When a process dies, the backend counts a crash against every task that it had claimed, and those tasks are next in
+//! the queue. If they ran together again, the one that kills its worker would take the others down with it every time.
+
+use std::time::Duration;
+
+use agentcoord_core::limits;
+use agentcoord_core::task::TaskDetail;
+use tokio::time::Instant;
+
+/// The reason that the backend records for an expired lease. That counts as a crash too, but no process has died.
+const LEASE_EXPIRED: &str = "its lease ended";
+
+/// How long a task may hold up the others after its first crash, which usually just means that a worker was killed.
+const AFTER_FIRST_CRASH: Duration = Duration::from_secs(3);
+/// How long a task may hold up the others if one more crash would make it dead. There has to be a limit, because tasks
+/// can wait for each other.
+const BEFORE_LAST_CRASH: Duration = Duration::from_secs(10 * 60);
+
+/// Returns how long a task may hold up the others in order to run alone, or `None` if it has no need to.
+pub(super) fn time_alone(task: &TaskDetail) -> Option<Duration> {
+    let mut attempts = task.failed_attempts.iter();
+    let last_crash = attempts.rfind(|attempt| attempt.crashed == Some(true))?;
+
+    match task.task.crashes {
+        0 => None,
+        _ if last_crash.reason == LEASE_EXPIRED => None,
+        crashes if crashes + 1 < limits::MAX_CRASHES => Some(AFTER_FIRST_CRASH),
+        _ => Some(BEFORE_LAST_CRASH),
+    }
+}
+
+/// What else a worker is doing when it has claimed a task.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Company {
+    None,
+    /// Other slots are claiming, but none is running a task.
+    Claiming,
+    Running,
+}
+
+/// Whether a worker is limited to one task at a time.
+#[derive(Default)]
+pub(super) struct Isolation {
+    /// When a task started to run alone, or to wait for that.
+    since: Option<Instant>,
+    until: Option<Instant>,
+}
+
+impl Isolation {
+    /// Returns when the worker may use all its slots again, or `None` if it may now.
+    pub(super) fn until(&self, now: Instant) -> Option<Instant> {
+        self.until.filter(|until| *until > now)
+    }
+
+    /// Returns whether a claimed task may start. If not, it has to return to the queue while the other slots empty.
+    pub(super) fn admit(&mut self, time_alone: Option<Duration>, company: Company, now: Instant) -> bool {
+        let Some(time_alone) = time_alone else {
+            if company == Company::None || self.until(now).is_none() {
+                *self = Self::default();
+            }
+            return true;
+        };
+
+        if company != Company::Running {
+            *self = Self::default();
+        }
+        let until = *self.since.get_or_insert(now) + time_alone;
+        self.until = self.until.max(Some(until));
+        company == Company::None || self.until(now).is_none()
+    }
+}

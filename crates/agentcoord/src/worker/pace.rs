@@ -1,0 +1,274 @@
+//! Decides when a worker's slots may claim tasks, and knows when the worker has nothing left to wait for.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::backoff::{Backoff, Patience};
+use super::isolation::{self, Company, Isolation};
+use crate::task::{Fate, Task};
+
+/// What all the slots of a worker are doing.
+pub(super) struct Pace {
+    // Never held across an await.
+    state: Mutex<State>,
+    /// Wakes the slots that are waiting for the state to change.
+    changes: watch::Sender<()>,
+    /// Tells the slots that are claiming to give up their seats.
+    interruptions: watch::Sender<()>,
+}
+
+struct State {
+    /// How many tasks the worker may start in all.
+    limit: u64,
+    started: u64,
+    /// The seats that are making a claim, which counts against the limit in advance.
+    claiming: u64,
+    seats: u64,
+    /// The seats that have a task.
+    running: u64,
+    /// The claims that the worker is following without a seat.
+    delegated: u64,
+    /// The time by which every task that this worker failed or snoozed will be back in the queue.
+    returned_by: Instant,
+    backoff: Backoff,
+    isolation: Isolation,
+}
+
+/// Whether a slot may claim a task.
+enum Gate {
+    Open,
+    /// Not until the state changes, or until this time.
+    Closed(Option<Instant>),
+    LimitReached,
+}
+
+impl State {
+    /// `own` is 1 if the slot already has a seat and a task, and 0 if it has neither.
+    fn gate(&self, own: u64, now: Instant) -> Gate {
+        if self.started + self.claiming >= self.limit {
+            return Gate::LimitReached;
+        }
+
+        match (self.backoff.resume_at(), self.isolation.until(now)) {
+            (Some(at), _) if at > now => Gate::Closed(Some(at)),
+            (Some(_), _) if self.claiming > 0 => Gate::Closed(None),
+            (_, Some(until)) if self.seats > own => Gate::Closed(Some(until)),
+            _ => Gate::Open,
+        }
+    }
+
+    fn is_throttled(&self, now: Instant) -> bool {
+        self.backoff.resume_at().is_some() || self.isolation.until(now).is_some()
+    }
+
+    /// Whether one seat is all that's left of the worker's activity.
+    fn is_idle(&self) -> bool {
+        self.seats == 1 && self.delegated == 0
+    }
+}
+
+impl Pace {
+    pub(super) fn new(limit: u64, patience: Patience) -> Self {
+        let state = State {
+            limit,
+            started: 0,
+            claiming: 0,
+            seats: 0,
+            running: 0,
+            delegated: 0,
+            returned_by: Instant::now(),
+            backoff: Backoff::new(patience),
+            isolation: Isolation::default(),
+        };
+        Self {
+            state: Mutex::new(state),
+            changes: watch::Sender::new(()),
+            interruptions: watch::Sender::new(()),
+        }
+    }
+
+    /// Waits until a slot may claim a task. Returns `None` once the worker has reached its limit.
+    pub(super) async fn take_seat(&self) -> Option<Seat<'_>> {
+        let mut changes = self.changes.subscribe();
+        loop {
+            let reopens_at = {
+                let mut state = self.state.lock();
+                match state.gate(0, Instant::now()) {
+                    Gate::Open => return Some(Seat::new(self, &mut state)),
+                    Gate::Closed(until) => until,
+                    Gate::LimitReached => return None,
+                }
+            };
+            wait_for_change(&mut changes, reopens_at).await;
+        }
+    }
+
+    /// Waits until the caller has the only seat, and none of the worker's tasks is still to return to the queue.
+    /// Returns the number of tasks that have been started, for [`Pace::stop_if_still_idle`].
+    pub(super) async fn wait_until_idle(&self) -> u64 {
+        let mut changes = self.changes.subscribe();
+        loop {
+            let idle_at = {
+                let state = self.state.lock();
+                if state.is_idle() && state.returned_by <= Instant::now() {
+                    return state.started;
+                }
+                state.is_idle().then_some(state.returned_by)
+            };
+            wait_for_change(&mut changes, idle_at).await;
+        }
+    }
+
+    /// Stops all claiming, unless another slot has become active since [`Pace::wait_until_idle`] returned `started`.
+    pub(super) fn stop_if_still_idle(&self, started: u64) {
+        let mut state = self.state.lock();
+        if state.is_idle() && state.started == started {
+            state.limit = started;
+        }
+    }
+
+    /// Keeps the worker from being idle while another session holds one of its claims.
+    pub(super) fn delegate(self: &Arc<Self>) -> Delegation {
+        self.state.lock().delegated += 1;
+        Delegation(Arc::clone(self))
+    }
+
+    fn note_fate(&self, state: &mut State, task: &Task, fate: &Fate, is_recent: bool) {
+        let now = Instant::now();
+        let was_throttled = state.is_throttled(now);
+
+        if let Fate::Retried(_, delay) | Fate::Released(delay) = fate
+            && !delay.is_zero()
+        {
+            // The backend counts in whole milliseconds.
+            state.returned_by = state.returned_by.max(now + *delay + Duration::from_millis(1));
+        }
+        match fate {
+            Fate::Completed => state.backoff.succeed(),
+            // A fatal failure is the task's own fault, so it's no sign of an outage.
+            Fate::Retried(..) | Fate::Dead(_) if state.backoff.fail(task.id(), is_recent, now) => {
+                self.interruptions.send_replace(());
+            }
+            _ => {}
+        }
+
+        if was_throttled {
+            self.changes.send_replace(());
+        }
+    }
+}
+
+async fn wait_for_change(changes: &mut watch::Receiver<()>, deadline: Option<Instant>) {
+    // Either way, the caller looks at the state again.
+    match deadline {
+        Some(deadline) => drop(tokio::time::timeout_at(deadline, changes.changed()).await),
+        None => drop(changes.changed().await),
+    }
+}
+
+/// A slot's permission to claim a task and run it.
+pub(super) struct Seat<'a> {
+    pace: &'a Pace,
+    interruptions: watch::Receiver<()>,
+    is_claiming: bool,
+    is_running: bool,
+}
+
+impl<'a> Seat<'a> {
+    fn new(pace: &'a Pace, state: &mut State) -> Self {
+        state.seats += 1;
+        state.claiming += 1;
+        Self {
+            pace,
+            interruptions: pace.interruptions.subscribe(),
+            is_claiming: true,
+            is_running: false,
+        }
+    }
+
+    /// Resolves when the slot should withdraw its claim and give up the seat.
+    pub(super) async fn interrupted(&mut self) {
+        // This can only fail if the sender is dropped, and `self.pace` owns the sender.
+        drop(self.interruptions.changed().await);
+    }
+
+    /// Starts a task that the slot has claimed. Returns false if it has to go back in the queue, to run alone later.
+    pub(super) fn start(&mut self, task: &Task) -> bool {
+        let now = Instant::now();
+        let mut state = self.pace.state.lock();
+        let was_throttled = state.is_throttled(now);
+
+        let company = match (state.seats, state.running) {
+            (1, _) => Company::None,
+            (_, 0) => Company::Claiming,
+            _ => Company::Running,
+        };
+        let time_alone = isolation::time_alone(task.detail());
+        if !state.isolation.admit(time_alone, company, now) {
+            self.pace.interruptions.send_replace(());
+            return false;
+        }
+
+        state.backoff.start(now);
+        state.claiming -= 1;
+        state.started += 1;
+        state.running += 1;
+        self.is_claiming = false;
+        self.is_running = true;
+        if was_throttled {
+            self.pace.changes.send_replace(());
+        }
+        true
+    }
+
+    /// Returns whether the slot may claim its next task right away, while it records the current one's outcome.
+    pub(super) fn claim_next(&mut self) -> bool {
+        let mut state = self.pace.state.lock();
+        if !self.is_claiming && matches!(state.gate(1, Instant::now()), Gate::Open) {
+            state.claiming += 1;
+            self.is_claiming = true;
+        }
+        self.is_claiming
+    }
+
+    /// Notes what became of the slot's task.
+    pub(super) fn finish(&mut self, task: &Task, fate: &Fate) {
+        let mut state = self.pace.state.lock();
+        state.running -= 1;
+        self.is_running = false;
+
+        let was_interrupted = self.interruptions.borrow_and_update().has_changed();
+        self.pace.note_fate(&mut state, task, fate, !was_interrupted);
+    }
+}
+
+impl Drop for Seat<'_> {
+    fn drop(&mut self) {
+        let mut state = self.pace.state.lock();
+        state.seats -= 1;
+        state.claiming -= u64::from(self.is_claiming);
+        state.running -= u64::from(self.is_running);
+        self.pace.changes.send_replace(());
+    }
+}
+
+/// A claim that another session holds on the worker's behalf.
+pub(super) struct Delegation(Arc<Pace>);
+
+impl Delegation {
+    /// Notes what became of the task.
+    pub(super) fn finish(self, task: &Task, fate: &Fate) {
+        self.0.note_fate(&mut self.0.state.lock(), task, fate, false);
+    }
+}
+
+impl Drop for Delegation {
+    fn drop(&mut self) {
+        self.0.state.lock().delegated -= 1;
+        self.0.changes.send_replace(());
+    }
+}

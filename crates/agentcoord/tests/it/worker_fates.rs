@@ -1,0 +1,204 @@
+//! Workers: claims that end before their handlers return.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus};
+use agentcoord::{CoordinationClient, Failure, NewTask, Task, Worked};
+use tokio::sync::mpsc;
+
+use crate::place::Place;
+use crate::worker::{create, show};
+
+on_both_engines!(
+    handler_that_settles_its_own_task_runs_to_its_end_and_is_counted,
+    task_that_its_handler_released_is_counted_once_although_another_slot_completed_it,
+    handler_whose_task_a_person_took_away_is_dropped,
+    task_whose_lease_expires_for_the_last_time_counts_as_failed,
+    delegated_claim_is_followed_without_a_slot,
+);
+
+async fn handler_that_settles_its_own_task_runs_to_its_end_and_is_counted(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let lease = Duration::from_secs(1);
+    let task = |title| NewTask::titled(title).backoff(Duration::from_secs(3_600));
+    let tasks = vec![
+        task("done"),
+        task("fatal"),
+        task("retry"),
+        task("dead").max_attempts(1),
+        task("snooze"),
+    ];
+    agent.create_tasks(tasks).await.unwrap();
+    let finished = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&finished);
+
+    let worker = agent.worker([]).concurrency(5).limit(5).lease(lease).run(move |task| {
+        let finished = Arc::clone(&counter);
+        async move {
+            match task.title() {
+                "done" => task.complete("mine").await?,
+                "fatal" => drop(task.fail(Failure::fatal("no")).await?),
+                "snooze" => task.snooze(Duration::from_secs(3_600), "later").await?,
+                _ => drop(task.fail(Failure::retry("no")).await?),
+            }
+            // The worker checks on the claim when the lease would have expired.
+            tokio::time::sleep(lease + Duration::from_millis(200)).await;
+            finished.fetch_add(1, Ordering::Relaxed);
+            Ok("ignored")
+        }
+    });
+
+    let expected = Worked {
+        completed: 1,
+        retried: 1,
+        failed: 2,
+        released: 1,
+        lost: 0,
+    };
+    assert_eq!(worker.await.unwrap(), expected);
+    assert_eq!(finished.load(Ordering::Relaxed), 5);
+}
+
+async fn task_that_its_handler_released_is_counted_once_although_another_slot_completed_it(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    create(&agent, &["twice"]).await;
+    let (calls, client) = (AtomicUsize::new(0), agent.clone());
+
+    let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
+        let (is_first, client) = (calls.fetch_add(1, Ordering::Relaxed) == 0, client.clone());
+        async move {
+            if is_first {
+                task.release().await?;
+                client.wait_task(task.id()).await?;
+                // The release is now more than a page of events back.
+                for _ in 0..120 {
+                    client.working_on("something else").await?;
+                }
+            }
+            Ok(())
+        }
+    });
+
+    let worked = worker.await.unwrap();
+    assert_eq!((worked.released, worked.completed, worked.lost), (1, 1, 0));
+}
+
+async fn handler_whose_task_a_person_took_away_is_dropped(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    create(&agent, &["taken"]).await;
+    let client = agent.clone();
+
+    let worker = agent.worker([]).limit(1).run(move |task| {
+        let client = client.clone();
+        async move {
+            let take_away = AssignTask {
+                key: task.id().to_owned(),
+                to: None,
+                fallback: None,
+            };
+            client.connection().run(&Actor::Human("pat".into()), take_away).await?;
+            std::future::pending::<Result<(), Failure>>().await
+        }
+    });
+
+    assert_eq!(worker.await.unwrap().lost, 1);
+}
+
+async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let keys = create(&agent, &["hangs"]).await;
+
+    let worker = agent.worker([]).lease(Duration::from_millis(50)).until_empty();
+    let worked = worker
+        .run(|_| std::future::pending::<Result<(), Failure>>())
+        .await
+        .unwrap();
+
+    assert_eq!((worked.lost, worked.failed), (3, 1));
+    assert_eq!(show(&agent, &keys[0]).await.task.status, TaskStatus::Dead);
+}
+
+async fn delegate(from: &CoordinationClient, task: &Task, to: &CoordinationClient, note: &str) {
+    let request = DelegateTask {
+        key: task.id().to_owned(),
+        token: task.token(),
+        to: to.session_id().clone(),
+        lease: None,
+        note: Some(note.to_owned()),
+    };
+    from.run(request).await.unwrap();
+}
+
+async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let queue = place.session("queue").await.unwrap();
+    let task = |title| NewTask::titled(title).max_attempts(1);
+    let created = agent.create_tasks(vec![task("lands"), task("conflicts"), task("last")]);
+    let created = created.await.unwrap();
+    agent
+        .create_task(task("after").depends_on(&created[0].key))
+        .await
+        .unwrap();
+    let (sender, mut seen) = mpsc::unbounded_channel();
+    let clients = (agent.clone(), queue.clone());
+
+    let worker = agent.worker([]).until_empty().run(move |task| {
+        let ((agent, queue), sender) = (clients.clone(), sender.clone());
+        async move {
+            if ["lands", "conflicts"].contains(&task.title()) {
+                delegate(&agent, &task, &queue, "queued").await;
+            }
+            sender.send(task).unwrap();
+            Ok(())
+        }
+    });
+    let landing = async {
+        let (lands, conflicts) = (seen.recv().await.unwrap(), seen.recv().await.unwrap());
+        assert_eq!(seen.recv().await.unwrap().title(), "last");
+
+        delegate(&queue, &conflicts, &agent, "it conflicts with main").await;
+        let id = lands.detail().task.id.clone();
+        let complete = CompleteTask::new(lands.id().to_owned(), id, lands.token(), None);
+        queue.run(complete).await.unwrap();
+    };
+    let (worked, ()) = tokio::join!(worker, landing);
+
+    let worked = worked.unwrap();
+    assert_eq!((worked.completed, worked.failed, worked.lost), (3, 1, 0));
+    let error = show(&agent, &created[1].key).await.task.record.error;
+    assert_eq!(error.as_deref(), Some("it conflicts with main"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn handler_that_blocks_its_thread_after_its_claim_is_over_does_not_keep_the_slot() {
+    for place in [Place::files(), Place::redis()] {
+        let agent = place.session("worker").await.unwrap();
+        let keys = create(&agent, &["blocks", "next"]).await;
+        let (unblock, blocked) = std::sync::mpsc::channel::<()>();
+        let blocked = Arc::new(Mutex::new(blocked));
+        let (begin, mut begun) = mpsc::unbounded_channel();
+
+        let worker = agent.worker([]).until_empty().run(move |task| {
+            let (blocked, begin) = (Arc::clone(&blocked), begin.clone());
+            async move {
+                if task.title() == "blocks" {
+                    begin.send(()).unwrap();
+                    blocked.lock().unwrap().recv().unwrap_err();
+                }
+                Ok(())
+            }
+        });
+        let cancelling = async {
+            begun.recv().await;
+            agent.cancel_task(&keys[0], None).await.unwrap();
+        };
+        let (worked, ()) = tokio::join!(worker, cancelling);
+
+        let worked = worked.unwrap();
+        assert_eq!((worked.lost, worked.completed), (1, 1));
+        drop(unblock);
+    }
+}

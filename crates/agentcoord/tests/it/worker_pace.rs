@@ -1,0 +1,184 @@
+//! Workers: how many tasks they run at once, when they back off, and when they're finished.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use agentcoord::core::task::TaskStatus;
+use agentcoord::{Failure, NewTask};
+use tokio::sync::Barrier;
+
+use crate::log::Log;
+use crate::place::Place;
+use crate::worker::{create, show};
+
+on_both_engines!(
+    until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks,
+    until_empty_leaves_no_link_of_a_chain_behind,
+    until_empty_runs_the_subtasks_that_a_running_task_waits_for,
+    until_done_waits_for_another_workers_task_but_not_for_a_dead_one,
+    worker_backs_off_while_every_task_fails_and_says_so,
+    task_that_kills_its_worker_takes_no_other_task_with_it,
+    task_whose_lease_expired_does_not_run_alone,
+);
+
+async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+
+    for limit in [u64::MAX, 5] {
+        let setup = create(&agent, &["setup"]).await;
+        let parts = (0..4).map(|_| NewTask::titled("part").depends_on(&setup[0]));
+        agent.create_tasks(parts.collect()).await.unwrap();
+        let together = Arc::new(Barrier::new(4));
+
+        let worker = agent.worker([]).concurrency(4).limit(limit).until_empty();
+        let worked = worker.run(move |task| {
+            let together = Arc::clone(&together);
+            async move {
+                if task.title() == "part" {
+                    together.wait().await;
+                }
+                Ok(())
+            }
+        });
+        assert_eq!(worked.await.unwrap().completed, 5);
+    }
+}
+
+async fn until_empty_leaves_no_link_of_a_chain_behind(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let mut last = agent.create_task("link").await.unwrap().key;
+    for _ in 1..30 {
+        let link = NewTask::titled("link").depends_on(last);
+        last = agent.create_task(link).await.unwrap().key;
+    }
+
+    let worker = agent.worker([]).concurrency(8).until_empty();
+    let worked = worker.run(|task| async move { Ok(task.attempt()) }).await.unwrap();
+
+    assert_eq!(worked.completed, 30);
+    assert_eq!(show(&agent, &last).await.result.as_deref(), Some("1"));
+}
+
+async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    create(&agent, &["parent"]).await;
+    let client = agent.clone();
+
+    let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
+        let client = client.clone();
+        async move {
+            if task.title() == "parent" {
+                while client.store().await?.now().await?.0.task_waiters == 0 {}
+                let child = client.create_task("child").await?;
+                client.wait_task(&child.key).await?;
+            }
+            Ok(())
+        }
+    });
+
+    assert_eq!(worker.await.unwrap().completed, 2);
+}
+
+async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(place: &Place) {
+    let builder = place.session("builder").await.unwrap();
+    let tester = place.session("tester").await.unwrap();
+    let mut builds = Vec::new();
+    for key in create(&builder, &["good", "bad"]).await {
+        let test = NewTask::titled("test").tag("test").depends_on(&key);
+        builder.create_task(test).await.unwrap();
+        builds.push(builder.claim_task_by_id(&key).await.unwrap());
+    }
+
+    let worker = tester.worker("test").until_done().run(|_| async { Ok(()) });
+    let building = async {
+        while builder.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {}
+        builds[1].fail(Failure::fatal("broken")).await.unwrap();
+        builds[0].complete(()).await.unwrap();
+    };
+    let (worked, ()) = tokio::join!(worker, building);
+
+    assert_eq!(worked.unwrap().completed, 1);
+}
+
+async fn worker_backs_off_while_every_task_fails_and_says_so(place: &Place) {
+    let mut log = Log::open();
+    let agent = place.session("worker").await.unwrap();
+    let tasks = (0..30).map(|_| NewTask::titled("needs the provider").max_attempts(1));
+    agent.create_tasks(tasks.collect()).await.unwrap();
+    let is_up = Arc::new(AtomicBool::new(false));
+    let provider = Arc::clone(&is_up);
+
+    let worker = agent.worker([]).concurrency(3).until_empty().run(move |_| {
+        let is_up = provider.load(Ordering::Relaxed);
+        async move { is_up.then_some(()).ok_or(Failure::retry("503")) }
+    });
+    let outage = async {
+        log.line("backing off for 1s").await;
+        is_up.store(true, Ordering::Relaxed);
+    };
+    let (worked, ()) = tokio::join!(worker, outage);
+
+    let worked = worked.unwrap();
+    // The other slots may each have had a task by the time that the fifth failed.
+    assert!((5..=7).contains(&worked.failed), "{worked:?}");
+    assert_eq!(worked.completed + worked.failed, 30);
+}
+
+async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
+    let lead = place.session("lead").await.unwrap();
+    let keys = create(&lead, &["healthy", "kills", "healthy", "kills", "healthy"]).await;
+    // All five are claimed when the first worker dies. To the backend, a session that ends is a worker that died.
+    let first = place.session("worker").await.unwrap();
+    for key in &keys {
+        first.claim_task_by_id(key).await.unwrap();
+    }
+    first.close().await.unwrap();
+
+    loop {
+        let agent = place.session("worker").await.unwrap();
+        let client = agent.clone();
+        let worker = agent.worker([]).concurrency(5).until_empty().run(move |task| {
+            let client = client.clone();
+            async move {
+                if task.title() == "kills" {
+                    client.close().await?;
+                }
+                // Long enough to be caught up in a crash.
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                Ok(())
+            }
+        });
+        if worker.await.is_ok() {
+            break;
+        }
+    }
+
+    for key in &keys {
+        let task = show(&lead, key).await.task;
+        let expected = match task.title.as_str() {
+            "kills" => (TaskStatus::Dead, 3),
+            _ => (TaskStatus::Completed, 1),
+        };
+        assert_eq!((task.status, task.crashes), expected);
+    }
+}
+
+async fn task_whose_lease_expired_does_not_run_alone(place: &Place) {
+    let agent = place.session("worker").await.unwrap();
+    let slow = create(&agent, &["slow"]).await;
+    for _ in 0..2 {
+        let claim = agent.claim_task([]).lease(Duration::from_millis(1)).wait(Duration::MAX);
+        claim.await.unwrap().unwrap().lost().await;
+    }
+    create(&agent, &["other"]).await;
+    let together = Arc::new(Barrier::new(2));
+
+    let worker = agent.worker([]).concurrency(2).until_empty().run(move |_| {
+        let together = Arc::clone(&together);
+        async move { Ok(together.wait().await.is_leader()) }
+    });
+
+    assert_eq!(worker.await.unwrap().completed, 2);
+    assert_eq!(show(&agent, &slow[0]).await.task.crashes, 2);
+}
