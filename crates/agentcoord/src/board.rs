@@ -101,7 +101,7 @@ impl ThreadBuilder<'_> {
     /// Adds a recipient. Call it once for each.
     ///
     /// `ada` and `@ada` both refer to the agent with that name, or to a role if there's no such agent. `human:eve`
-    /// refers to a person.
+    /// refers to a person, and `@human` to any person.
     pub fn to(mut self, addressee: &str) -> Self {
         self.body.to.push(address::plain(addressee));
         self

@@ -8,11 +8,17 @@ use crate::check;
 use crate::error::Result;
 use crate::limits;
 
-/// Strips the leading `@` and any surrounding whitespace from an address.
+/// The address that reaches any person in the workspace.
+const PEOPLE: &str = "human:anyone";
+
+/// Strips the leading `@` and any surrounding whitespace from an address. `human` means any person in the workspace.
 #[must_use]
 pub fn plain(typed: &str) -> String {
     let typed = typed.trim();
-    typed.strip_prefix('@').unwrap_or(typed).to_owned()
+    match typed.strip_prefix('@').unwrap_or(typed) {
+        "human" => PEOPLE.to_owned(),
+        address => address.to_owned(),
+    }
 }
 
 /// Splits an address into its kind and its name. A bare name has no kind.
@@ -77,5 +83,6 @@ mod tests {
         assert_eq!(split("agent:a:b"), (Some("agent"), "a:b"));
         assert_eq!(split("a:b"), (None, "a:b"));
         assert_eq!(plain(" @ada "), "ada");
+        assert_eq!(plain("@human"), PEOPLE);
     }
 }

@@ -6,18 +6,12 @@ use agentcoord::core::store::Backend;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// The address that reaches any person in the workspace.
-const PEOPLE: &str = "human:anyone";
-
 /// Parses an address for clap. The leading `@` is optional, and `human` means any person in the workspace.
 ///
 /// # Errors
 /// Returns a message for the user if the address has no name.
 pub(super) fn parse(typed: &str) -> Result<String, String> {
     let address = address::plain(typed);
-    if address == "human" {
-        return Ok(PEOPLE.to_owned());
-    }
     if address::split(&address).1.is_empty() {
         return Err("expected @NAME, agent:NAME, role:ROLE or human:NAME".to_owned());
     }
