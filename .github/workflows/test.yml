@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [macos-check, windows-check, models, servers, privileged, portable, wine, wheel, frameworks, agents, packages]
+        stage: [macos-check, windows-check, models, servers, privileged, portable, wine, wheel, python-versions, frameworks, agents, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -40,6 +40,8 @@ jobs:
       - run: cp "$(command -v node)" /usr/bin/node
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install -y --no-install-recommends iproute2 python3-venv
+      - if: matrix.stage == 'python-versions'
+        uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask ci setup ${{ matrix.stage }}
 
   # The `wine` stage runs the same tests on Linux.

@@ -44,17 +44,7 @@ fn install_gh(prefix: &Path) -> Result<()> {
         return setup::install("gh", |_| &["gh"]);
     }
 
-    let mut create = Command::new("micromamba");
-    create.args([
-        "create",
-        "--yes",
-        "--quiet",
-        "--override-channels",
-        "-c",
-        "conda-forge",
-        "--prefix",
-    ]);
-    command::run(create.arg(prefix).arg("gh"))
+    setup::install_with_micromamba(prefix, "gh")
 }
 
 /// Returns the directory that micromamba installs into.

@@ -1,15 +1,20 @@
 //! `python`: lints, type-checks and tests the Python package in a new virtual environment.
 
 pub(crate) mod blocking;
+pub(crate) mod versions;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
 use crate::{command, report, setup};
 
-const TOOLS: [&str; 6] = ["maturin", "mcp", "mypy", "pyright", "pytest", "ruff"];
+/// The packages that the tests themselves use.
+const TEST_TOOLS: [&str; 4] = ["gevent", "mcp", "pytest", "ruff"];
+
+/// The packages that build the wheel and check types.
+const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
 
 /// A test suite.
 pub(crate) struct Suite {
@@ -68,7 +73,7 @@ impl Suite {
         setup::for_tests()?;
         // Large packages are added to the existing environment.
         let is_new = self.packages.is_empty();
-        environment().install(is_new, &[&TOOLS, self.packages].concat())
+        environment().install(is_new, &[&TEST_TOOLS[..], &BUILD_TOOLS, self.packages].concat())
     }
 
     /// Lints the Python files, installs the package, checks its types and runs its tests.
@@ -81,7 +86,7 @@ impl Suite {
         report::stage("install");
         match install {
             // On other systems, the native module needs linker flags that only maturin passes.
-            Install::Workspace if cfg!(target_os = "linux") => install_from_workspace()?,
+            Install::Workspace if cfg!(target_os = "linux") => install_from_workspace(&environment)?,
             Install::Workspace | Install::Wheel => install_wheel()?,
         }
 
@@ -139,7 +144,7 @@ fn install_wheel() -> Result<()> {
     )
 }
 
-fn install_from_workspace() -> Result<()> {
+fn install_from_workspace(environment: &Environment) -> Result<()> {
     // The examples bring in the dev-dependencies, so that everything has the same features as in the tests.
     command::run(&mut command::cargo(&[
         "build",
@@ -152,7 +157,6 @@ fn install_from_workspace() -> Result<()> {
     ]))?;
     let built = command::target_dir()?.join("debug");
 
-    let environment = environment();
     let find_packages = ["-c", "import sysconfig; print(sysconfig.get_path('platlib'))"];
     let packages = PathBuf::from(command::output(environment.program("python").args(find_packages))?.trim());
 
@@ -175,8 +179,12 @@ impl Environment {
         if !supported() {
             bail!("Python 3.10 or newer is required, with the venv module");
         }
+        self.create(Path::new("python3"), is_new, packages)
+    }
+
+    fn create(&self, interpreter: &Path, is_new: bool, packages: &[&str]) -> Result<()> {
         let clear = is_new.then_some("--clear");
-        command::run(Command::new("python3").args(["-m", "venv"]).args(clear).arg(&self.0))?;
+        command::run(Command::new(interpreter).args(["-m", "venv"]).args(clear).arg(&self.0))?;
         let install = ["install", "--quiet", "--disable-pip-version-check"];
         command::run(self.program("pip").args(install).args(packages))
             .with_context(|| format!("could not install these Python packages: {}", packages.join(", ")))

@@ -1,5 +1,6 @@
 //! Installs the system packages and rustup components that a stage needs, if they're missing.
 
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -185,6 +186,13 @@ pub(crate) fn install(name: &str, packages: Packages) -> Result<()> {
 /// Returns the major version from `Redis server v=7.0.15 sha=...`. Valkey uses the same format.
 fn major(version: &str) -> Option<u32> {
     version.split_once("v=")?.1.split('.').next()?.parse().ok()
+}
+
+/// Installs a conda-forge package into its own directory, which needs no root.
+pub(crate) fn install_with_micromamba(prefix: &Path, package: &str) -> Result<()> {
+    let mut create = Command::new("micromamba");
+    create.args(["create", "--yes", "--quiet", "--override-channels", "-c", "conda-forge"]);
+    command::run(create.arg("--prefix").arg(prefix).arg(package))
 }
 
 #[cfg(test)]
