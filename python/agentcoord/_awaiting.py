@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import inspect
+import itertools
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from weakref import WeakKeyDictionary
 
+from ._calls import log_warnings, start
 from ._native import Call
+from ._tools import lock_around_async
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -20,61 +23,50 @@ P = ParamSpec("P")
 T = TypeVar("T")
 M = TypeVar("M", bound="AbstractAsyncContextManager[Any, Any]")
 
-Tool = Callable[P, Coroutine[Any, Any, T]]
+lock_around = lock_around_async
+
+_lanes = itertools.count(1)
+_tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 
 
 async def run(call: Call[T]) -> T:
     """Awaits a call, in any event loop. When the task is cancelled, the call ends."""
-    loop = asyncio.get_running_loop()
-    settled: asyncio.Future[None] = loop.create_future()
-    # A lock or claim that nobody receives is released when it's dropped. The future can't carry it, because the
-    # traceback of a cancellation keeps the future alive.
-    results: list[Any] = []
-
-    def settle(result: T | None, error: BaseException | None) -> None:
-        if settled.cancelled():
-            return
-        if error is None:
-            results.append(result)
-            settled.set_result(None)
-        else:
-            settled.set_exception(error)
-
-    def done(result: T | None, error: BaseException | None) -> None:
-        if not loop.is_closed():
-            loop.call_soon_threadsafe(settle, result, error)
-
-    call.start(done)
     try:
-        await settled
-    except asyncio.CancelledError:
+        loop = asyncio.get_running_loop()
+        finished = asyncio.Event()
+        start(call, functools.partial(loop.call_soon_threadsafe, finished.set))
+        await finished.wait()
+        log_warnings()
+    except BaseException:
         call.cancel()
-        results.clear()
         raise
-
-    value: T = results.pop()
-    return value
+    return call.take()
 
 
 def lane() -> str:
     """Names the task that asks for a lock: a deadlock is a circle of tasks, not of whole sessions."""
-    return f"task-{id(asyncio.current_task())}"
+    # A task's `id` won't do, because a lock can outlive its task, whose `id` is then reused.
+    task, number = asyncio.current_task(), next(_lanes)
+    return f"task-{number if task is None else _tasks.setdefault(task, number)}"
 
 
-def check(tool: Callable[P, object]) -> None:
-    """Refuses a function that is no coroutine function, because it cannot wait for a lock."""
-    if not inspect.iscoroutinefunction(tool):
-        raise TypeError(f"{tool.__name__} isn't an `async def` function; use agentcoord.CoordinationClient for it")
-
-
-class Pending(Generic[M]):
-    """An operation that begins when it is awaited, or entered with `async with`."""
+class Pending(Coroutine[Any, Any, M]):
+    """A coroutine that can also be entered with `async with`."""
 
     def __init__(self, work: Coroutine[Any, Any, M]) -> None:
         self._work = work
 
     def __await__(self) -> Generator[Any, Any, M]:
         return self._work.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._work.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._work.throw(*error)
+
+    def close(self) -> None:
+        self._work.close()
 
     async def __aenter__(self) -> M:
         self._result = await self._work

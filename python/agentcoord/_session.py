@@ -1,19 +1,14 @@
-"""What both clients share: settings of a session, its end with the process, and forms of arguments."""
+"""What both clients share: settings of a session, and its end with the process."""
 
 from __future__ import annotations
 
 import atexit
-import json
 import os
-from collections.abc import Callable, Iterable
-from inspect import signature
-from weakref import WeakSet
+import threading
 
 from . import _native
-
-Path = str | os.PathLike[str]
-
-_sessions: WeakSet[_native.Session] = WeakSet()
+from ._calls import logger, run
+from .errors import AgentCoordError
 
 
 def variable(*names: str) -> str | None:
@@ -33,46 +28,21 @@ def state_home() -> str | None:
     return next((place for place in places if os.path.isabs(place)), None)
 
 
-def keep(session: _native.Session) -> _native.Session:
-    """Remembers a session, to end it with the process."""
-    _sessions.add(session)
-    return session
-
-
 @atexit.register
 def _end() -> None:
-    for session in list(_sessions):
-        try:
-            call = session.close()
-            if call:
-                call.wait()
-        except Exception:  # The store is away; the session ends by its time to live.
-            pass
-    _native.end()
+    call = _native.close_sessions()
+    if call is None:
+        return
+
+    # Daemon threads are about to get errors from their closed sessions. They mustn't report them, because Python aborts
+    # if it has stopped a thread that was writing to stderr.
+    exiting, report = threading.get_ident(), threading.excepthook
+    logger.addFilter(lambda _: threading.get_ident() == exiting)
+    threading.excepthook = lambda error: None if issubclass(error.exc_type, AgentCoordError) else report(error)
+
+    run(call)
 
 
-def words(given: str | Iterable[str]) -> list[str]:
-    """Returns one word or several as a list."""
-    return [given] if isinstance(given, str) else list(given)
-
-
-def absolute(path: Path | None) -> str | None:
+def absolute(path: str | None) -> str | None:
     """Returns a path that stays valid if the program changes its directory."""
     return None if path is None else os.path.abspath(path)
-
-
-def as_json(value: object) -> str | None:
-    """Returns a value as JSON text; none stays none."""
-    return None if value is None else json.dumps(value)
-
-
-def named(paths: Iterable[str], tool: Callable[..., object]) -> Callable[..., list[str]]:
-    """Returns a function that fills the arguments of a call into paths such as `{path}`."""
-    parameters = signature(tool)
-
-    def fill(*args: object, **kwargs: object) -> list[str]:
-        call = parameters.bind(*args, **kwargs)
-        call.apply_defaults()
-        return [path.format_map(call.arguments) for path in paths]
-
-    return fill

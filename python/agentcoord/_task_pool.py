@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
+import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Generic, TypeVar
 
 from . import _native
 from ._awaiting import run
-from ._endings import after_raise, after_return
+from ._calls import log_warnings
+from ._endings import after_raise, after_return, is_interruption
 from .errors import AgentCoordError
 from .records import Worked
 
@@ -19,6 +21,9 @@ T = TypeVar("T")
 
 Handler = Callable[[T], Awaitable[object]]
 StopEvent = asyncio.Event
+
+# How long the warnings of an idle worker can go unlogged.
+_LOG_INTERVAL = 0.25
 
 
 def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
@@ -31,6 +36,12 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
         )
     if until is not None and not inspect.iscoroutinefunction(getattr(until, "wait", None)):
         raise TypeError(f"until must be an asyncio.Event, not {until!r}")
+
+
+async def _keep_logging() -> None:
+    while True:
+        await asyncio.sleep(_LOG_INTERVAL)
+        log_warnings()
 
 
 class Pool(Generic[T]):
@@ -47,12 +58,15 @@ class Pool(Generic[T]):
         self._handler = handler
         self._wrap = wrap
         self._until = until
-        self._running: dict[int, asyncio.Task[object]] = {}
+        self._process = os.getpid()
+        self._running: dict[int, asyncio.Task[_native.Ending]] = {}
+        self._jobs: dict[int, _native.Job] = {}
         self._cancelled: set[int] = set()
 
     async def run(self) -> Worked:
-        """Returns once the worker has finished and every handler has returned."""
+        """Returns once the worker has finished and every handler that it hasn't abandoned has returned."""
         stopper = asyncio.create_task(self._stop_when_asked())
+        logger = asyncio.create_task(_keep_logging())
         try:
             while orders := await run(self._worker.next_orders()):
                 for order in orders:
@@ -63,6 +77,7 @@ class Pool(Generic[T]):
             return await run(self._worker.join())
         finally:
             stopper.cancel()
+            logger.cancel()
             await self._shut_down()
 
     async def _stop_when_asked(self) -> None:
@@ -80,11 +95,18 @@ class Pool(Generic[T]):
         task = job.task()
         running = asyncio.create_task(self._handle(task))
         self._running[task.token] = running
+        self._jobs[task.token] = job
         # A callback runs even if the task is cancelled before it starts.
         running.add_done_callback(functools.partial(self._finish, job, task))
 
-    async def _handle(self, task: _native.Task) -> object:
-        return await self._handler(self._wrap(task))
+    async def _handle(self, task: _native.Task) -> _native.Ending:
+        try:
+            return after_return(task.id, await self._handler(self._wrap(task)))
+        except SystemExit as error:
+            # Letting this out stops the event loop, which is also right in a child that the handler has forked.
+            if is_interruption(error) or os.getpid() != self._process:
+                raise
+            return after_raise(task.id, error)
 
     def _cancel(self, token: int) -> None:
         # A second cancellation would interrupt the handler's cleanup.
@@ -92,13 +114,13 @@ class Pool(Generic[T]):
             self._cancelled.add(token)
             self._running[token].cancel()
 
-    def _finish(self, job: _native.Job, task: _native.Task, running: asyncio.Task[object]) -> None:
+    def _finish(self, job: _native.Job, task: _native.Task, running: asyncio.Task[_native.Ending]) -> None:
         was_cancelled = task.token in self._cancelled
         self._cancelled.discard(task.token)
-        del self._running[task.token]
+        del self._running[task.token], self._jobs[task.token]
 
         try:
-            ending = after_return(task.id, running.result())
+            ending = running.result()
         except (KeyboardInterrupt, SystemExit):
             # The event loop has already raised it.
             self._worker.release()
@@ -116,8 +138,8 @@ class Pool(Generic[T]):
         for token in self._running:
             self._cancel(token)
 
-        if self._running:
-            await asyncio.wait(self._running.values())
+        if stopping := [self._running[token] for token, job in self._jobs.items() if not job.is_abandoned]:
+            await asyncio.wait(stopping)
         # Either the worker has been joined already, or another exception is on its way out.
         with suppress(AgentCoordError):
             await run(self._worker.join())

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import contextvars
 import functools
 import inspect
+import queue
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from queue import Empty, SimpleQueue
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
-from ._endings import after_raise, after_return
+from ._calls import CHECK_INTERVAL, log_warnings, run, start
+from ._endings import after_raise, after_return, is_interruption
 from .errors import AgentCoordError
 from .records import Worked
 
@@ -22,9 +24,6 @@ Handler = Callable[[T], object]
 # Waiting on the event itself isn't safe: if a process exits while it waits on a `multiprocessing.Event`, setting that
 # event blocks forever.
 _STOP_CHECK_INTERVAL = 0.05
-
-# A signal doesn't interrupt a wait on Windows, or if it's delivered to another thread.
-_SIGNAL_CHECK_INTERVAL = 0.05
 
 
 class StopEvent(Protocol):
@@ -61,17 +60,15 @@ class Pool(Generic[T]):
         self._handler = handler
         self._wrap = wrap
         self._until = until
+        self._context = contextvars.copy_context()
+        self._started_threads = 0
         self._finished = threading.Event()
         self._aborted_by: BaseException | None = None
-        self._worked: Worked | None = None
-        self._inbox: SimpleQueue[Callable[[], None]] = SimpleQueue()
+        self._inbox: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
 
     def run(self) -> Worked:
         """Returns once the worker has finished. A handler that outlives its task is left running."""
         try:
-            # These are daemon threads, or such a handler would keep the program alive after Ctrl-C.
-            for slot in range(self._worker.concurrency):
-                threading.Thread(target=self._serve, name=f"agentcoord-worker-{slot}", daemon=True).start()
             if self._until is not None:
                 threading.Thread(target=self._stop_when_asked, daemon=True).start()
 
@@ -81,11 +78,18 @@ class Pool(Generic[T]):
             self._worker.release()
             # Either the worker has been joined already, or another exception is on its way out.
             with suppress(AgentCoordError):
-                self._worker.join().wait()
+                run(self._worker.join())
 
         if self._aborted_by is not None:
             raise self._aborted_by
         return worked
+
+    def _start_threads(self) -> None:
+        """Starts a thread for each slot, and another for each one that's stuck in an abandoned handler."""
+        while self._started_threads < self._worker.concurrency + self._worker.abandoned:
+            # These are daemon threads, or such a handler would keep the program alive after Ctrl-C.
+            threading.Thread(target=self._serve, name=f"agentcoord-worker-{self._started_threads}", daemon=True).start()
+            self._started_threads += 1
 
     def _record_endings(self) -> Worked:
         """Passes the handlers' endings on to the worker until it has finished.
@@ -93,17 +97,21 @@ class Pool(Generic[T]):
         Ctrl-C also kills a handler's subprocesses, which makes the handler return or raise early. Only this thread
         sees the `KeyboardInterrupt`, so going through it keeps such an ending from being recorded.
         """
-        self._worker.join().start(lambda worked, error: self._inbox.put(functools.partial(self._end, worked, error)))
+        join = self._worker.join()
+        start(join, lambda: self._inbox.put(None))
 
-        while self._worked is None:
-            with suppress(Empty):
-                self._inbox.get(timeout=_SIGNAL_CHECK_INTERVAL)()
-        return self._worked
+        while True:
+            self._start_threads()
+            try:
+                # A signal doesn't interrupt a wait on Windows, or if it's delivered to another thread.
+                finish = self._inbox.get(timeout=CHECK_INTERVAL)
+            except queue.Empty:
+                log_warnings()
+                continue
 
-    def _end(self, worked: Worked | None, error: BaseException | None) -> None:
-        if error is not None:
-            raise error
-        self._worked = worked
+            if finish is None:
+                return run(join)
+            finish()
 
     def _stop_if_asked(self) -> bool:
         """Passes a request to stop on to the worker, and returns whether there is one."""
@@ -118,8 +126,10 @@ class Pool(Generic[T]):
                 return
 
     def _serve(self) -> None:
-        while job := self._worker.next_job():
+        while job := run(self._worker.next_job()):
             self._inbox.put(functools.partial(job.finish, self._handle(job.task())))
+            if job.is_abandoned:
+                return
 
     def _handle(self, task: _native.Task) -> _native.Ending:
         # The worker can claim another task before it hears that it should stop.
@@ -127,11 +137,9 @@ class Pool(Generic[T]):
             return _native.Ending.release()
 
         try:
-            result = self._handler(self._wrap(task))
-        except (KeyboardInterrupt, SystemExit) as error:
-            return self._abort(error)
+            result = self._context.copy().run(self._handler, self._wrap(task))
         except BaseException as error:
-            return after_raise(task.id, error)
+            return self._abort(error) if is_interruption(error) else after_raise(task.id, error)
 
         # A lambda or a decorator can hide an asynchronous handler until it's called.
         if inspect.iscoroutine(result):

@@ -2,30 +2,18 @@
 
 from __future__ import annotations
 
-import inspect
+import itertools
 import threading
-from collections.abc import Callable
-from typing import ParamSpec, TypeVar
+from weakref import WeakKeyDictionary
 
-from ._native import Call
+from ._calls import run as run
+from ._tools import lock_around as lock_around
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
-Tool = Callable[P, T]
-
-
-def run(call: Call[T]) -> T:
-    """Waits for a call. Other threads run meanwhile, and Ctrl-C ends it."""
-    return call.wait()
+_lanes = itertools.count(1)
+_threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()
 
 
 def lane() -> str:
     """Names the thread that asks for a lock: a deadlock is a circle of threads, not of whole sessions."""
-    return f"thread-{threading.get_ident()}"
-
-
-def check(tool: Callable[P, T]) -> None:
-    """Refuses a coroutine function, which would run after the lock was released."""
-    if inspect.iscoroutinefunction(tool):
-        raise TypeError(f"{tool.__name__} is asynchronous; use agentcoord.aio.CoordinationClient for it")
+    # A thread's ID won't do, because a lock can outlive its thread, whose ID is then reused.
+    return f"thread-{_threads.setdefault(threading.current_thread(), next(_lanes))}"

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import functools
-import json
 import math
-import os
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
 from typing import Any, Literal, ParamSpec, TypeVar
 
-from . import _native
+from . import _json, _native
+from . import _parse as parse
 from ._async.events import EventStream
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
-from ._awaiting import Tool, check, lane, pending, run
-from ._endings import from_exception
+from ._awaiting import lane, lock_around, pending, run
+from ._endings import after_block
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
-from ._session import Path, absolute, as_json, keep, named, no_variable, state_home, variable, words
+from ._parse import Duration, Path, Paths, Priority, Timeout, Words
+from ._session import absolute, no_variable, state_home, variable
 from ._task_pool import Handler, Pool, StopEvent, check_arguments
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
@@ -81,9 +81,9 @@ class CoordinationClient:
         redis_url: str | None = None,
         backend: Literal["auto", "sqlite", "redis", "fallback", "files"] | None = None,
         namespace: str | None = None,
-        directory: Path = ".",
+        directory: Path | None = None,
         state_dir: Path | None = None,
-        capabilities: Iterable[str] = (),
+        capabilities: Words = (),
         use_settings: bool | None = None,
         approvers: Path | None = None,
         revoked_approvers: Path | None = None,
@@ -94,6 +94,9 @@ class CoordinationClient:
         `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
         `AGENTCOORD_REDIS_URL`. The `agentcoord` command uses the same variables.
 
+        `directory` selects the workspace, and relative paths start from it. If you omit it, the current directory
+        selects the workspace, and relative paths follow the current directory for as long as it's in the same worktree.
+
         With `use_settings=True`, the session uses the same settings as the CLI and hooks. These settings come from your
         user config file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
         arguments take precedence.
@@ -102,27 +105,27 @@ class CoordinationClient:
         are signed with a key in that file. It ignores votes signed with a key in the `revoked_approvers` file.
         """
         # The settings include these variables, so they're only read here for a session that doesn't use them.
+        use_settings = parse.optional(parse.flag, "use_settings", use_settings)
         default = no_variable if use_settings else variable
-        state = state_dir or default("AGENTCOORD_STATE_DIR")
         call = _native.open(
-            name=name,
-            role=role,
-            working_on=working_on,
-            capabilities=words(capabilities),
-            redis_url=redis_url or default("AGENTCOORD_REDIS_URL"),
-            backend=backend or default("AGENTCOORD_BACKEND"),
-            namespace=namespace or default("AGENTCOORD_NAMESPACE"),
-            directory=os.fspath(directory),
-            state_dir=None if state is None else os.fspath(state),
+            name=parse.text("name", name),
+            role=parse.text("role", role),
+            working_on=parse.optional(parse.text, "working_on", working_on),
+            capabilities=parse.words("capabilities", capabilities),
+            redis_url=parse.optional(parse.text, "redis_url", redis_url) or default("AGENTCOORD_REDIS_URL"),
+            backend=parse.optional(parse.text, "backend", backend) or default("AGENTCOORD_BACKEND"),
+            namespace=parse.optional(parse.text, "namespace", namespace) or default("AGENTCOORD_NAMESPACE"),
+            directory=parse.optional(parse.local_path, "directory", directory),
+            state_dir=parse.optional(parse.local_path, "state_dir", state_dir) or default("AGENTCOORD_STATE_DIR"),
             state_home=state_home(),
             use_settings=use_settings,
-            approvers=absolute(approvers),
-            revoked_approvers=absolute(revoked_approvers),
+            approvers=absolute(parse.optional(parse.local_path, "approvers", approvers)),
+            revoked_approvers=absolute(parse.optional(parse.local_path, "revoked_approvers", revoked_approvers)),
         )
-        return cls(keep(await run(call)))
+        return cls(await run(call))
 
     async def close(self) -> None:
-        """Closes the session, and returns once it has closed. Does nothing in a forked process."""
+        """Closes the session, and returns once it has closed. Does nothing in a process that inherited it."""
         call = self._session.close()
         if call:
             await run(call)
@@ -137,21 +140,26 @@ class CoordinationClient:
 
     async def working_on(self, what: str) -> None:
         """Tells other agents what this one is working on."""
-        await run(self._session.working_on(what))
+        await run(self._session.working_on(parse.text("what", what)))
 
-    async def busy_for(self, seconds: float) -> None:
-        """Announces a job that will take this many seconds. The agent won't be reported as stuck during that time."""
-        await run(self._session.busy_for(seconds))
+    async def busy_for(self, seconds: Duration) -> None:
+        """Announces a job that will take this long. The agent won't be reported as stuck during that time."""
+        await run(self._session.busy_for(parse.seconds("seconds", seconds)))
 
     @pending
     async def lock_file(
-        self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
+        self,
+        *paths: Paths,
+        intent: str | None = None,
+        wait: Timeout = 0,
+        ttl: Duration | None = None,
+        shared: bool = False,
     ) -> Lock:
         """Locks one or more files. Either all of them are locked, or none are.
 
         A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
-        `wait` is how many seconds to wait for other agents (`math.inf` for no limit), and `ttl` is the number of
-        seconds until the lock expires. Pass `shared=True` for a read lock, which several agents can hold at once.
+        `wait` is how long to wait for other agents (`None` for no limit), and `ttl` is how long the lock lasts before
+        it expires. Pass `shared=True` for a read lock, which several agents can hold at once.
 
         Raises `LockHeld` if there's a conflicting lock, even one that this session holds. Raises `Deadlock` if waiting
         would block forever.
@@ -159,26 +167,21 @@ class CoordinationClient:
         return await _lock(self._session, None, paths, intent, wait, ttl, shared)
 
     def locks(
-        self, *paths: str, intent: str | None = None, wait: float = 0
-    ) -> Callable[[Tool[P, T]], Tool[P, T]]:
+        self, *paths: Paths, intent: str | None = None, wait: Timeout = 0
+    ) -> Callable[[Callable[P, T]], Callable[P, T]]:
         """Returns a decorator that keeps the files locked while a function runs.
 
         Use it on functions that you expose to an LLM as tools. A path can contain placeholders for the function's
         arguments. For example, `{name}` is replaced with the argument called `name`.
+
+        A generator holds the lock from its first item until it's exhausted or closed. A `contextmanager` function holds
+        it for the whole block.
         """
-
-        def decorate(tool: Tool[P, T]) -> Tool[P, T]:
-            check(tool)
-            fill = named(paths, tool)
-
-            @functools.wraps(tool)
-            async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
-                async with self.lock_file(*fill(*args, **kwargs), intent=intent, wait=wait):
-                    return await tool(*args, **kwargs)
-
-            return locked
-
-        return decorate
+        templates = [path for given in paths for path in parse.paths("paths", given)]
+        lock = functools.partial(
+            self.lock_file, intent=parse.optional(parse.text, "intent", intent), wait=parse.timeout("wait", wait)
+        )
+        return lambda tool: lock_around(tool, templates, lock)
 
     async def list_locks(self) -> list[LockInfo]:
         """Lists the locks that are held in the workspace, sorted by path."""
@@ -197,17 +200,17 @@ class CoordinationClient:
         title: str,
         *,
         description: str | None = None,
-        tags: str | Iterable[str] = (),
-        priority: int = 3,
+        tags: Words = (),
+        priority: Priority = 3,
         payload: object = None,
-        depends_on: str | Iterable[str] = (),
+        depends_on: Words = (),
         key: str | None = None,
-        touches: str | Iterable[str] = (),
-        requires: str | Iterable[str] = (),
+        touches: Paths = (),
+        requires: Words = (),
         max_attempts: int = 3,
-        backoff: float | None = None,
-        lease: float | None = None,
-        delay: float | None = None,
+        backoff: Duration | None = None,
+        lease: Duration | None = None,
+        delay: Duration | None = None,
         not_before: datetime | None = None,
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
@@ -242,8 +245,7 @@ class CoordinationClient:
         Large batches are written in chunks of up to 100 tasks, so a call can fail partway through. If you give each
         task a `key`, you can repeat the call without creating duplicates.
         """
-        batch = [tasks] if isinstance(tasks, str) else tasks
-        return await run(self._session.create_tasks([encode(task) for task in batch]))
+        return await run(self._session.create_tasks([encode(task) for task in parse.several(tasks)]))
 
     async def edit_task(
         self,
@@ -251,86 +253,103 @@ class CoordinationClient:
         *,
         title: str | None = None,
         description: str | None = None,
-        tags: str | Iterable[str] | None = None,
-        priority: int | None = None,
+        tags: Words = None,
+        priority: Priority | None = None,
     ) -> None:
         """Changes the given fields of a task in one atomic step, and leaves the others as they are.
 
         `tags` replaces all the tags, and an empty `description` removes the description.
         """
-        new_tags = None if tags is None else words(tags)
-        call = self._session.edit_task(task_id, title=title, description=description, tags=new_tags, priority=priority)
+        call = self._session.edit_task(
+            parse.text("task_id", task_id),
+            title=parse.optional(parse.text, "title", title),
+            description=parse.optional(parse.text, "description", description),
+            tags=parse.optional(parse.words, "tags", tags),
+            priority=parse.optional(parse.priority, "priority", priority),
+        )
         await run(call)
 
     async def cancel_task(self, task_id: str, reason: str | None = None) -> None:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
-        await run(self._session.cancel_task(task_id, reason))
+        await run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
 
     async def redrive_task(self, task_id: str) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset."""
-        await run(self._session.redrive_task(task_id))
+        await run(self._session.redrive_task(parse.text("task_id", task_id)))
 
-    async def wait_task(self, task_id: str, *, timeout: float = math.inf) -> TaskOutcome:
-        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait, in seconds."""
-        [outcome] = await self.wait_tasks([task_id], timeout=timeout)
+    async def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
+        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait."""
+        [outcome] = await self.wait_tasks([parse.text("task_id", task_id)], timeout=timeout)
         return outcome
 
     async def wait_tasks(
-        self, task_ids: str | Iterable[str], *, timeout: float = math.inf, any: bool = False
+        self, task_ids: Words, *, timeout: Timeout = math.inf, any: bool = False
     ) -> list[TaskOutcome]:
         """Waits for all the tasks to finish, and returns their outcomes in the same order as `task_ids`.
 
         With `any=True`, it returns as soon as one task finishes. A timeout doesn't raise an exception. Instead, tasks
         that haven't finished have the status `unfinished`. If the wait is interrupted, the tasks keep running.
         """
-        return await run(self._session.wait_tasks(words(task_ids), timeout=timeout, any=any))
+        call = self._session.wait_tasks(
+            parse.words("task_ids", task_ids), timeout=parse.timeout("timeout", timeout), any=parse.flag("any", any)
+        )
+        return await run(call)
 
     async def work(
         self,
         handler: Handler[Task],
-        tags: str | Iterable[str] = (),
+        tags: Words = (),
         *,
         concurrency: int = 1,
         until: StopEvent | None = None,
         until_empty: bool = False,
+        until_done: bool = False,
         limit: int | None = None,
-        grace: float = math.inf,
-        lease: float | None = None,
+        grace: Timeout = math.inf,
+        lease: Duration | None = None,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
 
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
-        postponed. Any other exception counts as a failed attempt.
+        postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
 
-        `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when there's nothing
-        left to claim or retry. To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in
-        `agentcoord.aio`). When you set the event, the worker stops claiming tasks. Running handlers then get `grace`
-        seconds to finish before their tasks are released. If this call is interrupted, the tasks are released
-        immediately.
+        `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
+        tasks is running, and there's nothing left to claim or retry. `until_done=True` also waits for the tasks that
+        other workers are running, and for delayed tasks.
+
+        To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
+        you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
+        their tasks are released. If this call is interrupted, the tasks are released immediately.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
         options = {
-            "tags": words(tags),
-            "concurrency": concurrency,
-            "until_empty": until_empty,
-            "limit": 0 if is_stopped else limit,
-            "grace": grace,
-            "lease": lease,
+            "tags": parse.words("tags", tags),
+            "concurrency": parse.integer("concurrency", concurrency),
+            "until_empty": parse.flag("until_empty", until_empty),
+            "until_done": parse.flag("until_done", until_done),
+            "limit": 0 if is_stopped else parse.optional(parse.integer, "limit", limit),
+            "grace": parse.timeout("grace", grace),
+            "lease": parse.optional(parse.seconds, "lease", lease),
         }
         worker = _native.Worker(self._session, options)
         return await Pool(worker, handler, functools.partial(Task, self._session), until).run()
 
     async def claim_task(
-        self, tags: str | Iterable[str] = (), *, wait: float = 0, lease: float | None = None
+        self, tags: Words = (), *, wait: Timeout = 0, lease: Duration | None = None
     ) -> Task | None:
         """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
-        `wait` is how many seconds to wait for a task. Returns `None` if no task becomes available in that time. `lease`
-        is how many seconds the claim lasts. By default, it lasts as long as the session.
+        `wait` is how long to wait for a task. Returns `None` if no task becomes available in that time. `lease` is how
+        long the claim lasts. By default, it lasts as long as the session.
         """
-        task = await run(self._session.claim_task(words(tags), wait=wait, lease=lease))
+        call = self._session.claim_task(
+            parse.words("tags", tags),
+            wait=parse.timeout("wait", wait),
+            lease=parse.optional(parse.seconds, "lease", lease),
+        )
+        task = await run(call)
         return None if task is None else Task(self._session, task)
 
     async def claim_task_by_id(self, task_id: str) -> Task:
@@ -338,7 +357,7 @@ class CoordinationClient:
 
         Raises `Refused` if the task isn't pending, or if it requires a capability that this session doesn't have.
         """
-        return Task(self._session, await run(self._session.claim_task_by_id(task_id)))
+        return Task(self._session, await run(self._session.claim_task_by_id(parse.text("task_id", task_id))))
 
     async def post_thread(
         self,
@@ -346,27 +365,36 @@ class CoordinationClient:
         message: str,
         priority: Literal["high", "normal", "low"] = "normal",
         *,
-        tags: str | Iterable[str] = (),
-        to: str | Iterable[str] = (),
+        tags: Words = (),
+        to: Words = (),
     ) -> str:
         """Posts a thread on the board, and returns its ID.
 
         `to` lists the recipients, such as `agent:ada`, `role:reviewer` or `human:eve`. A plain name, such as `ada` or
         `@ada`, means the agent with that name. If there's no such agent, it means the role with that name.
+        `@human` reaches any person.
         """
-        return await run(self._session.post_thread(title, message, priority=priority, tags=words(tags), to=words(to)))
+        call = self._session.post_thread(
+            parse.text("title", title),
+            parse.text("message", message),
+            priority=parse.text("priority", priority),
+            tags=parse.words("tags", tags),
+            to=parse.words("to", to),
+        )
+        return await run(call)
 
-    async def reply(self, thread: str, message: str, *, to: str | Iterable[str] = ()) -> None:
+    async def reply(self, thread: str, message: str, *, to: Words = ()) -> None:
         """Posts a message to a thread. The thread's other participants all receive the message."""
-        await run(self._session.reply(thread, message, to=words(to)))
+        call = self._session.reply(parse.text("thread", thread), parse.text("message", message), to=parse.words("to", to))
+        await run(call)
 
     async def inbox(self, limit: int = 32) -> list[Message]:
         """Returns the oldest unread messages for this agent. They stay unread until you call `mark_read`."""
-        return await run(self._session.inbox(limit))
+        return await run(self._session.inbox(parse.integer("limit", limit)))
 
     async def mark_read(self, message: Message) -> None:
         """Marks a message and all earlier ones as read."""
-        await run(self._session.mark_read(message.number))
+        await run(self._session.mark_read(parse.instance(Message, "message", message).number))
 
     async def request_approval(
         self,
@@ -376,34 +404,38 @@ class CoordinationClient:
         payload: object = None,
         diff: str | None = None,
         quorum: int = 1,
-        expires_in: float | None = None,
+        expires_in: Duration | None = None,
         key: str | None = None,
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
         Approvers are shown `payload` and `diff`, and a vote is only valid for that exact payload and diff. `quorum` is
-        the number of people who must approve. `expires_in` is how many seconds they have to decide (an hour by
+        the number of people who must approve. `expires_in` is how long they have to decide (an hour by
         default). If you repeat a request with the same `key`, even after a restart, you get the existing approval.
         """
         call = self._session.request_approval(
-            action_type,
-            description,
-            payload=as_json(payload),
-            diff=diff,
-            quorum=quorum,
-            expires_in=expires_in,
-            key=key,
+            parse.text("action_type", action_type),
+            parse.text("description", description),
+            payload=_json.encode("payload", payload),
+            diff=parse.optional(parse.text, "diff", diff),
+            quorum=parse.integer("quorum", quorum),
+            expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
+            key=parse.optional(parse.text, "key", key),
         )
         return Approval(await run(call))
 
     async def log_decision(self, decision_type: str, context: str, reason: str) -> int:
         """Appends a decision to the audit log, and returns the entry's number."""
-        return await run(self._session.log_decision(decision_type, context, reason))
+        call = self._session.log_decision(
+            parse.text("decision_type", decision_type), parse.text("context", context), parse.text("reason", reason)
+        )
+        return await run(call)
 
     @pending
     async def events(self, since: int | None = None) -> EventStream:
         """Returns a stream of the workspace's new events. To resume after an event, set `since` to its number."""
-        return EventStream(await run(_native.follow_events(self._session, since)))
+        call = _native.follow_events(self._session, parse.optional(parse.integer, "since", since))
+        return EventStream(await run(call))
 
 
 class Lock(WarnsIfUnused):
@@ -426,10 +458,10 @@ class Lock(WarnsIfUnused):
         self._mark_used()
         await run(self._lock.release())
 
-    async def renew(self, ttl: float) -> None:
-        """Renews the lock. `ttl` is the number of seconds from now until it expires."""
+    async def renew(self, ttl: Duration) -> None:
+        """Renews the lock. `ttl` is the time from now until it expires."""
         self._mark_used()
-        await run(self._lock.renew(ttl))
+        await run(self._lock.renew(parse.seconds("ttl", ttl)))
 
     async def is_held(self) -> bool:
         """Returns whether the lock still protects all its files."""
@@ -438,7 +470,12 @@ class Lock(WarnsIfUnused):
 
     @pending
     async def lock_file(
-        self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
+        self,
+        *paths: Paths,
+        intent: str | None = None,
+        wait: Timeout = 0,
+        ttl: Duration | None = None,
+        shared: bool = False,
     ) -> Lock:
         """Acquires a nested lock, which doesn't conflict with this lock even if they cover the same files."""
         self._mark_used()
@@ -469,19 +506,19 @@ class Task:
     """
 
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
-        task.accept()
         self._session = session
         self._task = task
         self.id = task.id
         self.title = task.title
         self.description = task.description
-        self.payload: Any = None if task.payload is None else json.loads(task.payload)
+        self.payload: Any = _json.decode(task.payload)
         self.tags = task.tags
         self.priority = task.priority
         self.attempt = task.attempt
         """The number of this attempt, starting at 1."""
         self.token = task.token
         """The claim's fencing token. Any later claim on the same task has a higher token."""
+        task.accept()
 
     @property
     def is_lost(self) -> bool:
@@ -494,31 +531,36 @@ class Task:
 
     async def complete(self, result: object = None) -> None:
         """Completes the task with a JSON-serializable result. Raises `LeaseLost` if you no longer hold the claim."""
-        await run(self._task.end(Ending.complete(as_json(result))))
+        await run(self._task.end(Ending.complete(_json.encode("result", result))))
 
-    async def fail(self, reason: str, *, retry: bool = True) -> None:
+    async def fail(self, reason: str | BaseException, *, retry: bool = True) -> None:
         """Marks this attempt as failed. The task is retried if it has attempts left, unless you pass `retry=False`."""
-        await run(self._task.end(Ending.fail(reason, retry)))
+        await run(self._task.end(Ending.fail(parse.reason(reason), parse.flag("retry", retry))))
 
-    async def snooze(self, delay: float, reason: str = "snoozed") -> None:
-        """Postpones the task without using up an attempt. `delay` is how many seconds to postpone it for."""
-        await run(self._task.end(Ending.snooze(delay, reason)))
+    async def snooze(self, delay: Duration, reason: str = "snoozed") -> None:
+        """Postpones the task without using up an attempt. `delay` is how long to postpone it for."""
+        await run(self._task.end(Ending.snooze(parse.time_left("delay", delay), parse.reason(reason))))
 
     async def release(self) -> None:
         """Gives up the claim, and puts the task back in its original place in the queue."""
         await run(self._task.end(Ending.release()))
 
-    async def progress(self, note: str, percent: int | None = None) -> None:
+    async def progress(self, note: str, percent: float | None = None) -> None:
         """Reports progress on the task, with a note and an optional percentage."""
-        await run(self._task.progress(note, percent))
+        await run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
 
-    async def extend(self, lease: float) -> None:
-        """Extends the claim. `lease` is the number of seconds from now until it expires."""
-        await run(self._task.extend(lease))
+    async def extend(self, lease: Duration) -> None:
+        """Extends the claim. `lease` is the time from now until it expires."""
+        await run(self._task.extend(parse.seconds("lease", lease)))
 
     @pending
     async def lock_file(
-        self, *paths: Path, intent: str | None = None, wait: float = 0, ttl: float | None = None, shared: bool = False
+        self,
+        *paths: Paths,
+        intent: str | None = None,
+        wait: Timeout = 0,
+        ttl: Duration | None = None,
+        shared: bool = False,
     ) -> Lock:
         """Locks files for this task. The lock is released when the claim ends."""
         return await _lock(self._session, self._task, paths, intent, wait, ttl, shared)
@@ -535,8 +577,7 @@ class Task:
             await self.complete()
             return
 
-        # An interruption, such as Ctrl-C or a cancellation, isn't the task's fault.
-        ending = from_exception(error) if isinstance(error, Exception) else Ending.release()
+        ending = after_block(error)
         # The block's own exception says more than a failure to record it.
         with suppress(AgentCoordError):
             try:
@@ -553,13 +594,13 @@ class Approval:
         self._approval = approval
         self.id = approval.id
 
-    async def wait(self, timeout: float = math.inf) -> None:
+    async def wait(self, timeout: Timeout = math.inf) -> None:
         """Waits for a decision, and returns normally if the action is approved.
 
-        `timeout` is the maximum wait, in seconds. Raises `Denied` if the action isn't approved, or if the wait times
+        `timeout` is the maximum wait. Raises `Denied` if the action isn't approved, or if the wait times
         out. An approval can only be used once, so a second call also raises `Denied`.
         """
-        status, by, note = await run(self._approval.decision(timeout))
+        status, by, note = await run(self._approval.decision(parse.timeout("timeout", timeout)))
         if status != "approved":
             reason = f" by {by}" if by else ""
             reason += f": {note}" if note else ""
@@ -569,12 +610,20 @@ class Approval:
 async def _lock(
     session: _native.Session,
     within: _native.Lock | _native.Task | None,
-    paths: Iterable[Path],
+    paths: Iterable[Paths],
     intent: str | None,
-    wait: float,
-    ttl: float | None,
+    wait: Timeout,
+    ttl: Duration | None,
     shared: bool,
 ) -> Lock:
-    names = [os.fspath(path) for path in paths]
-    call = session.lock(names, intent=intent, wait=wait, ttl=ttl, shared=shared, lane=lane(), within=within)
+    call = session.lock(
+        [path for given in paths for path in parse.paths("paths", given)],
+        intent=parse.optional(parse.text, "intent", intent),
+        wait=parse.timeout("wait", wait),
+        ttl=parse.optional(parse.seconds, "ttl", ttl),
+        shared=parse.flag("shared", shared),
+        lane=lane(),
+        within_lock=within if isinstance(within, _native.Lock) else None,
+        within_task=within if isinstance(within, _native.Task) else None,
+    )
     return Lock(session, await run(call))

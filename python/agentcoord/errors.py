@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from datetime import datetime
+from datetime import datetime, timedelta
 
 
 class AgentCoordError(Exception):
@@ -89,7 +89,7 @@ class Refused(AgentCoordError):
 class Unavailable(AgentCoordError):
     """The backend is unreachable or unusable. The message says why, and whether the operation may have taken effect.
 
-    It's also raised if you use AgentCoord in a process that was forked after its parent opened a session.
+    It's also raised if a forked process uses a session, lock or task that it inherited from its parent.
     """
 
 
@@ -112,15 +112,19 @@ class Fatal(Exception):
 
 
 class Snooze(Exception):
-    """Raise this in a handler to postpone its task without using up an attempt. `delay` is in seconds."""
+    """Raise this in a handler to postpone its task without using up an attempt. `delay` is how long to wait."""
 
     delay: float
     reason: str
 
-    def __init__(self, delay: float, reason: str = "snoozed") -> None:
-        if not isinstance(delay, int | float) or not 0 <= delay < math.inf:
-            allowed = "a non-negative number of seconds"
+    def __init__(self, delay: float | timedelta, reason: str = "snoozed") -> None:
+        if isinstance(delay, timedelta):
+            delay = delay.total_seconds()
+        if not isinstance(delay, int | float) or not -math.inf < delay < math.inf or delay == -1:
+            allowed = "a number of seconds or a timedelta"
             raise InvalidInput(f"invalid delay {delay!r}: use {allowed}", field="delay", given=str(delay), allowed=allowed)
+        # The moment that the delay was computed from may have passed.
+        delay = max(delay, 0)
         super().__init__(delay, reason)
         self.delay = delay
         self.reason = reason

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
+from ._json import decode
 from .errors import TaskFailed
 
 TaskStatus = Literal[
@@ -52,7 +52,7 @@ class TaskOutcome:
         Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully.
         """
         if self.is_completed:
-            return None if self._json is None else json.loads(self._json)
+            return decode(self._json)
         if not self.is_finished:
             raise TimeoutError(f"task {self.id} is {self.reason}")
 

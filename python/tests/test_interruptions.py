@@ -7,7 +7,7 @@ import threading
 from contextlib import suppress
 
 import pytest
-from agentcoord import aio
+from agentcoord import LockHeld, aio
 from clients import PATIENCE, async_test
 
 # Some of these are races with the native threads, which a single round could win by luck.
@@ -102,3 +102,65 @@ CoordinationClient.session("worker").work(build, limit=1)
     assert "KeyboardInterrupt" in done.stderr
     task = coord.tasks.get(task_id)
     assert (task.status, task.attempt) == ("pending", 0)
+
+
+async def cancel_repeatedly(task):
+    """Cancels every await, as AnyIO does in a cancelled scope."""
+    while task.cancel():
+        await asyncio.sleep(0)
+
+
+@async_test
+async def test_a_cancellation_never_leaves_a_session_open(coord):
+    kept = []
+
+    async def use(is_open):
+        async with aio.CoordinationClient.session("heron") as heron:
+            kept.append(heron)
+            is_open.set()
+            await asyncio.Event().wait()
+
+    for moment in range(ROUNDS):
+        is_open = asyncio.Event()
+        user = asyncio.create_task(use(is_open))
+        await (is_open.wait() if moment % 2 else asyncio.sleep(moment / 2000))
+        await cancel_repeatedly(user)
+        kept.append(user)
+
+    # A session that was merely abandoned would also end, but only after its time to live.
+    with coord.events() as events:
+        while len(coord.agents.list()) > 1:
+            assert events.next(timeout=15) is not None
+
+
+@async_test
+async def test_a_lock_that_outlives_its_task_is_not_a_deadlock(workspace):
+    async with aio.CoordinationClient.session("amber") as coord, await asyncio.shield(coord.lock_file("a")):
+        for _ in range(ROUNDS):
+            with pytest.raises(LockHeld):
+                await asyncio.shield(coord.lock_file("a", wait=0.001))
+
+
+@pytest.mark.parametrize("is_same_session", [True, False])
+@async_test
+async def test_a_cancelled_wait_is_not_part_of_a_deadlock(workspace, is_same_session):
+    async def wait_and_give_up(has_given_up):
+        async with amber.lock_file("a", wait=PATIENCE):
+            with suppress(asyncio.CancelledError):
+                await amber.lock_file("b", wait=PATIENCE)
+            has_given_up.set()
+            await asyncio.sleep(0.005)
+
+    async with aio.CoordinationClient.session("amber") as amber, aio.CoordinationClient.session("heron") as heron:
+        other = amber if is_same_session else heron
+        for _ in range(ROUNDS):
+            async with other.lock_file("b"):
+                has_given_up = asyncio.Event()
+                waiter = asyncio.create_task(wait_and_give_up(has_given_up))
+                while not any(lock.waiters for lock in await other.list_locks()):
+                    pass
+
+                waiter.cancel()
+                await has_given_up.wait()
+                async with other.lock_file("a", wait=PATIENCE):
+                    await waiter

@@ -150,7 +150,7 @@ def test_forked_process_is_refused_and_leaves_its_parent_alone(workspace: Path) 
     with CoordinationClient.session(name="amber") as amber, amber.lock_file("a") as lock:
 
         def use() -> None:
-            for call in (lambda: amber.lock_file("b"), lock.release, lambda: CoordinationClient.session(name="heron")):
+            for call in (lambda: amber.lock_file("b"), lock.release):
                 with pytest.raises(Unavailable, match="forked from process"):
                     call()
             amber.close()

@@ -16,8 +16,11 @@ INTRODUCTION = """\
 # Python reference
 
 Everything here can be imported from `agentcoord`. For asyncio, use the classes in `agentcoord.aio`, and await every
-method except `locks`, `semaphore` and `EventStream.close`. Durations are in seconds, and `FileLock` is another name for
-`Lock`. The [guide](../guides/python.md) has examples.
+method except `locks`, `semaphore` and `EventStream.close`. `FileLock` is another name for `Lock`. The
+[guide](../guides/python.md) has examples.
+
+A `Duration` is a number of seconds or a `timedelta`. A `timeout`, `wait` or `grace` can also be `None`, which means no
+limit. `Words` and `Paths` are one string or path, or an iterable of them.
 
 This page is generated from the package by `python/tests/test_reference.py`.
 """

@@ -1,10 +1,15 @@
 """What becomes of a worker's tasks, with both clients."""
 
 import math
+import signal
+import sys
+import threading
+from contextvars import ContextVar
 
 import pytest
 from agentcoord import Fatal, InvalidInput, NewTask, Snooze, Worked
 from clients import work_until_empty
+from test_worker_threads import wait_until_lost
 
 pytestmark = pytest.mark.parametrize("client", ["blocking", "asyncio"])
 
@@ -51,7 +56,6 @@ def test_failures_that_a_retry_would_not_fix_are_final(coord, client):
         "bad input": fatal,
         "isn't JSON: Object of type set": lambda: {1},
         "isn't JSON: Out of range": lambda: math.nan,
-        "result": lambda: "x" * 2**20,
         "delay": snooze_for_a_century,
     }
     ids = coord.create_tasks(handlers)
@@ -60,6 +64,31 @@ def test_failures_that_a_retry_would_not_fix_are_final(coord, client):
     for task in map(coord.tasks.get, ids):
         assert (task.status, task.attempt) == ("failed", 1)
         assert task.title in task.error
+
+
+def test_a_result_that_is_too_long_is_truncated(coord, client, caplog):
+    task_id = coord.create_task("verbose")
+
+    assert work_until_empty(client, lambda task: "я" * 2**20) == worked(completed=1)
+    assert coord.wait_task(task_id).result().endswith("[truncated]")
+    caplog.clear()
+
+
+def test_a_worker_logs_that_it_backs_off_while_it_waits(coord, client, caplog):
+    coord.create_tasks([*[NewTask("fails", max_attempts=1)] * 5, "reads the log"])
+
+    def handle(task):
+        assert task.title != "fails"
+        assert "backing off" in caplog.text
+
+    assert work_until_empty(client, handle) == worked(failed=5, completed=1)
+    caplog.clear()
+
+
+def test_until_done_also_waits_for_a_delayed_task(coord, client):
+    coord.create_task("later", delay=0.2)
+
+    assert work_until_empty(client, lambda task: None, until_done=True) == worked(completed=1)
 
 
 def test_snoozing_uses_no_attempt(coord, client):
@@ -104,14 +133,42 @@ def test_bad_options_are_refused_before_any_claim(coord, client):
     assert [(task.status, task.attempt) for task in coord.tasks.list()] == [("pending", 0)]
 
 
-def test_exiting_in_a_handler_releases_its_task_and_exits(coord, client):
-    task_id = coord.create_task("exit")
+def test_exiting_in_a_handler_only_fails_its_own_task(coord, client, caplog):
+    bad, _ = coord.create_tasks([NewTask("bad", max_attempts=1), "good"])
 
     def handle(task):
-        raise SystemExit(3)
+        if task.title == "bad":
+            sys.exit(3)
 
-    with pytest.raises(SystemExit):
-        work_until_empty(client, handle)
+    assert work_until_empty(client, handle) == worked(failed=1, completed=1)
+    assert coord.tasks.get(bad).error.strip() == "SystemExit: 3"
+    assert bad in caplog.text
+    caplog.clear()
+
+
+def test_exiting_in_a_signal_handler_releases_the_task_and_exits(coord, client):
+    task_id = coord.create_task("interrupted")
+
+    def handle(task):
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+        wait_until_lost(task)
+
+    previous = signal.signal(signal.SIGUSR1, lambda *_: sys.exit(3))
+    try:
+        with pytest.raises(SystemExit):
+            work_until_empty(client, handle)
+    finally:
+        signal.signal(signal.SIGUSR1, previous)
 
     task = coord.tasks.get(task_id)
     assert (task.status, task.attempt) == ("pending", 0)
+
+
+def test_each_handler_gets_its_own_copy_of_the_context(coord, client):
+    ids = coord.create_tasks(["a", "b"])
+    request = ContextVar("request")
+    request.set("the caller's")
+
+    work_until_empty(client, lambda task: request.set(task.title).old_value)
+
+    assert [outcome.result() for outcome in coord.wait_tasks(ids)] == ["the caller's"] * 2

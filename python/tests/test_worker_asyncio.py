@@ -43,6 +43,23 @@ async def test_cancelling_a_task_cancels_its_handler_before_the_slot_is_reused(w
 
 
 @async_test
+async def test_a_handler_that_ignores_its_cancellation_loses_its_slot(home, caplog):
+    async def handle(task):
+        if task.title == "hangs":
+            try:
+                await coord.cancel_task(task.id)
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.Event().wait()
+
+    async with aio.CoordinationClient.session("worker") as coord:
+        await coord.create_tasks(["hangs", "next"])
+
+        assert (await coord.work(handle, until_empty=True)).completed == 1
+        assert "continuing without it" in caplog.text
+
+
+@async_test
 async def test_an_expired_lease_cancels_the_handler(workspace):
     async with aio.CoordinationClient.session("worker") as coord:
         await coord.create_task("slow")

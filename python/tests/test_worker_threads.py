@@ -68,6 +68,23 @@ def test_a_thread_that_lost_its_task_keeps_its_slot(coord, background):
     assert (worker.result(PATIENCE).lost, worker.result().completed) == (1, 1)
 
 
+def test_a_thread_that_hangs_is_replaced(home, caplog):
+    coord = CoordinationClient.session("worker")
+    coord.create_tasks(["hangs", "next"])
+    may_return = threading.Event()
+
+    def handle(task):
+        if task.title == "hangs":
+            coord.cancel_task(task.id)
+            may_return.wait()
+
+    worked = coord.work(handle, until_empty=True)
+    may_return.set()
+
+    assert worked.completed == 1
+    assert "continuing without it" in caplog.text
+
+
 def test_a_worker_listens_for_lost_claims_even_if_it_never_had_to_wait(home, redis):
     def channels():
         command = ["redis-cli", "-p", str(redis), "pubsub", "channels"]

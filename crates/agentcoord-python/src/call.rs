@@ -1,31 +1,111 @@
 //! An operation that Python can block on or await.
 
+use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::{Poll, ready};
 use std::time::Duration;
 
+use agentcoord_system::fork::PerProcess;
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
+use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use crate::error::Failure;
-use crate::log;
-use crate::runtime::{Owned, Process};
-
-/// How often a blocking call lets Python handle signals, such as Ctrl-C.
-const SIGNALS: Duration = Duration::from_millis(50);
+use crate::interpreter::{to_object, without_collector};
+use crate::runtime::{Owned, lock, runtime};
 
 /// Converts an operation's outcome while holding the GIL.
 type Outcome = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
 
 type Work = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
-/// An operation. It doesn't run until `wait` or `start` is called, and it can only run once.
-#[pyclass(frozen, module = "agentcoord._native")]
+enum State {
+    Working(Work),
+    Finished(Outcome),
+    /// The outcome has been taken, or the work has been dropped.
+    Over,
+}
+
+/// A future that any thread can poll or drop.
+struct Operation {
+    state: Mutex<State>,
+    has_stopped: AtomicBool,
+    stopped: Notify,
+}
+
+impl Operation {
+    async fn drive(&self) {
+        poll_fn(|context| {
+            let mut state = lock(&self.state);
+            if let State::Working(work) = &mut *state {
+                *state = State::Finished(ready!(work.as_mut().poll(context)));
+            }
+            Poll::Ready(())
+        })
+        .await;
+    }
+
+    fn take(&self) -> State {
+        std::mem::replace(&mut lock(&self.state), State::Over)
+    }
+}
+
+/// An operation on the runtime. Dropping this announces that it has stopped, so not even a panic leaves Python waiting.
+struct Background {
+    operation: Arc<Operation>,
+    number: Option<u64>,
+}
+
+impl Background {
+    async fn run(self) {
+        self.operation.drive().await;
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        self.operation.has_stopped.store(true, Ordering::Release);
+        self.operation.stopped.notify_one();
+
+        if let Some(number) = self.number {
+            let finished = FinishedCalls::get();
+            lock(&finished.numbers).push(number);
+            finished.added.notify_one();
+        }
+    }
+}
+
+/// The numbered calls that have finished since Python last asked.
+#[derive(Default)]
+struct FinishedCalls {
+    numbers: Mutex<Vec<u64>>,
+    added: Notify,
+}
+
+impl FinishedCalls {
+    fn get() -> &'static Self {
+        static FINISHED: PerProcess<FinishedCalls> = PerProcess::new();
+        FINISHED.get_or_init(Self::default)
+    }
+}
+
+/// Waits for calls that were started with a number to finish, and returns their numbers.
+#[pyfunction]
+pub(crate) fn finished_calls() -> Call {
+    Call::new(async {
+        let finished = FinishedCalls::get();
+        finished.added.notified().await;
+        Ok(std::mem::take(&mut *lock(&finished.numbers)))
+    })
+}
+
+/// An operation that hasn't started yet. Python receives it as a [`CallHandle`].
 pub(crate) struct Call {
-    work: Mutex<Option<Owned<Work>>>,
-    running: Mutex<Option<AbortHandle>>,
+    work: Work,
     is_shielded: bool,
 }
 
@@ -42,100 +122,135 @@ impl Call {
         work: impl Future<Output = Result<T, Failure>> + Send + 'static,
         to_python: fn(Python<'_>, T) -> PyResult<Py<PyAny>>,
     ) -> Self {
-        let work: Work = Box::pin(async move {
+        let work = Box::pin(async move {
             let outcome = work.await;
-            let convert = move |py: Python<'_>| {
-                log::deliver(py)?;
-                match outcome {
-                    Ok(value) => to_python(py, value),
-                    Err(failure) => Err(failure.raise(py)),
-                }
+            let convert = move |py: Python<'_>| match outcome {
+                Ok(value) => to_python(py, value),
+                Err(failure) => Err(failure.raise(py)),
             };
             Box::new(convert) as Outcome
         });
         Self {
-            work: Mutex::new(Some(Owned::new(work))),
-            running: Mutex::default(),
+            work,
             is_shielded: false,
         }
     }
 
-    /// Lets the operation finish in the background if its caller is interrupted.
+    /// Lets the operation finish in the background if its caller is interrupted. Its result is then dropped.
     ///
-    /// This is for operations that release something. They run at the end of a `with` block, so nothing would retry
-    /// them.
+    /// This is for operations that would leave something behind if they stopped halfway, such as a held lock or an open
+    /// session.
     pub(crate) fn shielded(mut self) -> Self {
         self.is_shielded = true;
         self
     }
+}
 
-    fn take(&self) -> PyResult<Work> {
-        let work = lock(&self.work).take().and_then(Owned::into_inner);
-        work.ok_or_else(|| PyRuntimeError::new_err("this call has already run, or belongs to another process"))
+impl<'py> IntoPyObject<'py> for Call {
+    type Target = CallHandle;
+    type Output = Bound<'py, CallHandle>;
+    type Error = PyErr;
+
+    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
+        let operation = Operation {
+            state: Mutex::new(State::Working(self.work)),
+            has_stopped: AtomicBool::new(false),
+            stopped: Notify::new(),
+        };
+        let handle = CallHandle {
+            operation: Some(Owned::new(Arc::new(operation))),
+            task: None,
+            is_shielded: self.is_shielded,
+        };
+        Ok(to_object(py, handle)?.into_bound(py))
+    }
+}
+
+/// Python's side of a [`Call`]. It starts with `wait` or `start`, and ends with `take` or `cancel`.
+#[pyclass(name = "Call", module = "agentcoord._native")]
+pub(crate) struct CallHandle {
+    operation: Option<Owned<Arc<Operation>>>,
+    /// Set once the operation has moved to the runtime.
+    task: Option<Owned<AbortHandle>>,
+    is_shielded: bool,
+}
+
+impl CallHandle {
+    fn operation(&self, py: Python<'_>) -> PyResult<&Arc<Operation>> {
+        self.operation.as_ref().ok_or_else(no_outcome)?.get(py)
     }
 }
 
 #[pymethods]
-impl Call {
-    /// Runs the operation and returns its result, letting other Python threads run in the meantime. A signal that
-    /// raises an exception, such as Ctrl-C, cancels the operation.
-    fn wait(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
-        let runtime = &Process::current(py)?.runtime;
-        let mut work = self.take()?;
-        loop {
-            let step = py.detach(|| runtime.block_on(async { tokio::time::timeout(SIGNALS, &mut work).await }));
-            if let Ok(outcome) = step {
-                return outcome(py);
-            }
-
-            if let Err(interruption) = py.check_signals() {
-                // An unshielded operation is dropped, which releases whatever it has acquired.
-                if self.is_shielded {
-                    runtime.spawn(work);
-                }
-                return Err(interruption);
-            }
+impl CallHandle {
+    /// Waits for up to `timeout` seconds, and returns whether the operation has finished.
+    ///
+    /// The first wait runs the operation on this thread, which saves two thread switches. It then moves to the runtime,
+    /// because this thread may never come back, and the operation may hold a mutex that others need.
+    fn wait(&mut self, py: Python<'_>, timeout: f64) -> PyResult<bool> {
+        let operation = self.operation(py)?;
+        if operation.has_stopped.load(Ordering::Acquire) {
+            return Ok(true);
         }
+
+        let timeout = Duration::try_from_secs_f64(timeout).unwrap_or(Duration::MAX);
+        let is_in_background = self.task.is_some();
+        let finish = async || {
+            if is_in_background {
+                operation.stopped.notified().await;
+            } else {
+                operation.drive().await;
+            }
+        };
+        let runtime = runtime()?;
+        let has_finished = !timeout.is_zero()
+            && py.detach(|| runtime.block_on(async { tokio::time::timeout(timeout, finish()).await.is_ok() }));
+
+        if !has_finished {
+            self.start(py, None)?;
+        }
+        Ok(has_finished)
     }
 
-    /// Starts the operation in the background. When it finishes, `done(result, exception)` is called from another
-    /// thread.
-    fn start(&self, py: Python<'_>, done: Py<PyAny>) -> PyResult<()> {
-        let process = Process::current(py)?;
-        let work = self.take()?;
-        let task = process.runtime.spawn(async move {
-            let outcome = work.await;
-            // Hold this until Python returns, because the process would crash if the interpreter shut down in the
-            // meantime.
-            let ends = process.ends.read().unwrap_or_else(PoisonError::into_inner);
-            if *ends {
-                return;
-            }
-            Python::attach(|py| {
-                let (result, error) = match outcome(py) {
-                    Ok(result) => (result, py.None()),
-                    Err(error) => (py.None(), error.into_value(py).into_any()),
-                };
-                if let Err(error) = done.call1(py, (result, error)) {
-                    error.write_unraisable(py, Some(done.bind(py)));
-                }
-                drop(done);
-            });
-        });
-        if !self.is_shielded {
-            *lock(&self.running) = Some(task.abort_handle());
+    /// Moves the operation to the runtime, unless it's there already. [`finished_calls`] will report its `number`.
+    fn start(&mut self, py: Python<'_>, number: Option<u64>) -> PyResult<()> {
+        if self.task.is_none() {
+            let operation = Arc::clone(self.operation(py)?);
+            let task = runtime()?.spawn(Background { operation, number }.run());
+            self.task = Some(Owned::new(task.abort_handle()));
         }
         Ok(())
     }
 
-    /// Cancels a started operation, unless it's shielded. Anything it has already acquired is released.
-    fn cancel(&self) {
-        if let Some(task) = lock(&self.running).take() {
-            task.abort();
+    /// Returns the result of a finished operation, or raises its error.
+    fn take(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+        match self.operation(py)?.take() {
+            State::Finished(outcome) => without_collector(py, || outcome(py)),
+            State::Working(_) | State::Over => Err(no_outcome()),
         }
+    }
+
+    /// Gives up on the operation, which releases anything that it has acquired.
+    ///
+    /// An unshielded operation is dropped before this returns, so that the caller's next request can't overtake its
+    /// withdrawal and run into it.
+    fn cancel(&mut self, py: Python<'_>) -> PyResult<()> {
+        if self.is_shielded {
+            self.start(py, None)?;
+        } else {
+            let _context = runtime()?.enter();
+            drop(self.operation(py)?.take());
+            if let Some(task) = &self.task {
+                task.get(py)?.abort();
+            }
+        }
+
+        // The traceback of the interruption can keep this call alive, and mustn't keep its result alive too.
+        self.operation = None;
+        Ok(())
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+fn no_outcome() -> PyErr {
+    PyRuntimeError::new_err("this call has stopped without a result")
 }

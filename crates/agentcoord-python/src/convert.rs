@@ -40,6 +40,12 @@ where
         })
 }
 
+/// Converts a task's priority, which can be a number or a word, as in the CLI.
+pub(crate) fn priority(text: &str) -> Result<u8> {
+    agentcoord::priority::parse(text)
+        .map_err(|_| Error::invalid("priority", text, "a number from 1 to 5, or low, normal or high"))
+}
+
 /// Converts a count or a position, which has no upper bound.
 pub(crate) fn not_negative<T: TryFrom<i64>>(field: &'static str, value: i64) -> Result<T> {
     T::try_from(value).map_err(|_| Error::invalid(field, value.to_string(), "a non-negative integer"))

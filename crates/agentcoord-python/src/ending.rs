@@ -6,6 +6,7 @@ use pyo3::types::PyString;
 
 use crate::convert::seconds;
 use crate::error::raise;
+use crate::interpreter::to_object;
 
 /// Either an optional JSON-encoded result, or a failure.
 ///
@@ -18,29 +19,29 @@ pub(crate) struct Ending(pub(crate) Result<Option<String>, Failure>);
 #[pymethods]
 impl Ending {
     #[staticmethod]
-    fn complete(result: Option<String>) -> Self {
-        Self(Ok(result))
+    fn complete(py: Python<'_>, result: Option<String>) -> PyResult<Py<Self>> {
+        to_object(py, Self(Ok(result)))
     }
 
     #[staticmethod]
-    fn fail(reason: &Bound<'_, PyString>, retry: bool) -> Self {
+    fn fail(py: Python<'_>, reason: &Bound<'_, PyString>, retry: bool) -> PyResult<Py<Self>> {
         let reason = reason.to_string_lossy();
         let failure = if retry {
             Failure::retry(reason)
         } else {
             Failure::fatal(reason)
         };
-        Self(Err(failure))
+        to_object(py, Self(Err(failure)))
     }
 
     #[staticmethod]
-    fn snooze(py: Python<'_>, delay: f64, reason: &Bound<'_, PyString>) -> PyResult<Self> {
+    fn snooze(py: Python<'_>, delay: f64, reason: &Bound<'_, PyString>) -> PyResult<Py<Self>> {
         let delay = seconds("delay", delay).map_err(|error| raise(py, error))?;
-        Ok(Self(Err(Failure::snooze(delay, reason.to_string_lossy()))))
+        to_object(py, Self(Err(Failure::snooze(delay, reason.to_string_lossy()))))
     }
 
     #[staticmethod]
-    pub(crate) fn release() -> Self {
-        Self(Err(Failure::put_back("the program released it")))
+    fn release(py: Python<'_>) -> PyResult<Py<Self>> {
+        to_object(py, Self(Err(Failure::put_back("the program released it"))))
     }
 }

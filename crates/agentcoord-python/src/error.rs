@@ -6,9 +6,10 @@ use agentcoord::core::lock::Lock;
 use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error, Noun, lock_path};
 use pyo3::prelude::*;
-use pyo3::types::{IntoPyDict, PyDict};
+use pyo3::types::IntoPyDict;
 
 use crate::convert::moment;
+use crate::interpreter::{instantiate, without_collector};
 
 /// An error, along with the conflicting lock if there is one.
 #[derive(Debug)]
@@ -38,43 +39,46 @@ impl Failure {
     pub(crate) fn raise(self, py: Python<'_>) -> PyErr {
         let Self { error, holder } = self;
         let text = sentence(&error);
-        let fields = |fields: &[(&str, Option<&str>)]| fields.into_py_dict(py);
-        let noun = |noun: &Noun| noun.to_string();
         match &error {
             Error::Held {
                 noun: Noun::Lock, id, ..
             } => held(py, id, holder.as_ref()),
-            Error::Deadlock { .. } => exception(py, "Deadlock", &text, fields(&[])),
+            Error::Deadlock { .. } => exception(py, "Deadlock", &text, &[]),
             Error::Stale {
                 noun: Noun::Session, ..
             } => ended(py, "the session has ended"),
             Error::Stale {
                 noun: of, id, owner, ..
             } => {
-                let fields = fields(&[("noun", Some(&noun(of))), ("id", Some(id)), ("owner", owner.as_deref())]);
-                exception(py, "LeaseLost", &text, fields)
+                let noun = of.to_string();
+                let fields = [
+                    ("noun", Some(noun.as_str())),
+                    ("id", Some(id)),
+                    ("owner", owner.as_deref()),
+                ];
+                exception(py, "LeaseLost", &text, &fields)
             }
             Error::Invalid { field, given, allowed } => {
                 // The backticks are only there for the message.
                 let given = given.trim_matches('`');
-                let fields = fields(&[
-                    ("field", Some(field)),
+                let fields = [
+                    ("field", Some(*field)),
                     ("given", Some(given)),
                     ("allowed", Some(allowed)),
-                ]);
-                exception(py, "InvalidInput", &text, fields)
+                ];
+                exception(py, "InvalidInput", &text, &fields)
             }
             Error::NotFound { noun: of, id } => exception(
                 py,
                 "NotFound",
                 &text,
-                fields(&[("noun", Some(&noun(of))), ("id", Some(id))]),
+                &[("noun", Some(&of.to_string())), ("id", Some(id))],
             ),
-            Error::Refused { policy, .. } => exception(py, "Refused", &text, fields(&[("rule", Some(policy))])),
-            Error::Ambiguous { .. } => exception(py, "Refused", &text, fields(&[("rule", Some("ambiguous"))])),
-            Error::WrongState { .. } => exception(py, "Refused", &text, fields(&[("rule", Some("wrong_state"))])),
-            Error::Held { .. } => exception(py, "Refused", &text, fields(&[("rule", Some("held"))])),
-            _ => exception(py, "Unavailable", &text, fields(&[])),
+            Error::Refused { policy, .. } => exception(py, "Refused", &text, &[("rule", Some(policy))]),
+            Error::Ambiguous { .. } => exception(py, "Refused", &text, &[("rule", Some("ambiguous"))]),
+            Error::WrongState { .. } => exception(py, "Refused", &text, &[("rule", Some("wrong_state"))]),
+            Error::Held { .. } => exception(py, "Refused", &text, &[("rule", Some("held"))]),
+            _ => exception(py, "Unavailable", &text, &[]),
         }
     }
 }
@@ -87,16 +91,16 @@ pub(crate) fn raise(py: Python<'_>, error: Error) -> PyErr {
 /// Returns the exception for using a session that has ended.
 pub(crate) fn ended(py: Python<'_>, why: &str) -> PyErr {
     let text = format!("{why}; open a new one with CoordinationClient.session(...)");
-    exception(py, "SessionEnded", &text, Ok(PyDict::new(py)))
+    exception(py, "SessionEnded", &text, &[])
 }
 
-/// Returns the exception for using AgentCoord in a fork of a process that was already using it.
+/// Returns the exception for using a session, or anything that came from it, in a forked process.
 pub(crate) fn forked(py: Python<'_>, parent: u32) -> PyErr {
     let text = format!(
-        "this process was forked from process {parent}, which uses agentcoord; use multiprocessing's \"spawn\" or \
-         \"forkserver\" start method, or don't open a session until after the fork"
+        "this process was forked from process {parent}, and can't use that process's sessions, locks or tasks; open a \
+         new session after the fork"
     );
-    exception(py, "Unavailable", &text, Ok(PyDict::new(py)))
+    exception(py, "Unavailable", &text, &[])
 }
 
 /// Returns the exception for a lock that someone else holds.
@@ -110,21 +114,25 @@ fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
         "{path} is locked by {}{why}; work on something else and try again later, or pass wait=SECONDS to wait for it",
         name.unwrap_or("another agent")
     );
-    let fields = || {
-        let fields = [("path", Some(path)), ("holder", name), ("intent", intent)].into_py_dict(py)?;
-        fields.set_item("until", holder.and_then(|lock| lock.deadline_at).map(moment))?;
-        Ok(fields)
-    };
-    exception(py, "LockHeld", &text, fields())
+    let error = exception(
+        py,
+        "LockHeld",
+        &text,
+        &[("path", Some(path)), ("holder", name), ("intent", intent)],
+    );
+
+    let until = holder.and_then(|lock| lock.deadline_at).map(moment);
+    error.value(py).setattr("until", until).err().unwrap_or(error)
 }
 
 /// Creates an exception from one of the classes in `agentcoord.errors`.
-fn exception(py: Python<'_>, class: &str, text: &str, fields: PyResult<Bound<'_, PyDict>>) -> PyErr {
+fn exception(py: Python<'_>, class: &str, text: &str, fields: &[(&str, Option<&str>)]) -> PyErr {
     let build = || {
-        let class = py.import("agentcoord.errors")?.getattr(class)?;
-        Ok(PyErr::from_value(class.call((text,), Some(&fields?))?))
+        let exception = instantiate(class, &fields.into_py_dict(py)?)?;
+        exception.setattr("args", (text,))?;
+        Ok(PyErr::from_value(exception))
     };
-    build().unwrap_or_else(|error| error)
+    without_collector(py, build).unwrap_or_else(|error| error)
 }
 
 /// Formats an error with its causes, leaving out any that add nothing.

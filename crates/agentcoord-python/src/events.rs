@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 use crate::call::Call;
 use crate::convert::{moment, not_negative, time_limit};
 use crate::error::ended;
+use crate::interpreter::without_collector;
 use crate::record::{Object, fields, list_of, record};
 use crate::runtime::Owned;
 use crate::session::Session;
@@ -150,13 +151,16 @@ impl Events {
         let Ok(mut reader) = self.stream.get(py)?.1.try_lock() else {
             return Ok(None);
         };
+        let Some(item) = reader.next.take() else {
+            return Ok(None);
+        };
 
-        let item = reader.next.take().map(|item| match item {
+        let record = without_collector(py, || match item {
             Live::Event(event) => reader.to_record(py, *event),
             Live::Gap { from, to } => gap_record(py, "pruned", from, to),
             Live::Lost { from, to } => gap_record(py, "lost", from, to),
             Live::Ahead { since, last } => gap_record(py, "ahead", Csn(last.0 + 1), since),
         });
-        item.transpose()
+        record.map(Some)
     }
 }

@@ -2,13 +2,17 @@
 //!
 //! It exposes each of the client crate's operations once, as a [`call::Call`] that blocking code can wait for and an
 //! event loop can await. The user-facing names, defaults and documentation are in the Python files.
+//! Read [`interpreter`] before you add anything that touches a Python object.
 
 mod approval;
 mod call;
 mod convert;
+mod directory;
 mod ending;
 mod error;
 mod events;
+mod exit;
+mod interpreter;
 mod lock;
 mod log;
 mod new_task;
@@ -31,17 +35,19 @@ mod _native {
     #[pymodule_export]
     use super::approval::Approval;
     #[pymodule_export]
-    use super::call::Call;
+    use super::call::{CallHandle, finished_calls};
     #[pymodule_export]
     use super::ending::Ending;
     #[pymodule_export]
     use super::events::{Events, follow_events};
     #[pymodule_export]
+    use super::exit::close_sessions;
+    #[pymodule_export]
     use super::lock::Lock;
     #[pymodule_export]
-    use super::permit::Permit;
+    use super::log::next_warning;
     #[pymodule_export]
-    use super::runtime::end;
+    use super::permit::Permit;
     #[pymodule_export]
     use super::session::{Message, Session, open};
     #[pymodule_export]
@@ -54,8 +60,8 @@ mod _native {
     use super::worker::{Job, Worker};
 
     #[pymodule_init]
-    fn init(_module: &Bound<'_, PyModule>) -> PyResult<()> {
+    fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
         super::log::collect();
-        Ok(())
+        super::interpreter::import(module.py())
     }
 }

@@ -1,19 +1,25 @@
 //! A held lock.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
-use agentcoord::{CoordinationClient, Error, FileLock, Noun};
+use agentcoord::{CoordinationClient, Error, FileLock, LockBuilder, Noun};
 use pyo3::prelude::*;
+use pyo3::types::PyList;
 use tokio::sync::Mutex;
 
 use crate::call::Call;
 use crate::convert::{patience, seconds};
 use crate::error::Failure;
+use crate::interpreter::to_list;
 use crate::runtime::Owned;
 use crate::task::Task;
+
+/// How long a cancelled request gets to leave its queue, before a cycle that includes it counts as a deadlock.
+const WITHDRAWAL_TIME: Duration = Duration::from_millis(100);
 
 /// The options for locking files.
 pub(crate) struct Terms {
@@ -27,24 +33,18 @@ pub(crate) struct Terms {
 }
 
 /// The lock or task that a new lock is nested in, so that the two don't conflict.
-#[derive(FromPyObject)]
 pub(crate) enum Within {
-    Lock(Py<Lock>),
-    Task(Py<Task>),
-}
-
-/// Like [`Within`], but usable without the GIL.
-pub(crate) enum Above {
     Lock(Guard),
     Task(Arc<agentcoord::Task>),
 }
 
 impl Within {
-    pub(crate) fn open(self, py: Python<'_>) -> PyResult<Above> {
-        match self {
-            Self::Lock(lock) => Ok(Above::Lock(Arc::clone(&lock.get().held.get(py)?.guard))),
-            Self::Task(task) => Ok(Above::Task(task.get().claimed(py)?)),
-        }
+    pub(crate) fn new(py: Python<'_>, lock: Option<&Lock>, task: Option<&Task>) -> PyResult<Option<Self>> {
+        Ok(match (lock, task) {
+            (Some(lock), _) => Some(Self::Lock(Arc::clone(&lock.held.get(py)?.guard))),
+            (None, Some(task)) => Some(Self::Task(task.claimed(py)?)),
+            (None, None) => None,
+        })
     }
 }
 
@@ -63,7 +63,6 @@ pub(crate) struct Lock {
     held: Owned<Held>,
     #[pyo3(get)]
     token: u64,
-    #[pyo3(get)]
     paths: Vec<String>,
 }
 
@@ -72,18 +71,17 @@ impl Lock {
     pub(crate) async fn acquire(
         client: CoordinationClient,
         terms: Terms,
-        within: Option<Above>,
+        within: Option<Within>,
     ) -> Result<Self, Failure> {
         let mut request = match within {
             None => client.lock_files(terms.paths).lane(terms.lane),
-            Some(Above::Task(task)) => task.lock_files(terms.paths),
-            Some(Above::Lock(guard)) => match guard.lock().await.as_ref() {
+            Some(Within::Task(task)) => task.lock_files(terms.paths),
+            Some(Within::Lock(guard)) => match guard.lock().await.as_ref() {
                 Some(lock) => lock.lock_files(terms.paths),
                 // The outer lock has been released in the meantime, so the new one stands alone.
                 None => client.lock_files(terms.paths).lane(terms.lane),
             },
         };
-        request = request.wait(patience(terms.wait)?);
         if let Some(intent) = terms.intent {
             request = request.intent(intent);
         }
@@ -93,7 +91,7 @@ impl Lock {
         if terms.shared {
             request = request.shared();
         }
-        match request.await {
+        match wait_for_lock(request, patience(terms.wait)?).await {
             Ok(lock) => Ok(Self::new(client, lock)),
             Err(error) => Err(Failure::of_lock(error, &client).await),
         }
@@ -115,6 +113,11 @@ impl Lock {
 
 #[pymethods]
 impl Lock {
+    #[getter]
+    fn paths<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        to_list(py, &self.paths)
+    }
+
     /// Releases the lock. A second call does nothing.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
         let guard = Arc::clone(&self.held.get(py)?.guard);
@@ -155,6 +158,26 @@ impl Lock {
             Ok(protects(&client, token, &paths).await?)
         }))
     }
+}
+
+/// Waits for a lock, and only reports a deadlock that lasts.
+///
+/// A cancelled request is withdrawn in the background. Its own session waits for that, but other sessions can still see
+/// it in the queue for a moment.
+async fn wait_for_lock(request: LockBuilder, wait: Duration) -> agentcoord::Result<FileLock> {
+    let started = Instant::now();
+    let outcome = request.clone().wait(wait).await;
+    if !matches!(outcome, Err(Error::Deadlock { .. })) {
+        return outcome;
+    }
+
+    tokio::time::sleep(WITHDRAWAL_TIME).await;
+    let remaining = match wait {
+        Duration::MAX => wait,
+        // A request that doesn't wait at all can't be part of a deadlock.
+        _ => wait.saturating_sub(started.elapsed()).max(Duration::from_millis(1)),
+    };
+    request.wait(remaining).await
 }
 
 /// Asks the backend whether a token still protects all of the paths.

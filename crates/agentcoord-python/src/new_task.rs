@@ -8,7 +8,8 @@ use agentcoord::core::time::{WallMs, millis};
 use agentcoord::{Error, NewTask, Result};
 use pyo3::prelude::*;
 
-use crate::convert::{in_range, seconds};
+use crate::convert::{in_range, priority, seconds};
+use crate::interpreter::from_list;
 
 /// A task as `python/agentcoord/_new_task.py` encodes it. Times are in seconds.
 #[derive(FromPyObject)]
@@ -16,12 +17,16 @@ use crate::convert::{in_range, seconds};
 pub(crate) struct TaskOptions {
     title: String,
     description: Option<String>,
+    #[pyo3(from_py_with = from_list)]
     tags: Vec<String>,
-    priority: i64,
+    priority: String,
     payload: Option<String>,
+    #[pyo3(from_py_with = from_list)]
     depends_on: Vec<String>,
     key: Option<String>,
-    touches: Vec<String>,
+    #[pyo3(from_py_with = from_list)]
+    pub(crate) touches: Vec<String>,
+    #[pyo3(from_py_with = from_list)]
     requires: Vec<String>,
     max_attempts: i64,
     backoff: Option<f64>,
@@ -37,7 +42,7 @@ impl TaskOptions {
 
         Ok(NewTask {
             not_before: self.start_time()?,
-            priority: in_range("priority", self.priority, 1..=5)?,
+            priority: priority(&self.priority)?,
             max_attempts: in_range("max_attempts", self.max_attempts, 1..=1_000)?,
             backoff: in_millis("backoff", self.backoff)?.map(Backoff::from_pause),
             lease: in_millis("lease", self.lease)?,

@@ -4,6 +4,8 @@ use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
+use crate::interpreter::instantiate;
+
 /// A value that has been converted for Python.
 pub(crate) type Object = Py<PyAny>;
 
@@ -11,7 +13,7 @@ pub(crate) type Object = Py<PyAny>;
 macro_rules! fields {
     ($py:expr, $($name:ident = $value:expr),+ $(,)?) => {{
         let fields = pyo3::types::PyDict::new($py);
-        $(fields.set_item(pyo3::intern!($py, stringify!($name)), $value)?;)+
+        $(fields.set_item(pyo3::types::PyString::intern($py, stringify!($name)), $value)?;)+
         fields
     }};
 }
@@ -19,8 +21,7 @@ pub(crate) use fields;
 
 /// Creates an instance of the dataclass called `class`.
 pub(crate) fn record(class: &str, fields: &Bound<'_, PyDict>) -> PyResult<Object> {
-    let class = fields.py().import("agentcoord.records")?.getattr(class)?;
-    Ok(class.call((), Some(fields))?.unbind())
+    Ok(instantiate(class, fields)?.unbind())
 }
 
 /// Converts each item, and returns them as a list.
@@ -31,12 +32,4 @@ pub(crate) fn list_of<T>(
 ) -> PyResult<Object> {
     let objects: PyResult<Vec<Object>> = items.into_iter().map(|item| convert(py, item)).collect();
     objects?.into_py_any(py)
-}
-
-/// Decodes JSON with Python's own parser, which keeps big integers and the order of keys.
-pub(crate) fn decode_json(py: Python<'_>, text: Option<&str>) -> PyResult<Object> {
-    match text {
-        Some(text) => Ok(py.import("json")?.call_method1("loads", (text,))?.unbind()),
-        None => Ok(py.None()),
-    }
 }

@@ -1,9 +1,11 @@
 //! A session: everything that an agent does.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
+use agentcoord::core::limits;
 use agentcoord::environment::Environment;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
@@ -11,8 +13,11 @@ use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
-use crate::convert::{in_range, moment, patience, seconds, time_limit};
+use crate::convert::{self, in_range, moment, not_negative, patience, seconds, time_limit};
+use crate::directory::CurrentDirectory;
 use crate::error::ended;
+use crate::exit::close_at_exit;
+use crate::interpreter::from_list;
 use crate::lock::{Lock, Terms, Within};
 use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
@@ -29,18 +34,24 @@ pub(crate) fn open(
     name: String,
     role: String,
     working_on: Option<String>,
-    capabilities: Vec<String>,
+    #[pyo3(from_py_with = from_list)] capabilities: Vec<String>,
     redis_url: Option<String>,
     backend: Option<String>,
     namespace: Option<String>,
-    directory: PathBuf,
+    directory: Option<PathBuf>,
     state_dir: Option<PathBuf>,
     state_home: Option<PathBuf>,
     use_settings: Option<bool>,
     approvers: Option<PathBuf>,
     revoked_approvers: Option<PathBuf>,
 ) -> Call {
-    Call::new(async move {
+    let follows_current_directory = directory.is_none();
+    // If there's no current directory, opening the session will say so.
+    let directory = directory
+        .or_else(|| std::env::current_dir().ok())
+        .unwrap_or_else(|| ".".into());
+
+    let open = async move {
         let mut builder = CoordinationClient::session(name).role(role).dir(&directory);
         builder = capabilities.into_iter().fold(builder, SessionBuilder::capability);
         if let Some(what) = working_on {
@@ -88,15 +99,19 @@ pub(crate) fn open(
             warn_about_ignored_settings(client.connection(), &directory, &explicit).await;
         }
         Ok(Session {
-            client: Owned::new(client),
+            current_directory: follows_current_directory.then(|| CurrentDirectory::new(directory, &config.root)),
+            client: Owned::new(close_at_exit(client)),
         })
-    })
+    };
+    Call::new(open).shielded()
 }
 
 /// An open session. It can be used from any thread or event loop in its process.
-#[pyclass(frozen, weakref, module = "agentcoord._native")]
+#[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Session {
-    client: Owned<CoordinationClient>,
+    client: Owned<Arc<CoordinationClient>>,
+    /// `None` if the session was given a directory.
+    current_directory: Option<CurrentDirectory>,
 }
 
 impl Session {
@@ -106,7 +121,13 @@ impl Session {
         if client.is_lost() {
             return Err(ended(py, &format!("{}'s session has ended", client.name())));
         }
-        Ok(client.clone())
+        Ok(CoordinationClient::clone(client))
+    }
+
+    fn resolve(&self, paths: &mut [String]) {
+        if let Some(directory) = &self.current_directory {
+            directory.resolve(paths);
+        }
     }
 }
 
@@ -127,7 +148,7 @@ impl Session {
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.
     fn close(&self, py: Python<'_>) -> Option<Call> {
         let client = self.client.get(py).ok()?.clone();
-        Some(Call::new(async move { Ok(client.close().await?) }))
+        Some(Call::new(async move { Ok(client.close().await?) }).shielded())
     }
 
     fn working_on(&self, py: Python<'_>, what: String) -> PyResult<Call> {
@@ -143,20 +164,22 @@ impl Session {
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-    #[pyo3(signature = (paths, *, intent, wait, ttl, shared, lane, within))]
+    #[pyo3(signature = (paths, *, intent, wait, ttl, shared, lane, within_lock, within_task))]
     fn lock(
         &self,
         py: Python<'_>,
-        paths: Vec<String>,
+        #[pyo3(from_py_with = from_list)] mut paths: Vec<String>,
         intent: Option<String>,
         wait: f64,
         ttl: Option<f64>,
         shared: bool,
         lane: String,
-        within: Option<Within>,
+        within_lock: Option<&Lock>,
+        within_task: Option<&Task>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
-        let within = within.map(|within| within.open(py)).transpose()?;
+        let within = Within::new(py, within_lock, within_task)?;
+        self.resolve(&mut paths);
         let terms = Terms {
             paths,
             intent,
@@ -181,8 +204,15 @@ impl Session {
         Ok(Call::new(Permit::acquire(client, name, permits, wait, intent)))
     }
 
-    fn create_tasks(&self, py: Python<'_>, tasks: Vec<TaskOptions>) -> PyResult<Call> {
+    fn create_tasks(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = from_list)] mut tasks: Vec<TaskOptions>,
+    ) -> PyResult<Call> {
         let client = self.client(py)?;
+        for task in &mut tasks {
+            self.resolve(&mut task.touches);
+        }
         Ok(Call::new(async move {
             let created = client.create_tasks(to_new_tasks(tasks)?).await?;
             Ok(created.into_iter().map(|task| task.key).collect::<Vec<_>>())
@@ -196,12 +226,13 @@ impl Session {
         id: String,
         title: Option<String>,
         description: Option<String>,
-        tags: Option<Vec<String>>,
-        priority: Option<i64>,
+        tags: Option<&Bound<'_, PyAny>>,
+        priority: Option<String>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
+        let tags: Option<Vec<String>> = tags.map(from_list).transpose()?;
         Ok(Call::new(async move {
-            let priority = priority.map(|value| in_range("priority", value, 1..=5)).transpose()?;
+            let priority = priority.as_deref().map(convert::priority).transpose()?;
             let edited = client.edit_task(&id, move |mut edit| {
                 edit.title = title;
                 edit.priority = priority;
@@ -228,7 +259,13 @@ impl Session {
     }
 
     #[pyo3(signature = (ids, *, timeout, any))]
-    fn wait_tasks(&self, py: Python<'_>, ids: Vec<String>, timeout: f64, any: bool) -> PyResult<Call> {
+    fn wait_tasks(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = from_list)] ids: Vec<String>,
+        timeout: f64,
+        any: bool,
+    ) -> PyResult<Call> {
         let client = self.client(py)?;
         let work = async move {
             let mut wait = client.wait_tasks(&ids).timeout(time_limit("timeout", timeout)?);
@@ -244,12 +281,18 @@ impl Session {
         let client = self.client(py)?;
         Ok(Call::new(async move {
             let task = client.claim_task_by_id(&id).await?;
-            Ok(Task::watched(client, task))
+            Ok(Task::watched(task))
         }))
     }
 
     #[pyo3(signature = (tags, *, wait, lease))]
-    fn claim_task(&self, py: Python<'_>, tags: Vec<String>, wait: f64, lease: Option<f64>) -> PyResult<Call> {
+    fn claim_task(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = from_list)] tags: Vec<String>,
+        wait: f64,
+        lease: Option<f64>,
+    ) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
             let mut claim = client.claim_task(tags).wait(patience(wait)?);
@@ -257,7 +300,7 @@ impl Session {
                 claim = claim.lease(seconds("lease", lease)?);
             }
             let task = claim.await?;
-            Ok(task.map(|task| Task::watched(client.clone(), task)))
+            Ok(task.map(Task::watched))
         }))
     }
 
@@ -268,8 +311,8 @@ impl Session {
         title: String,
         message: String,
         priority: String,
-        tags: Vec<String>,
-        to: Vec<String>,
+        #[pyo3(from_py_with = from_list)] tags: Vec<String>,
+        #[pyo3(from_py_with = from_list)] to: Vec<String>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
@@ -283,7 +326,13 @@ impl Session {
     }
 
     #[pyo3(signature = (thread, message, *, to))]
-    fn reply(&self, py: Python<'_>, thread: String, message: String, to: Vec<String>) -> PyResult<Call> {
+    fn reply(
+        &self,
+        py: Python<'_>,
+        thread: String,
+        message: String,
+        #[pyo3(from_py_with = from_list)] to: Vec<String>,
+    ) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
             let reply = to
@@ -294,10 +343,10 @@ impl Session {
         }))
     }
 
-    fn inbox(&self, py: Python<'_>, limit: usize) -> PyResult<Call> {
+    fn inbox(&self, py: Python<'_>, limit: i64) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
-            let page = client.inbox(limit).await?;
+            let page = client.inbox(not_negative("limit", limit)?).await?;
             Ok(page.items.into_iter().map(Message::from).collect::<Vec<_>>())
         }))
     }
@@ -318,12 +367,13 @@ impl Session {
         description: String,
         payload: Option<String>,
         diff: Option<String>,
-        quorum: u32,
+        quorum: i64,
         expires_in: Option<f64>,
         key: Option<String>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
         Ok(Call::new(async move {
+            let quorum = in_range("quorum", quorum, 1..=limits::VOTERS as u32)?;
             let mut request = client.request_approval(action_type, description).quorum(quorum);
             if let Some(payload) = payload {
                 request = request.payload(payload);

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use agentcoord::Connection;
 use agentcoord::environment::Environment;
 use agentcoord::settings::{Key, find_ignored_settings};
+use agentcoord_system::fork::PerProcess;
+
+use crate::runtime::lock;
 
 /// The warnings that this process has already logged.
-static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+static LOGGED: PerProcess<Mutex<BTreeSet<String>>> = PerProcess::new();
 
 /// Logs a warning, once per process, if the settings name another workspace or approvers. The keys in `explicit` were
 /// given as arguments, so opting in wouldn't change them.
@@ -31,11 +34,7 @@ pub(crate) async fn warn_about_ignored_settings(connection: &Connection, dir: &P
         names.join(" and ")
     );
 
-    if LOGGED
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .insert(warning.clone())
-    {
+    if lock(LOGGED.get_or_init(Mutex::default)).insert(warning.clone()) {
         tracing::warn!("{warning}");
     }
 }

@@ -4,16 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use agentcoord::core::task::CompleteTask;
-use agentcoord::{CoordinationClient, Error};
+use agentcoord::Error;
 use pyo3::prelude::*;
+use pyo3::types::PyList;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use crate::call::Call;
-use crate::convert::seconds;
+use crate::convert::{in_range, seconds};
 use crate::ending::Ending;
+use crate::interpreter::to_list;
 use crate::outcome;
 use crate::runtime::Owned;
 
@@ -22,20 +23,18 @@ const WATCH_DELAY: Duration = Duration::from_millis(20);
 
 /// A claim, and what this process knows about how it ended.
 pub(crate) struct Claim {
-    client: CoordinationClient,
     task: Arc<agentcoord::Task>,
-    /// How the program finished the task. It's locked while that request is in flight, because the notification that
+    /// Whether the program has finished the task. It's locked while that request is in flight, because the notification that
     /// the claim is over can arrive before the reply.
-    ending: Mutex<Option<Ending>>,
+    has_ended: Mutex<bool>,
     is_lost: AtomicBool,
 }
 
 impl Claim {
-    pub(crate) fn new(client: CoordinationClient, task: Arc<agentcoord::Task>) -> Arc<Self> {
+    pub(crate) fn new(task: Arc<agentcoord::Task>) -> Arc<Self> {
         Arc::new(Self {
-            client,
             task,
-            ending: Mutex::default(),
+            has_ended: Mutex::default(),
             is_lost: AtomicBool::new(false),
         })
     }
@@ -45,35 +44,23 @@ impl Claim {
         self.task.token().0
     }
 
-    /// Returns how the program finished the task, if it has.
-    pub(crate) async fn ending(&self) -> Option<Ending> {
-        self.ending.lock().await.clone()
-    }
-
     pub(crate) fn mark_lost(&self) {
         self.is_lost.store(true, Ordering::Relaxed);
     }
 
     fn has_ended(&self) -> bool {
-        self.ending.try_lock().is_ok_and(|ending| ending.is_some())
+        self.has_ended.try_lock().is_ok_and(|has_ended| *has_ended)
     }
 
     async fn end(&self, ending: Ending) -> agentcoord::Result<()> {
-        let mut recorded = self.ending.lock().await;
+        let mut has_ended = self.has_ended.lock().await;
 
-        match &ending.0 {
-            Ok(result) => {
-                // `Task::complete` would JSON-encode the text a second time.
-                let (key, id) = (self.task.id().to_owned(), self.task.detail().task.id.clone());
-                let request = CompleteTask::new(key, id, self.task.token(), result.clone());
-                self.client.run(request).await?;
-            }
-            Err(reason) => {
-                self.task.fail(reason.clone()).await?;
-            }
+        match ending.0 {
+            Ok(result) => self.task.complete_raw(result).await?,
+            Err(reason) => drop(self.task.fail(reason).await?),
         }
 
-        *recorded = Some(ending);
+        *has_ended = true;
         Ok(())
     }
 
@@ -84,7 +71,7 @@ impl Claim {
         }
 
         self.task.lost().await;
-        if self.ending().await.is_none() {
+        if !*self.has_ended.lock().await {
             self.mark_lost();
         }
     }
@@ -131,7 +118,6 @@ pub(crate) struct Task {
     /// JSON text.
     #[pyo3(get)]
     payload: Option<String>,
-    #[pyo3(get)]
     tags: Vec<String>,
     #[pyo3(get)]
     priority: u8,
@@ -143,8 +129,8 @@ pub(crate) struct Task {
 
 impl Task {
     /// Wraps a task that the program claimed itself. This must be called on the runtime.
-    pub(crate) fn watched(client: CoordinationClient, task: agentcoord::Task) -> Self {
-        let claim = Claim::new(client, Arc::new(task));
+    pub(crate) fn watched(task: agentcoord::Task) -> Self {
+        let claim = Claim::new(Arc::new(task));
         let mut watcher = JoinSet::new();
         watcher.spawn(Arc::clone(&claim).watch());
         let delivery = Delivery {
@@ -196,6 +182,11 @@ impl Task {
     }
 
     #[getter]
+    fn tags<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        to_list(py, &self.tags)
+    }
+
+    #[getter]
     fn is_lost(&self, py: Python<'_>) -> PyResult<bool> {
         Ok(self.claim.get(py)?.is_lost.load(Ordering::Relaxed))
     }
@@ -212,9 +203,12 @@ impl Task {
         Ok(Call::new(async move { Ok(claim.end(ending).await?) }).shielded())
     }
 
-    fn progress(&self, py: Python<'_>, note: String, percent: Option<u8>) -> PyResult<Call> {
+    fn progress(&self, py: Python<'_>, note: String, percent: Option<i64>) -> PyResult<Call> {
         let task = self.claimed(py)?;
-        Ok(Call::new(async move { Ok(task.progress(note, percent).await?) }))
+        Ok(Call::new(async move {
+            let percent = percent.map(|value| in_range("percent", value, 0..=100)).transpose()?;
+            Ok(task.progress(note, percent).await?)
+        }))
     }
 
     fn extend(&self, py: Python<'_>, lease: f64) -> PyResult<Call> {

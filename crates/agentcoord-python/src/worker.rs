@@ -3,9 +3,11 @@
 //! The worker runs on the runtime and never calls Python. It queues [`Order`]s, which an event loop takes in batches
 //! and threads take one at a time. Python responds through [`Job::finish`], which never blocks.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
-use agentcoord::{ClaimOver, CoordinationClient, Error, Handled, Worked};
+use agentcoord::{ClaimOver, CoordinationClient, Error, Failure, Handled, Worked};
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex, oneshot, watch};
@@ -15,14 +17,17 @@ use crate::call::Call;
 use crate::convert::{in_range, not_negative, seconds, time_limit};
 use crate::ending::Ending;
 use crate::error::raise;
-use crate::log;
+use crate::interpreter::{from_list, to_object};
 use crate::record::{Object, fields, record};
-use crate::runtime::{Owned, Process};
+use crate::runtime::{Owned, lock, runtime};
 use crate::session::Session;
 use crate::task::{Claim, Task};
 
 /// The same limit as in `agentcoord tasks work`.
 const MAX_CONCURRENCY: usize = 1_000;
+
+/// How long a handler that has lost its task keeps its slot.
+const TIME_TO_STOP: Duration = Duration::from_secs(2);
 
 /// What Python should do next.
 #[derive(IntoPyObject)]
@@ -33,27 +38,36 @@ enum Order {
     Cancel(u64),
 }
 
+/// The worker's link to the handlers in Python.
+#[derive(Clone)]
+struct Handlers {
+    orders: UnboundedSender<Order>,
+    abandoned: Arc<AtomicU64>,
+}
+
 /// One run of the handler. If Python drops it unfinished, its task is released.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Job {
     claim: Owned<Arc<Claim>>,
     reply: Owned<std::sync::Mutex<Option<oneshot::Sender<Ending>>>>,
+    is_abandoned: Arc<AtomicBool>,
 }
 
 #[pymethods]
 impl Job {
-    fn task(&self, py: Python<'_>) -> PyResult<Task> {
-        Ok(Task::in_worker(Arc::clone(self.claim.get(py)?)))
+    fn task(&self, py: Python<'_>) -> PyResult<Py<Task>> {
+        to_object(py, Task::in_worker(Arc::clone(self.claim.get(py)?)))
+    }
+
+    /// Whether the handler took so long to stop that its slot has moved on.
+    #[getter]
+    fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Relaxed)
     }
 
     /// Reports that the handler has returned, which frees its slot.
     fn finish(&self, py: Python<'_>, ending: Ending) -> PyResult<()> {
-        let reply = self
-            .reply
-            .get(py)?
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let reply = lock(self.reply.get(py)?).take();
         if let Some(reply) = reply {
             // Nobody is listening if the worker has released the task in the meantime.
             drop(reply.send(ending));
@@ -79,40 +93,41 @@ impl Drop for CancelOnDrop<'_> {
 }
 
 /// Hands a task to Python, and waits for its handler to return.
-async fn handle(claim: Arc<Claim>, claim_over: ClaimOver, orders: UnboundedSender<Order>) -> Handled {
+async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimOver, handlers: Handlers) -> Handled {
+    let claim = Claim::new(Arc::clone(&task));
     let (reply, mut returned) = oneshot::channel();
+    let is_abandoned = Arc::new(AtomicBool::new(false));
     let job = Job {
         claim: Owned::new(Arc::clone(&claim)),
         reply: Owned::new(Some(reply).into()),
+        is_abandoned: Arc::clone(&is_abandoned),
     };
     // If this fails, the job is dropped and so its task is released.
-    drop(orders.send(Order::Start(job)));
+    drop(handlers.orders.send(Order::Start(job)));
 
     // The worker drops this future when it releases the task.
     let mut cancel = CancelOnDrop {
         claim: Some(&claim),
-        orders: &orders,
+        orders: &handlers.orders,
     };
-    let ending = tokio::select! {
+    tokio::select! {
         biased;
         ending = &mut returned => {
             cancel.claim = None;
-            ending
+            return ending.map_or_else(|_| Err(Failure::put_back("the handler never ran")), |Ending(ending)| ending);
         }
-        _ = claim_over => {
-            if claim.ending().await.is_some() {
-                // The handler finished the task itself, and may carry on for as long as the worker runs.
-                let ending = returned.await;
-                cancel.claim = None;
-                ending
-            } else {
-                drop(cancel);
-                returned.await
-            }
-        }
-    };
+        _ = claim_over => drop(cancel),
+    }
 
-    ending.unwrap_or_else(|_| Ending::release()).0
+    if tokio::time::timeout(TIME_TO_STOP, returned).await.is_err() {
+        tracing::warn!(
+            "the handler of task {} is still running after losing its task; continuing without it",
+            task.id()
+        );
+        is_abandoned.store(true, Ordering::Relaxed);
+        handlers.abandoned.fetch_add(1, Ordering::Relaxed);
+    }
+    Err(Failure::put_back("the claim is over"))
 }
 
 /// How far Python has asked the worker to wind down.
@@ -140,12 +155,14 @@ struct Running {
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
 struct Options {
+    #[pyo3(from_py_with = from_list)]
     tags: Vec<String>,
     concurrency: i64,
     grace: f64,
     lease: Option<f64>,
     limit: Option<i64>,
     until_empty: bool,
+    until_done: bool,
 }
 
 impl Options {
@@ -172,6 +189,9 @@ impl Options {
         if self.until_empty {
             worker = worker.until_empty();
         }
+        if self.until_done {
+            worker = worker.until_done();
+        }
         Ok(worker)
     }
 }
@@ -182,6 +202,7 @@ pub(crate) struct Worker {
     running: Owned<Arc<Running>>,
     #[pyo3(get)]
     concurrency: i64,
+    abandoned: Arc<AtomicU64>,
 }
 
 impl Worker {
@@ -194,28 +215,41 @@ impl Worker {
 #[pymethods]
 impl Worker {
     #[new]
-    fn start(py: Python<'_>, session: &Session, options: Options) -> PyResult<Self> {
+    fn start(py: Python<'_>, session: &Session, options: Options) -> PyResult<Py<Self>> {
         let client = session.client(py)?;
         let concurrency = options.concurrency;
         let phase = watch::Sender::new(Phase::Working);
         let worker = options.configure(&client, &phase).map_err(|error| raise(py, error))?;
 
         let (sender, orders) = unbounded_channel();
+        let abandoned = Arc::default();
+        let handlers = Handlers {
+            orders: sender,
+            abandoned: Arc::clone(&abandoned),
+        };
         let work = worker.run_raw(Arc::new(move |task, claim_over| {
-            Box::pin(handle(Claim::new(client.clone(), task), claim_over, sender.clone()))
+            Box::pin(handle(task, claim_over, handlers.clone()))
         }));
         let mut run = JoinSet::new();
-        run.spawn_on(work, Process::current(py)?.runtime.handle());
+        run.spawn_on(work, runtime()?.handle());
 
         let running = Running {
             orders: Mutex::new(orders),
             run: Mutex::new(run),
             phase,
         };
-        Ok(Self {
+        let worker = Self {
             running: Owned::new(Arc::new(running)),
             concurrency,
-        })
+            abandoned,
+        };
+        to_object(py, worker)
+    }
+
+    /// How many jobs have been abandoned.
+    #[getter]
+    fn abandoned(&self) -> u64 {
+        self.abandoned.load(Ordering::Relaxed)
     }
 
     /// Waits for orders and returns all that are queued. The list is empty once the worker has finished.
@@ -228,21 +262,19 @@ impl Worker {
         }))
     }
 
-    /// Blocks this thread until there's a job, or returns `None` once the worker has finished.
-    fn next_job(&self, py: Python<'_>) -> PyResult<Option<Job>> {
-        let running = self.running.get(py)?;
-        let job = py.detach(|| {
-            let mut orders = running.orders.blocking_lock();
-            loop {
-                // A thread can't be cancelled, so the other orders don't apply.
-                if let Order::Start(job) = orders.blocking_recv()? {
-                    return Some(job);
+    /// Waits for a job, or returns `None` once the worker has finished.
+    fn next_job(&self, py: Python<'_>) -> PyResult<Call> {
+        let running = Arc::clone(self.running.get(py)?);
+        Ok(Call::new(async move {
+            let mut orders = running.orders.lock().await;
+            // A thread can't be cancelled, so the other orders don't apply.
+            while let Some(order) = orders.recv().await {
+                if let Order::Start(job) = order {
+                    return Ok(Some(job));
                 }
             }
-        });
-
-        log::deliver(py)?;
-        Ok(job)
+            Ok(None)
+        }))
     }
 
     /// Stops claiming, and starts the grace period.

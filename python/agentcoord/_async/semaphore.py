@@ -7,7 +7,9 @@ import threading
 from types import TracebackType
 
 from .. import _native
+from .. import _parse as parse
 from .._awaiting import lane, pending, run
+from .._parse import Timeout
 from .._unused import WarnsIfUnused
 from ..errors import AgentCoordError, LockHeld
 
@@ -63,14 +65,20 @@ class Semaphore:
         self._session = session
         self._entered: list[tuple[str, Permit]] = []
         self._entered_lock = threading.Lock()
-        self.name = name
-        self.permits = permits
+        self.name = parse.text("name", name)
+        self.permits = parse.integer("permits", permits)
 
     @pending
-    async def acquire(self, *, wait: float = math.inf, intent: str | None = None) -> Permit:
-        """Waits in line for a permit. `wait` is the time limit in seconds. Raises `LockHeld` if time runs out."""
+    async def acquire(self, *, wait: Timeout = math.inf, intent: str | None = None) -> Permit:
+        """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out."""
+        call = self._session.acquire_permit(
+            self.name,
+            self.permits,
+            wait=parse.timeout("wait", wait),
+            intent=parse.optional(parse.text, "intent", intent),
+        )
         try:
-            permit = await run(self._session.acquire_permit(self.name, self.permits, wait=wait, intent=intent))
+            permit = await run(call)
         except LockHeld as held:
             message = f"all permits for {self.name} are in use; try again later, or pass a longer wait"
             raise LockHeld(message, **vars(held)) from None

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import builtins
 from collections.abc import Iterable
+from dataclasses import replace
 
 from .. import _native
+from .. import _parse as parse
 from .._awaiting import run
-from .._session import words
+from .._json import decode
+from .._parse import Duration, Words
 from ..records import (
     AgentInfo,
     ApprovalDetail,
@@ -33,19 +36,19 @@ class AgentRegistry:
 
     async def list(self, *, include_gone: bool = False) -> builtins.list[AgentInfo]:
         """Lists the agents, sorted by name. Pass `include_gone=True` to include agents whose sessions have ended."""
-        return await run(self._agents.list(include_gone))
+        return await run(self._agents.list(parse.flag("include_gone", include_gone)))
 
     async def get(self, name: str) -> AgentInfo:
         """Returns the agent with this name or ID, or raises `NotFound`."""
-        return await run(self._agents.get(name))
+        return await run(self._agents.get(parse.text("name", name)))
 
-    async def hung(self, threshold: float = 300) -> builtins.list[HungAgent]:
+    async def hung(self, threshold: Duration = 300) -> builtins.list[HungAgent]:
         """Lists the agents that seem to have stopped working.
 
         An agent is listed if it has stopped sending heartbeats, or if it holds locks or tasks but has stopped making
-        progress. In either case, at least `threshold` seconds must have passed.
+        progress. In either case, that must have lasted for at least `threshold`.
         """
-        return await run(self._agents.hung(threshold))
+        return await run(self._agents.hung(parse.seconds("threshold", threshold)))
 
 
 class TaskQueue:
@@ -57,8 +60,8 @@ class TaskQueue:
     async def list(
         self,
         *,
-        status: TaskStatus | Iterable[TaskStatus] = (),
-        tags: str | Iterable[str] = (),
+        status: TaskStatus | Iterable[TaskStatus] | None = (),
+        tags: Words = (),
         claimed_by: str | None = None,
         text: str | None = None,
         limit: int | None = None,
@@ -68,11 +71,19 @@ class TaskQueue:
         If you pass several statuses or tags, a task matches if it has any of the statuses and any of the tags. `text`
         is a string to search for in the tasks' titles.
         """
-        return await run(self._tasks.list(words(status), words(tags), claimed_by, text, limit))
+        call = self._tasks.list(
+            parse.words("status", status),
+            parse.words("tags", tags),
+            parse.optional(parse.text, "claimed_by", claimed_by),
+            parse.optional(parse.text, "text", text),
+            _limit(limit),
+        )
+        return await run(call)
 
     async def get(self, task_id: str) -> TaskDetail:
         """Returns a task with its payload, result and failed attempts, or raises `NotFound`."""
-        return await run(self._tasks.get(task_id))
+        task = await run(self._tasks.get(parse.text("task_id", task_id)))
+        return replace(task, payload=decode(task.payload), result=decode(task.result))
 
 
 class Board:
@@ -84,7 +95,7 @@ class Board:
     async def list(
         self,
         *,
-        status: ThreadStatus | Iterable[ThreadStatus] = (),
+        status: ThreadStatus | Iterable[ThreadStatus] | None = (),
         tag: str | None = None,
         limit: int | None = None,
     ) -> builtins.list[ThreadInfo]:
@@ -92,19 +103,21 @@ class Board:
 
         Resolved threads are only included if you ask for them in the `status` argument.
         """
-        return await run(self._board.list(words(status), tag, limit))
+        call = self._board.list(parse.words("status", status), parse.optional(parse.text, "tag", tag), _limit(limit))
+        return await run(call)
 
     async def search(self, text: str, *, limit: int | None = None) -> builtins.list[ThreadInfo]:
         """Lists the threads whose title, tags or messages contain the given text. Resolved threads are included."""
-        return await run(self._board.search(text, limit))
+        return await run(self._board.search(parse.text("text", text), _limit(limit)))
 
     async def get(self, thread: str) -> ThreadInfo:
         """Returns the thread with this ID, or raises `NotFound`."""
-        return await run(self._board.get(thread))
+        return await run(self._board.get(parse.text("thread", thread)))
 
     async def messages(self, thread: str, *, after: int = 0, limit: int | None = None) -> builtins.list[ThreadMessage]:
         """Returns a thread's messages, oldest first. `after` is the number of messages to skip."""
-        return await run(self._board.messages(thread, after, limit))
+        call = self._board.messages(parse.text("thread", thread), parse.integer("after", after), _limit(limit))
+        return await run(call)
 
 
 class ApprovalWorkflow:
@@ -118,11 +131,12 @@ class ApprovalWorkflow:
 
     async def list(self, *, status: ApprovalStatus | None = None) -> builtins.list[ApprovalInfo]:
         """Lists the approvals, oldest first."""
-        return await run(self._approvals.list(status))
+        return await run(self._approvals.list(parse.optional(parse.text, "status", status)))
 
     async def get(self, approval_id: str) -> ApprovalDetail:
         """Returns an approval with its payload and diff, or raises `NotFound`."""
-        return await run(self._approvals.get(approval_id))
+        approval = await run(self._approvals.get(parse.text("approval_id", approval_id)))
+        return replace(approval, payload=decode(approval.payload))
 
 
 class AuditLog:
@@ -133,7 +147,8 @@ class AuditLog:
 
     async def read(self, *, after: int = 0, limit: int | None = None) -> list[AuditEntry]:
         """Returns the log's entries, oldest first. To continue from an entry, set `after` to that entry's number."""
-        return await run(self._audit.read(after, limit))
+        entries = await run(self._audit.read(parse.integer("after", after), _limit(limit)))
+        return [replace(entry, details=decode(entry.details)) for entry in entries]
 
     async def verify(self) -> AuditReport:
         """Checks the log for tampering.
@@ -142,3 +157,7 @@ class AuditLog:
         changed or removed, and seals any entries that aren't sealed yet.
         """
         return await run(self._audit.verify())
+
+
+def _limit(limit: int | None) -> int | None:
+    return parse.optional(parse.integer, "limit", limit)

@@ -7,7 +7,9 @@ import math
 from types import TracebackType
 
 from .. import _native
+from .. import _parse as parse
 from .._waiting import run
+from .._parse import Timeout
 from ..records import Event, EventGap
 
 
@@ -20,10 +22,10 @@ class EventStream:
     def __init__(self, events: _native.Events) -> None:
         self._events: _native.Events | None = events
 
-    def next(self, timeout: float = math.inf) -> Event | EventGap | None:
-        """Returns the next item, or `None` if the stream is closed or the timeout (in seconds) expires first."""
+    def next(self, timeout: Timeout = math.inf) -> Event | EventGap | None:
+        """Returns the next item, or `None` if the stream is closed or the timeout expires first."""
         while (events := self._events) is not None:
-            is_ready = run(events.wait(timeout))
+            is_ready = run(events.wait(parse.timeout("timeout", timeout)))
             if not is_ready:
                 break
             if item := events.take():

@@ -8,6 +8,7 @@ use pyo3::prelude::*;
 
 use crate::call::Call;
 use crate::convert::{moment, seconds};
+use crate::interpreter::to_object;
 use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
@@ -20,8 +21,8 @@ pub(crate) struct Agents {
 #[pymethods]
 impl Agents {
     #[new]
-    fn new(session: Py<Session>) -> Self {
-        Self { session }
+    fn new(py: Python<'_>, session: Py<Session>) -> PyResult<Py<Self>> {
+        to_object(py, Self { session })
     }
 
     fn list(&self, py: Python<'_>, include_gone: bool) -> PyResult<Call> {

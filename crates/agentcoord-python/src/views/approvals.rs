@@ -9,7 +9,8 @@ use pyo3::types::PyDict;
 
 use crate::call::Call;
 use crate::convert::moment;
-use crate::record::{Object, decode_json, fields, list_of, record};
+use crate::interpreter::to_object;
+use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
 /// Reads approvals.
@@ -21,8 +22,8 @@ pub(crate) struct Approvals {
 #[pymethods]
 impl Approvals {
     #[new]
-    fn new(session: Py<Session>) -> Self {
-        Self { session }
+    fn new(py: Python<'_>, session: Py<Session>) -> PyResult<Py<Self>> {
+        to_object(py, Self { session })
     }
 
     fn list(&self, py: Python<'_>, status: Option<String>) -> PyResult<Call> {
@@ -77,11 +78,7 @@ fn approval_record(py: Python<'_>, approval: Approval) -> PyResult<Object> {
 }
 
 fn detail_record(py: Python<'_>, detail: ApprovalDetail) -> PyResult<Object> {
-    let fields = fields!(
-        py,
-        payload = decode_json(py, detail.payload.as_deref())?,
-        diff = detail.diff
-    );
+    let fields = fields!(py, payload = detail.payload, diff = detail.diff);
     fields.update(approval_fields(py, detail.approval)?.as_mapping())?;
     record("ApprovalDetail", &fields)
 }

@@ -9,7 +9,8 @@ use super::paging::parse_limit;
 use crate::call::Call;
 use crate::convert::{moment, not_negative};
 use crate::error::raise;
-use crate::record::{Object, decode_json, fields, list_of, record};
+use crate::interpreter::to_object;
+use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
 /// Reads and verifies the audit log.
@@ -21,8 +22,8 @@ pub(crate) struct Audit {
 #[pymethods]
 impl Audit {
     #[new]
-    fn new(session: Py<Session>) -> Self {
-        Self { session }
+    fn new(py: Python<'_>, session: Py<Session>) -> PyResult<Py<Self>> {
+        to_object(py, Self { session })
     }
 
     fn read(&self, py: Python<'_>, after: i64, limit: Option<i64>) -> PyResult<Call> {
@@ -56,7 +57,7 @@ fn entry_record(py: Python<'_>, stored: AuditEntry) -> PyResult<Object> {
         decision_type = entry.decision_type,
         context = entry.context,
         reason = entry.reason,
-        details = decode_json(py, details.as_deref())?,
+        details = details,
     );
     record("AuditEntry", &fields)
 }

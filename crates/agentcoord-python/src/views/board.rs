@@ -8,6 +8,7 @@ use pyo3::prelude::*;
 use super::paging::{collect_pages, parse_limit};
 use crate::call::Call;
 use crate::convert::{moment, not_negative};
+use crate::interpreter::{from_list, to_object};
 use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
@@ -20,11 +21,17 @@ pub(crate) struct Board {
 #[pymethods]
 impl Board {
     #[new]
-    fn new(session: Py<Session>) -> Self {
-        Self { session }
+    fn new(py: Python<'_>, session: Py<Session>) -> PyResult<Py<Self>> {
+        to_object(py, Self { session })
     }
 
-    fn list(&self, py: Python<'_>, statuses: Vec<String>, tag: Option<String>, limit: Option<i64>) -> PyResult<Call> {
+    fn list(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = from_list)] statuses: Vec<String>,
+        tag: Option<String>,
+        limit: Option<i64>,
+    ) -> PyResult<Call> {
         let client = self.session.get().client(py)?;
         let work = async move {
             let filter = &ThreadFilter {

@@ -10,7 +10,8 @@ use pyo3::types::PyDict;
 use super::paging::collect_pages;
 use crate::call::Call;
 use crate::convert::moment;
-use crate::record::{Object, decode_json, fields, list_of, record};
+use crate::interpreter::{from_list, to_object};
+use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
 /// Reads tasks.
@@ -22,15 +23,15 @@ pub(crate) struct Tasks {
 #[pymethods]
 impl Tasks {
     #[new]
-    fn new(session: Py<Session>) -> Self {
-        Self { session }
+    fn new(py: Python<'_>, session: Py<Session>) -> PyResult<Py<Self>> {
+        to_object(py, Self { session })
     }
 
     fn list(
         &self,
         py: Python<'_>,
-        statuses: Vec<String>,
-        tags: Vec<String>,
+        #[pyo3(from_py_with = from_list)] statuses: Vec<String>,
+        #[pyo3(from_py_with = from_list)] tags: Vec<String>,
         claimed_by: Option<String>,
         text: Option<String>,
         limit: Option<i64>,
@@ -113,8 +114,8 @@ fn detail_record(py: Python<'_>, detail: TaskDetail) -> PyResult<Object> {
     let fields = fields!(
         py,
         description = detail.description,
-        payload = decode_json(py, detail.payload.as_deref())?,
-        result = decode_json(py, detail.result.as_deref())?,
+        payload = detail.payload,
+        result = detail.result,
         depends_on = detail.depends_on.into_iter().map(|task| task.key).collect::<Vec<_>>(),
         failed_attempts = list_of(py, detail.failed_attempts, attempt_record)?,
     );

@@ -1,0 +1,226 @@
+"""The package in programs that exit with busy threads, fork, or use gevent."""
+
+import gc
+import shutil
+import subprocess
+import sys
+import sysconfig
+import threading
+from pathlib import Path
+
+import agentcoord
+import pytest
+from agentcoord import CoordinationClient, LockHeld, _native
+from clients import PATIENCE
+
+
+def run(code):
+    """Runs a program that has to exit cleanly, and returns its output."""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=PATIENCE)
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout
+
+
+def test_native_code_runs_no_python_code(coord):
+    """Python can stop a daemon thread in any Python code, which crashes if native code is further up the stack."""
+    running, intruders = [], []
+
+    def is_native(function):
+        owner = getattr(function, "__self__", None)
+        return owner is _native or type(owner).__module__ == _native.__name__
+
+    def watch(frame, event, function):
+        if event == "call" and running:
+            intruders.append((running[-1], frame.f_code.co_name))
+        elif event == "c_call" and is_native(function):
+            running.append(function.__name__)
+        elif event in {"c_return", "c_exception"} and is_native(function):
+            running.pop()
+
+    def collecting(phase, details):
+        """Stands in for the `__del__` methods that a collection runs."""
+
+    thresholds = gc.get_threshold()
+    gc.callbacks.append(collecting)
+    gc.set_threshold(1, 10**6, 10**6)
+    sys.setprofile(watch)
+    try:
+        task_id = coord.create_task("a", tags=["x"], payload=[1], touches="a")
+        coord.claim_task(["x"]).complete([2])
+        coord.wait_tasks([task_id])
+        coord.tasks.get(task_id)
+        coord.tasks.list(status=["completed"])
+        coord.agents.list()
+        coord.events(since=0).next()
+        coord.post_thread("a", "b", to=["@human"])
+        with coord.lock_file("a", ttl=60), pytest.raises(LockHeld):
+            coord.lock_file("a")
+    finally:
+        sys.setprofile(None)
+        gc.set_threshold(*thresholds)
+        gc.callbacks.remove(collecting)
+
+    assert intruders == []
+
+
+BUSY_THREADS = """
+import asyncio, threading, time
+from agentcoord import AgentCoordError, CoordinationClient, aio
+
+coord = CoordinationClient.session("amber")
+coord.create_tasks(["watch"] * 50)
+busy = threading.Semaphore(0)
+
+class Garbage:
+    def __init__(self):
+        self.cycle = self
+    def __del__(self, sleep=time.sleep):
+        sleep(0.001)
+
+def keep_reading(task=None):
+    busy.release()
+    while True:
+        Garbage()
+        try:
+            coord.tasks.list()
+        except AgentCoordError:
+            pass
+
+def read_until_closed(task=None):
+    busy.release()
+    while True:
+        coord.tasks.list()
+
+async def keep_awaiting():
+    session = await aio.CoordinationClient.session("heron")
+    busy.release()
+    while True:
+        await session.tasks.list()
+
+targets = [keep_reading, read_until_closed, lambda: asyncio.run(keep_awaiting())]
+targets += [lambda: coord.work(keep_reading), lambda: coord.work(read_until_closed)]
+for target in targets * 2:
+    threading.Thread(target=target, daemon=True).start()
+for _ in targets * 2:
+    busy.acquire()
+"""
+
+
+def test_a_program_exits_quietly_while_its_daemon_threads_are_busy(home):
+    for _ in range(3):
+        run(BUSY_THREADS)
+
+
+def test_exit_handlers_and_finalizers_can_still_make_calls(home):
+    code = """
+import asyncio, atexit
+atexit.register(lambda: asyncio.run(use()))
+from agentcoord import aio
+
+async def use():
+    async with aio.CoordinationClient.session("late") as coord:
+        print(await coord.tasks.list())
+
+class Closer:
+    def __init__(self):
+        self.loop = asyncio.new_event_loop()
+        self.coord = self.loop.run_until_complete(aio.CoordinationClient.session("amber"))
+    def __del__(self):
+        self.loop.run_until_complete(self.coord.close())
+        print("closed")
+
+closer = Closer()
+"""
+    assert run(code) == "[]\nclosed\n"
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_forked_children_open_their_own_sessions(workspace, is_closed):
+    code = f"""
+import asyncio, os, sys, warnings
+from agentcoord import CoordinationClient, aio
+warnings.simplefilter("ignore", DeprecationWarning)
+
+async def count():
+    async with aio.CoordinationClient.session("counter") as coord:
+        return len(await coord.tasks.list(status="completed"))
+
+coord = CoordinationClient.session("planner")
+coord.create_tasks(["child", "grandchild"])
+lock = coord.lock_file("a")
+assert asyncio.run(count()) == 0
+if {is_closed}:
+    coord.close()
+
+def fork(generation):
+    if child := os.fork():
+        assert os.waitpid(child, 0)[1] == 0
+        return
+    with CoordinationClient.session("worker") as own:
+        own.work(lambda task: None, limit=1)
+        assert asyncio.run(count()) == generation
+        if generation < 2:
+            fork(generation + 1)
+    sys.exit()
+
+fork(1)
+assert {is_closed} or lock.is_held()
+print(asyncio.run(count()))
+"""
+    assert run(code) == "2\n"
+
+
+@pytest.mark.parametrize("imports", ["", "import agentcoord"])
+def test_greenlets_take_turns_under_gevent(home, imports):
+    code = f"""
+{imports}
+import gevent, gevent.monkey
+gevent.monkey.patch_all()
+from agentcoord import CoordinationClient
+
+def edit(task):
+    with coord.lock_file("a", wait=None):
+        gevent.sleep(0.01)
+
+with CoordinationClient.session("worker") as coord:
+    with gevent.Timeout(0.01, False):
+        coord.claim_task(wait=None)
+    coord.create_tasks(["edit"] * 6)
+    print(coord.work(edit, concurrency=3, until_empty=True).completed)
+"""
+    assert run(code) == "6\n"
+
+
+@pytest.mark.parametrize("how", ["user", "prefix", "target"])
+def test_the_module_finds_its_command_however_it_was_installed(tmp_path, monkeypatch, how):
+    monkeypatch.setenv("PYTHONUSERBASE", str(tmp_path / "user"))
+    scheme = sysconfig.get_preferred_scheme("user" if how == "user" else "prefix")
+    base = str(tmp_path / how)
+    paths = sysconfig.get_paths(scheme, vars={"userbase": base, "base": base, "platbase": base})
+    packages, scripts = (base, f"{base}/bin") if how == "target" else (paths["platlib"], paths["scripts"])
+
+    Path(packages).mkdir(parents=True)
+    Path(packages, "agentcoord").symlink_to(agentcoord.__path__[0])
+    Path(scripts).mkdir()
+    Path(scripts, "agentcoord").symlink_to(shutil.which("echo"))
+    monkeypatch.setenv("PYTHONPATH", packages)
+
+    assert subprocess.check_output([sys.executable, "-m", "agentcoord", "found"], text=True) == "found\n"
+
+
+def test_a_lock_that_outlives_its_thread_is_not_a_deadlock(home):
+    with CoordinationClient.session("amber") as coord:
+        outcomes = []
+
+        def lock():
+            try:
+                outcomes.append(coord.lock_file("a", wait=0.01))
+            except LockHeld as held:
+                outcomes.append(held)
+
+        for _ in range(4):
+            thread = threading.Thread(target=lock)
+            thread.start()
+            thread.join()
+
+        assert [type(outcome) for outcome in outcomes] == [agentcoord.Lock, LockHeld, LockHeld, LockHeld]

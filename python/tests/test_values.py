@@ -1,0 +1,54 @@
+"""Payloads and results pass through Python unchanged."""
+
+import copy
+import math
+import pickle
+from decimal import Decimal
+
+import pytest
+from agentcoord import InvalidInput
+
+NUMBERS = "[3.10,1e400,1E3,-0.0,0.1234567890123456789012,123456789012345678901234,2.5,7]"
+
+
+def test_numbers_keep_their_digits_from_the_cli_through_a_handler_and_back(coord, agentcoord):
+    task_id = agentcoord("-o", "id", "tasks", "add", "echo", "--payload", NUMBERS).strip()
+
+    coord.work(lambda task: {"echo": copy.deepcopy(task.payload), 1: Decimal("1.50")}, until_empty=True)
+
+    shown = "".join(agentcoord("--json", "tasks", "show", task_id).split())
+    assert f'"result":{{"echo":{NUMBERS},"1":1.50}}' in shown
+
+    for numbers in [coord.tasks.get(task_id).payload, coord.wait_task(task_id).result()["echo"]]:
+        assert repr(pickle.loads(pickle.dumps(numbers))).replace(" ", "") == NUMBERS
+        assert [isinstance(number, float) for number in numbers] == [True] * 5 + [False, True, False]
+        assert numbers[0] * 2 == 6.2
+
+
+@pytest.mark.parametrize("number", [math.nan, -math.inf, Decimal("NaN"), Decimal("Infinity")])
+def test_numbers_that_json_lacks_are_refused(coord, number):
+    task = coord.claim_task_by_id(coord.create_task("claimed"))
+
+    for store in [
+        lambda value: coord.create_task("new", payload=value),
+        lambda value: coord.request_approval("deploy", "now", payload=value),
+        task.complete,
+    ]:
+        with pytest.raises(InvalidInput, match="NaN"):
+            store({"deep": [number]})
+
+
+def test_limits_count_utf8_bytes(coord):
+    largest = "я" * (2**19 - 1)
+    task_id = coord.create_task("translate", payload=largest)
+    coord.work(lambda task: task.payload, until_empty=True)
+    assert coord.wait_task(task_id).result() == largest
+
+    with pytest.raises(InvalidInput):
+        coord.create_task("too long", payload=largest + "!")
+
+
+def test_lone_surrogates_survive_next_to_other_escapes(coord):
+    payload = {"\udcff": ["\\\ud83d", "😀\0\ude00"]}
+
+    assert coord.tasks.get(coord.create_task("odd", payload=payload)).payload == payload
