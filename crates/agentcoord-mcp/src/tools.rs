@@ -9,6 +9,7 @@ use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use self::arguments::{Arguments, WAIT, at_most};
@@ -306,11 +307,13 @@ struct ApprovalRequest {
 impl Arguments for ApprovalRequest {
     fn commands(self) -> Vec<Command> {
         // Diffs are shown to people in color, and any other payload as plain text.
-        let is_diff = self
-            .payload
-            .as_ref()
-            .is_some_and(|text| text.starts_with("diff ") || text.starts_with("--- "));
-        let command = Command::new("approvals request").input(if is_diff { "diff" } else { "payload" }, self.payload);
+        let option = match &self.payload {
+            Some(text) if text.starts_with("diff ") || text.starts_with("--- ") => "diff",
+            Some(text) if serde_json::from_str::<IgnoredAny>(text).is_ok() => "payload",
+            // A command may start like JSON, as `[ -f x ] && rm x` does.
+            _ => "payload-text",
+        };
+        let command = Command::new("approvals request").input(option, self.payload);
         vec![command.operands([self.r#type, self.description])]
     }
 }

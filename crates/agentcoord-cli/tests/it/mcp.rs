@@ -71,6 +71,27 @@ impl Drop for Server {
 }
 
 #[test]
+fn results_keep_their_digits_and_text_stays_text() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let server = Server::start(&terminal, MCP, 256);
+
+    for (argument, value) in [("result", "[3.10,123456789012345678901234]"), ("note", "[x] 3.10")] {
+        server.call("task_create", &json!({"title": argument})).unwrap();
+        server.call("task_claim", &json!({})).unwrap();
+        let id = terminal.data(&["tasks", "list", "--status", "claimed"])["items"][0]["id"].take();
+
+        let update = json!({"task": id, "action": "done", argument: value});
+        server.call("task_update", &update).unwrap();
+        let outcome = server.call("task_wait", &json!({"tasks": [id]})).unwrap();
+        assert!(outcome.contains(value), "{outcome}");
+    }
+
+    let request = json!({"type": "deletion", "description": "clean up", "payload": "[ -f x ] && rm x"});
+    server.call("approval_request", &request).unwrap();
+}
+
+#[test]
 fn short_token_is_refused() {
     let repository = Repository::new();
     let terminal = repository

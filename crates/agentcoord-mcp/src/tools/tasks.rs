@@ -85,7 +85,10 @@ impl Arguments for TaskUpdate {
     fn commands(self) -> Vec<Command> {
         let command = match self.action {
             Action::Progress => Command::new("tasks progress").option("note", self.note),
-            Action::Done => Command::new("tasks done").input("result", self.result.map(plain).or(self.note)),
+            Action::Done => match self.result {
+                Some(result) => Command::new("tasks done").input("result", Some(plain(result))),
+                None => Command::new("tasks done").input("result-text", self.note),
+            },
             Action::Fail => {
                 // The command requires a reason.
                 Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
