@@ -52,6 +52,7 @@ mod recorder;
 mod reference;
 mod released;
 mod report;
+mod retrying;
 mod round_trips;
 mod running;
 mod screen;

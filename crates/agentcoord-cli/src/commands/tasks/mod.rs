@@ -58,7 +58,7 @@ super::noun! {
         /// Cancel a task, even if it's claimed or has failed
         #[command(aliases = ["delete", "remove", "rm"])]
         Cancel(cancel),
-        /// Requeue a task that failed, was cancelled or ran out of attempts, and reset its attempt count
+        /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
         #[command(aliases = ["redrive"])]
         Retry(retry),
         /// Show a task's details, including its description, payload and result

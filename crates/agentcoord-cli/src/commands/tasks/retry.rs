@@ -1,31 +1,131 @@
 //! `tasks retry`.
 
-use agentcoord::core::task::RedriveTask;
-use agentcoord_caller::IfUnknown;
+use std::collections::HashSet;
 
-use super::view::OneTask;
+use agentcoord::Error;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{RedriveTask, TaskFilter, TaskStatus};
+use agentcoord_caller::IfUnknown;
+use serde::Serialize;
+use serde_json::json;
+
+use super::view::{OneTask, TaskView, grid};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::tasks::lookup::change_task;
+use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
+use crate::output::text::{count, task_label};
+use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
+
+/// How many dead tasks to read at a time.
+const PAGE_TASKS: usize = 500;
 
 /// Arguments for `tasks retry`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
-#[command(
-    after_help = "You can also retry a task that's blocked because one of its dependencies was deleted. The task then \
-        runs without that dependency."
-)]
+#[command(after_help = "\
+If an ID is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
+still retried, and the exit code is 5.
+
+You can also retry a task that's blocked because one of its dependencies was deleted. The task then runs without that \
+dependency.")]
 pub(crate) struct Args {
-    /// Task ID or unique prefix
-    id: String,
+    /// Task IDs or unique prefixes
+    #[arg(value_name = "ID", required_unless_present = "dead")]
+    ids: Vec<String>,
+    /// Retry every dead task: those that ran out of attempts or lost too many workers
+    #[arg(long, conflicts_with = "ids")]
+    dead: bool,
+    /// With --dead, only retry tasks with this tag; repeat to match any of several
+    #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
+    tags: Vec<String>,
 }
 
-/// Returns a failed, cancelled or dead task to the queue, and resets its attempt count.
+/// The tasks that were retried.
+#[derive(Debug, Serialize)]
+struct View {
+    items: Vec<TaskView>,
+}
+
+impl Render for View {
+    fn table(&self, page: &mut Page) {
+        let grid = grid(&self.items).or_line("no dead tasks");
+        page.list(grid, Total::exactly(self.items.len()), "agentcoord tasks", None);
+    }
+
+    items!(|task| task.id.clone());
+}
+
+/// Returns failed, cancelled or dead tasks to the queue, and resets their attempt counts.
 ///
 /// # Errors
-/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if it's unfinished or completed.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
+/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if one is unfinished or completed.
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let task = change_task(context, &actor, &args.id, |key| RedriveTask { key }).await?;
-    Ok(OneTask::brief(task))
+    if let [id] = args.ids.as_slice() {
+        let task = change_task(context, &actor, id, |key| RedriveTask { key }).await?;
+        return Ok(OneTask::brief(task).into_answer());
+    }
+
+    let mut keys = if args.dead {
+        list_dead_tasks(context, args.tags).await?
+    } else {
+        resolve_task_ids(context, &args.ids).await?
+    };
+    let mut seen = HashSet::new();
+    keys.retain(|key| seen.insert(key.clone()));
+
+    let connection = context.connection().await?;
+    let mut items = Vec::new();
+    let mut errors = Vec::new();
+    for key in keys {
+        match connection.run(&actor, RedriveTask { key: key.clone() }).await {
+            Ok(_) => items.push(find_task(context, &key).await?.task.into()),
+            // Someone else has retried or pruned the task since we listed it.
+            Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.dead => {}
+            Err(error @ (Error::WrongState { .. } | Error::NotFound { .. })) => errors.push(error),
+            Err(error) => return Err(report_partial_retry(&error, &errors, &items)),
+        }
+    }
+
+    match errors.split_first() {
+        Some((first, others)) => Err(report_partial_retry(first, others, &items)),
+        None => Ok(View { items }.into_answer()),
+    }
+}
+
+/// Lists them all up front, so that a task that dies again in the meantime isn't retried twice.
+async fn list_dead_tasks(context: &Context, tags: Vec<String>) -> Result<Vec<String>, CliError> {
+    let store = context.store().await?;
+    let mut filter = TaskFilter {
+        statuses: vec![TaskStatus::Dead],
+        tags,
+        limit: PAGE_TASKS,
+        ..TaskFilter::default()
+    };
+
+    let mut keys = Vec::new();
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        keys.extend(page.items.into_iter().map(|task| task.key));
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() {
+            return Ok(keys);
+        }
+    }
+}
+
+/// Builds an error that also says what became of the other tasks.
+fn report_partial_retry(cause: &Error, others: &[Error], retried: &[TaskView]) -> CliError {
+    let mut notes: Vec<String> = others.iter().map(ToString::to_string).collect();
+    let mut error = CliError::from(cause);
+    error.details["other_errors"] = json!(notes);
+    error.details["retried"] = retried.iter().map(|task| task.id.as_str()).collect();
+
+    notes.push(format!("{} retried", count(retried.len() as u64, "task")));
+    notes.extend(
+        retried
+            .iter()
+            .map(|task| format!("  {}", task_label(&task.id, &task.title))),
+    );
+    error.notes(notes)
 }
