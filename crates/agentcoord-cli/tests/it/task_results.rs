@@ -4,7 +4,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
+use crate::terminal::{Repository, Running, Terminal};
 
 fn add(terminal: &Terminal, words: &[&str]) -> String {
     let added = terminal.data(&[&["tasks", "add"], words].concat());
@@ -116,4 +116,43 @@ fn a_join_task_comes_with_the_results_of_its_dependencies() {
     let read = |name| serde_json::from_slice::<Value>(&std::fs::read(repository.root().join(name)).unwrap()).unwrap();
     assert_eq!(results_in(&read("stdin.json")), expected);
     assert_eq!(read("variable.json")["payload"], 7);
+}
+
+/// Checks that a wait ends when the task's third worker is killed, although no other process is left to notice.
+fn check_wait_notices_dead_workers(person: &Terminal) {
+    let id = add(&person.agent("ann"), &["doomed"]);
+    // The command exits once the worker has stopped reading its output.
+    let script = "echo ready-to-die >&2; while echo >&2; do sleep 0.1; done";
+    let start_worker = || {
+        let mut worker = person.start(&["tasks", "work", "--", "sh", "-c", script]);
+        worker.read_error_up_to("ready-to-die");
+        worker
+    };
+    let kill = |mut worker: Running| {
+        worker.signal(Signal::KILL);
+        worker.child().wait().unwrap();
+    };
+
+    for _ in 0..2 {
+        kill(start_worker());
+        let polled = person.run(&["tasks", "wait", &id, "--timeout", "0"]);
+        assert!(polled.stdout.contains("(pending)"), "{}", polled.stdout);
+    }
+
+    let worker = start_worker();
+    let mut wait = person.start(&["tasks", "wait", &id, "--timeout", "20s"]);
+    wait.read_error_up_to("waiting for 1 task");
+    kill(worker);
+    assert_eq!(wait.finish().exit, 8);
+}
+
+#[test]
+fn a_wait_notices_dead_workers_on_sqlite() {
+    check_wait_notices_dead_workers(&Repository::new().terminal());
+}
+
+#[test]
+fn a_wait_notices_dead_workers_on_redis() {
+    let server = RedisServer::start();
+    check_wait_notices_dead_workers(&Repository::new().on_redis(&server.url()));
 }

@@ -59,7 +59,7 @@ impl Connection {
 
     /// Evicts the first few blocking sessions whose process has died. Returns how many it evicted.
     #[boxed]
-    pub(super) async fn evict_dead(&self, blockers: &Blockers) -> usize {
+    pub(crate) async fn evict_dead(&self, blockers: &Blockers) -> usize {
         evict_blocking(self, blockers).await.unwrap_or_else(|error| {
             // They'll still expire when their TTL runs out.
             tracing::debug!(%error, "could not check the owners that are blocking this request");

@@ -34,6 +34,7 @@ use agentcoord_fs::ModeEngine;
 pub use approvals::{Asked, Ballot};
 pub(crate) use cancellations::Cancellation;
 use cancellations::Cancellations;
+pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::settle_all as settle_all_in_doubt;
 pub(crate) use news::News;
 use requests::{Requests, Unresolved};

@@ -1,9 +1,9 @@
 //! The leader, one elected process per host and namespace. It evicts the sessions of dead processes, processes
 //! deadlines that are due, seals the audit log, keeps the replica up to date, and fails back to Redis.
 //!
-//! Every process with a session has a thread waiting for the leader lock. When the leader dies, the kernel hands the
-//! lock to the next one. The leader makes no decisions itself: it reports which processes have exited, and the backend
-//! applies its rules.
+//! Every process that has a session or waits for tasks has a thread waiting for the leader lock. When the leader dies,
+//! the kernel hands the lock to the next one. The leader makes no decisions itself: it reports which processes have
+//! exited, and the backend applies its rules.
 
 mod failover;
 mod history;

@@ -5,14 +5,16 @@ use std::future::IntoFuture;
 use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::task::TaskQueue;
+use agentcoord_core::task::{TaskQueue, TaskStatus};
 use agentcoord_core::{Result, Store, boxed};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
-use super::outcome::{TaskOutcome, read_outcomes, read_states};
-use crate::connection::{Change, Connection, OpenLog, TaskState, ended_tasks};
+use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
+use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
+use crate::engine::Style;
 use crate::events::Live;
+use crate::leader;
 use crate::session::{CoordinationClient, Pending};
 
 impl CoordinationClient {
@@ -95,7 +97,16 @@ impl WaitTasksBuilder {
         let mut progress = Progress::new(&keys);
         progress.reread(&store).await?;
 
+        // There may be no leader yet, and a command may not wait long enough to become one.
+        let is_command = self.connection.engine().style() == Style::OneShot;
+        if is_command && progress.has_claimed_tasks() && self.connection.evict_dead(&Blockers::Workers(None)).await > 0
+        {
+            progress.reread(&store).await?;
+        }
+
         if !self.timeout.is_zero() && !progress.is_done(self.any) {
+            // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
+            let _candidacy = leader::join(&self.connection);
             let follower = self.connection.task_follower();
             let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
             while !progress.is_done(self.any) {
@@ -186,6 +197,17 @@ impl Progress {
 
     fn unfinished(&self) -> Vec<String> {
         self.unfinished.iter().cloned().collect()
+    }
+
+    fn has_claimed_tasks(&self) -> bool {
+        self.outcomes.values().any(|outcome| {
+            matches!(
+                outcome.kind,
+                OutcomeKind::Unfinished {
+                    status: TaskStatus::Claimed | TaskStatus::InProgress
+                }
+            )
+        })
     }
 
     fn is_done(&self, any: bool) -> bool {

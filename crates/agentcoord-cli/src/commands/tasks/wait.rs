@@ -17,8 +17,8 @@ use crate::output::{Page, Render, json};
 /// Arguments for `tasks wait`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-A failed attempt doesn't end the wait if the task will be retried. Text output shortens long results, but --json always \
-has them in full. -o id prints the tasks that have finished.
+A failed attempt or a dead worker doesn't end the wait if the task will be retried. Text output shortens long results, \
+but --json always has them in full. -o id prints the tasks that have finished.
 
 Exit codes: 0 completed, 3 task not found or pruned, 6 not finished in time, 8 failed, 11 cancelled. A task that can \
 never run, because a dependency failed or was cancelled, also counts as failed. With several tasks, the first one that \
@@ -62,7 +62,7 @@ impl Render for View {
     }
 }
 
-/// Waits for the tasks. This only reads, so it doesn't register an agent.
+/// Waits for the tasks, without registering an agent.
 ///
 /// # Errors
 /// `NOT_FOUND`, `INVALID` or `AMBIGUOUS` for a bad ID; `UNAVAILABLE` if the backend is down at the timeout.
