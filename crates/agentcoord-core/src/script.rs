@@ -65,7 +65,7 @@ pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
 pub struct Script {
     /// `noun/verb`, as in [`Verb::NAME`](crate::op::Verb::NAME).
     pub name: &'static str,
-    /// Whether it may run when the server is out of memory. Releasing something must not fail for that reason.
+    /// Whether it may run when the server is out of memory. That's true of every verb that doesn't add content.
     pub allow_oom: bool,
     body: &'static str,
 }
@@ -75,6 +75,16 @@ impl Script {
     #[must_use]
     pub fn function(&self) -> String {
         self.function_in(&library().name)
+    }
+
+    /// Returns the verb as a script for EVAL. That's much slower than the [`library`], but it works on a server that's
+    /// out of memory, which refuses to load libraries.
+    #[must_use]
+    pub fn standalone(&self) -> String {
+        let flags = if self.allow_oom { " flags=allow-oom" } else { "" };
+        let (shared, body) = (shared_source(), self.body);
+        // The body needs its own function, because the shared code uses nearly all the locals that Lua allows in one.
+        format!("#!lua{flags}\n{shared}\nenter(KEYS, ARGV)\nreturn (function()\n{body}end)()\n")
     }
 
     fn function_in(&self, library: &str) -> String {
@@ -100,18 +110,18 @@ pub struct Library {
     pub source: String,
 }
 
+fn shared_source() -> String {
+    // The shapes fill in a table from the prelude, and the rules use them to read records.
+    let [order, prelude, rules @ ..] = SHARED;
+    format!("{order}{prelude}{}{}", shapes::text(), rules.concat())
+}
+
 /// Returns the library, assembling it on first use.
 #[must_use]
 pub fn library() -> &'static Library {
     static LIBRARY: OnceLock<Library> = OnceLock::new();
     LIBRARY.get_or_init(|| {
-        // The shapes fill in a table from the prelude, and the rules use them to read records.
-        let [order, prelude, rules @ ..] = SHARED;
-        let mut source = format!(
-            "#!lua name={UNNAMED}\n{order}{prelude}{}{}",
-            shapes::text(),
-            rules.concat()
-        );
+        let mut source = format!("#!lua name={UNNAMED}\n{}", shared_source());
         for script in ALL {
             let function = script.function_in(UNNAMED);
             let flags = if script.allow_oom { "'allow-oom'" } else { "" };
@@ -141,8 +151,8 @@ macro_rules! scripts {
             body: include_str!(concat!("../lua/", stringify!($noun), "/", stringify!($verb), ".lua")),
         }),+];
     };
-    (@ allow_oom) => { true };
-    (@) => { false };
+    (@ adds_content) => { false };
+    (@) => { true };
 }
 with_all_verbs!(scripts);
 

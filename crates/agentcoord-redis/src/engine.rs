@@ -86,17 +86,17 @@ impl RedisEngine {
         self.connection.risks()
     }
 
-    /// Builds the `FCALL` command for a step. `known` is the last event that the caller's machine has. If `link` isn't
-    /// empty, the reply includes the events after it.
-    fn command(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Cmd {
+    /// Builds a step's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the last
+    /// event that the caller's machine has. If `link` isn't empty, the reply includes the events after it.
+    fn command(&self, start: [&str; 2], call: &Call, known: Option<Csn>, link: &str) -> Cmd {
         let reading = self.clock.read();
         let (actor, actor_name) = match &call.actor {
             Actor::Session(id) => ("session", id.as_str()),
             Actor::Human(name) => ("human", name.as_str()),
             Actor::System => ("system", ""),
         };
-        let mut command = redis::cmd("FCALL");
-        command.arg(script.function()).arg(5).arg(&self.keys.of_script());
+        let mut command = Cmd::new();
+        command.arg(&start).arg(5).arg(&self.keys.of_script());
         command.arg(call.epoch.0).arg(&self.connection.admission().instance);
         command
             .arg(call.client.as_str())
@@ -121,7 +121,7 @@ impl RedisEngine {
     }
 
     async fn run(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
-        let command = self.command(script, call, known, link);
+        let command = self.command(["FCALL", &script.function()], call, known, link);
         match self.connection.call(&command).await {
             // The server doesn't have the library yet, so nothing has run.
             Err(Fault::Server(reason)) if reason.contains("Function not found") => {
@@ -129,7 +129,13 @@ impl RedisEngine {
                 // affected.
                 let mut load = redis::cmd("FUNCTION");
                 load.arg("LOAD").arg("REPLACE").arg(&library().source);
-                self.connection.call(&load).await?;
+                let command = match self.connection.call(&load).await {
+                    Ok(_) => command,
+                    Err(fault) if fault.is_out_of_memory() && script.allow_oom => {
+                        self.command(["EVAL", &script.standalone()], call, known, link)
+                    }
+                    Err(fault) => return Err(fault),
+                };
                 self.connection.call(&command).await
             }
             answer => answer,

@@ -2,6 +2,7 @@
 
 use std::error::Error as StdError;
 use std::fmt::Display;
+use std::iter;
 use std::sync::Arc;
 
 use agentcoord_core::Error;
@@ -36,6 +37,18 @@ pub(crate) enum Fault {
     /// Any other server error.
     #[error("{0}")]
     Server(String),
+}
+
+/// The cause of an `Unavailable` error from a server that has reached its `maxmemory`.
+#[derive(Debug, thiserror::Error)]
+#[error("Redis is full")]
+struct OutOfMemory;
+
+/// Returns whether an operation failed because the server is out of memory. Such a server still serves reads, and any
+/// request that doesn't add content.
+#[must_use]
+pub fn is_out_of_memory(error: &Error) -> bool {
+    iter::successors(error.source(), |&cause| cause.source()).any(|cause| cause.is::<OutOfMemory>())
 }
 
 /// Error codes for commands that were refused for a reason that may be temporary.
@@ -175,6 +188,10 @@ impl Fault {
             .is_some_and(RedisError::is_connection_refusal)
     }
 
+    pub(crate) fn is_out_of_memory(&self) -> bool {
+        matches!(self, Self::Refused { code, .. } if code == "OOM")
+    }
+
     pub(crate) fn moved_to(&self) -> Option<(&str, u16)> {
         let Self::Refused { code, detail } = self else {
             return None;
@@ -223,6 +240,12 @@ impl Fault {
     fn known(self, epoch: Epoch) -> Error {
         match self {
             Self::Unconnected(reason, source) | Self::Lost(reason, source) => Error::Unavailable { reason, source },
+            Self::Refused { .. } if self.is_out_of_memory() => Error::Unavailable {
+                reason: format!(
+                    "{OutOfMemory} (OOM), and accepts nothing new until you raise its maxmemory or delete data"
+                ),
+                source: Some(OutOfMemory.into()),
+            },
             Self::Refused { code, detail } => Error::unavailable(format!(
                 "Redis refused the command ({code} {detail}): {}",
                 advice(&code)
@@ -261,7 +284,6 @@ fn key_in(detail: &str) -> String {
 
 fn advice(code: &str) -> &'static str {
     match code {
-        "OOM" => "raise maxmemory or delete other data",
         "READONLY" => "this server is a replica: use the primary's address",
         "MISCONF" => "it cannot save to disk: free up disk space on the server",
         "NOREPLICAS" => "too few replicas are connected",

@@ -29,6 +29,7 @@ pub use change_feed::{RedisFeed, RedisFollower};
 pub use config::{Deadlines, RedisUrl};
 pub use connection::Admission;
 pub use engine::{RedisEngine, Stepped};
+pub use error::is_out_of_memory;
 pub use failback_writer::{Change, FailbackWriter, new_generation};
 pub use namespace::{Meta, ProbeResult, Role, ServerInfo, close, found, probe_server, raise, reopen, server_info};
 pub use purge::{Closing, purge, retire};

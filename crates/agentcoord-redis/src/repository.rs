@@ -3,6 +3,7 @@
 use agentcoord_core::{Result, boxed};
 
 use crate::config::{Deadlines, RedisUrl};
+use crate::error::is_out_of_memory;
 use crate::keys;
 use crate::wire::call_server;
 
@@ -91,14 +92,23 @@ pub async fn repository_of(
 /// Returns a key's value, setting it to `own` first if the key doesn't exist.
 #[boxed]
 async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Deadlines) -> Result<Option<String>> {
-    let command = match &own {
-        // Use a single command, so that two clones racing to be first agree on the winner.
-        Some(own) => redis::cmd("SET").arg(key).arg(own).arg("NX").arg("GET").take(),
-        None => redis::cmd("GET").arg(key).take(),
+    let read = redis::cmd("GET").arg(&key).take();
+    let Some(own) = own else {
+        return Ok(call_server(url, &read, deadlines).await?.0);
     };
-    let (earlier, _) = call_server::<Option<String>>(url, &command, deadlines).await?;
+
+    // Use a single command, so that two clones racing to be first agree on the winner.
+    let write = redis::cmd("SET").arg(key).arg(&own).arg("NX").arg("GET").take();
+    let earlier = match call_server::<Option<String>>(url, &write, deadlines).await {
+        // A full server refuses the command even if it wouldn't have written anything.
+        Err(error) if is_out_of_memory(&error) => {
+            let (earlier, _) = call_server::<Option<String>>(url, &read, deadlines).await?;
+            Some(earlier.ok_or(error)?)
+        }
+        written => written?.0,
+    };
     // If there was no previous value, this call wrote its own.
-    Ok(earlier.or(own))
+    Ok(earlier.or(Some(own)))
 }
 
 #[cfg(test)]

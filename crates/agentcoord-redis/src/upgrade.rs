@@ -26,6 +26,8 @@ const PAGE: usize = 500;
 const TEXTS: usize = 16;
 /// If no page is written for this long, another machine may assume that the conversion was interrupted.
 const SILENCE: Duration = Duration::from_secs(10);
+/// Runs SET as a script, which a full server allows. Deleting a conversion's leftovers is a way to free memory.
+const SET_EVEN_IF_FULL: &str = "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], unpack(ARGV))";
 
 /// Returns whether a namespace needs converting: it was written by an earlier release, and no machine has closed it in
 /// order to move it elsewhere.
@@ -73,6 +75,8 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, tur
         run: run_id.to_owned(),
         ..seen.clone()
     };
+    // This comes first, so that a full server refuses the conversion before the namespace is closed.
+    let writer = FailbackWriter::begin(url, namespace, generation, deadlines).await?;
     // Only one attempt gets this epoch.
     let attempt = wanted.epoch.0;
     let closed = close(url, namespace, &wanted, attempt, deadlines).await?;
@@ -83,7 +87,6 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, seen: &Meta, tur
     failpoint::reached("upgrade/closed");
     let mut snapshot = read_snapshot(url, namespace, &seen.generation, deadlines).await?;
     snapshot.derive()?;
-    let writer = FailbackWriter::begin(url, namespace, generation, deadlines).await?;
     for page in snapshot
         .records
         .chunk_by(|a, b| a.0 == b.0)
@@ -169,9 +172,11 @@ impl Turn {
     }
 
     fn set(key: &str) -> Cmd {
-        redis::cmd("SET")
-            .arg(key)
+        redis::cmd("EVAL")
+            .arg(SET_EVEN_IF_FULL)
             .arg(1)
+            .arg(key)
+            .arg("held")
             .arg("PX")
             .arg(SILENCE.as_millis() as u64)
             .take()

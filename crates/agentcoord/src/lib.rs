@@ -128,6 +128,8 @@ pub mod timestamp;
 pub use agentcoord_core as core;
 pub use agentcoord_core::task::NewTask;
 pub use agentcoord_core::{Disposition, Error, Noun, Result, Store};
+#[doc(hidden)]
+pub use agentcoord_redis::is_out_of_memory;
 pub use approval::{Approval, ApprovalBuilder, Decision};
 pub use approver::Approvers;
 pub use board::{ReplyBuilder, ThreadBuilder};

@@ -140,6 +140,7 @@ impl From<&Error> for CliError {
         };
         match listing(error) {
             Some((label, command)) => failure.next(label, command),
+            None if agentcoord::is_out_of_memory(error) => failure.next("see what you can do", "agentcoord doctor"),
             None => failure,
         }
     }

@@ -22,6 +22,7 @@ mod doctor;
 mod escapes;
 mod flow;
 mod formats;
+mod full_redis;
 mod history;
 mod hooks;
 mod http;

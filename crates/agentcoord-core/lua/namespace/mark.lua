@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- namespace/mark: assigns a run ID to a server that hides its own. It's a compare-and-set, so all clients agree on one
 -- ID.
 -- returns the current run ID

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- namespace/raise: raises the epoch, and optionally changes the generation and owner, if the namespace is still the one
 -- that the caller saw. The caller has checked the server's run ID over the same connection.
 -- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- namespace/remove: deletes a retired namespace's meta record, which is its last remaining key.
 -- returns the number of keys deleted
 

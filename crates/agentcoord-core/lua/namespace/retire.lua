@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- namespace/retire: permanently closes a namespace so that it can be deleted, if it's still the one that the caller
 -- saw. Unless it's only a copy, its shared state must also be unchanged, meaning that no step has run since. The keys
 -- that clients look for are deleted immediately, so that no client mistakes the leftovers for a complete namespace.

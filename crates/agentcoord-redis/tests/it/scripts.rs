@@ -289,7 +289,7 @@ async fn a_full_server_refuses_before_anything_is_written_and_still_takes_things
     let () = server.run(&["CONFIG", "SET", "maxmemory", "1mb"]).await;
     let () = server.run(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]).await;
     let digest = server.digest().await;
-    let reason = unavailable(desk.send(&ann, acquire("b")).await);
+    let reason = unavailable(desk.send(&ann, CreateTasks::new(vec![NewTask::titled("new")])).await);
     assert!(reason.contains("OOM") && reason.contains("maxmemory"), "{reason}");
     assert_eq!(server.digest().await, digest);
     desk.send(&ann, Heartbeat { progress: true }).await.unwrap();

@@ -4,6 +4,7 @@ use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Result, boxed};
+use agentcoord_redis::{ProbeResult, is_out_of_memory};
 
 use super::Connection;
 use crate::audit_entry::Entry;
@@ -20,6 +21,12 @@ impl Connection {
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn condition(&self) -> Result<Option<Condition>> {
         condition::condition(self.host()).await
+    }
+
+    /// Returns whether the configured Redis server is out of memory.
+    #[doc(hidden)]
+    pub async fn is_redis_full(&self) -> bool {
+        matches!(self.host().probe().await, Ok(ProbeResult::Away(error)) if is_out_of_memory(&error))
     }
 
     /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit

@@ -202,10 +202,24 @@ impl Host {
         agentcoord_redis::probe_server(&self.url()?, self.namespace().name(), self.deadlines()).await
     }
 
-    /// Probes Redis, and fails unless it's a primary that accepts writes.
+    /// Like [`Host::probe`], but a server that's out of memory counts as available. The data that it has can still be
+    /// used, moved and deleted.
+    #[boxed]
+    pub(crate) async fn probe_allowing_full(&self) -> Result<ProbeResult> {
+        match self.probe().await? {
+            ProbeResult::Away(error) if agentcoord_redis::is_out_of_memory(&error) => {
+                let server =
+                    agentcoord_redis::server_info(&self.url()?, self.namespace().name(), self.deadlines()).await;
+                Ok(server.map_or_else(ProbeResult::Away, ProbeResult::There))
+            }
+            found => Ok(found),
+        }
+    }
+
+    /// Probes Redis, and fails unless it's a primary. It may be out of memory.
     #[boxed]
     pub(crate) async fn primary(&self) -> Result<ServerInfo> {
-        self.probe().await?.server()
+        self.probe_allowing_full().await?.server()
     }
 
     /// Returns the timeouts for Redis. If SQLite may take over, a call times out after half the detection window, to

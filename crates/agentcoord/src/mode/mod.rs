@@ -276,8 +276,18 @@ async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Resul
         None => Some(Epoch(0)),
         Some(row) => (matches!(goal, Goal::CheckRedis(_)) && row.is_journaled()).then_some(row.epoch),
     };
+    // A full Redis only counts as down if the workspace can use SQLite instead.
+    let has_alternative = match &known.row {
+        None => known.engines == Engines::Both,
+        Some(row) => replaceable.is_some() || row.engine == ModeEngine::Files,
+    };
     loop {
-        let error = match host.probe().await? {
+        let found = if has_alternative {
+            host.probe().await?
+        } else {
+            host.probe_allowing_full().await?
+        };
+        let error = match found {
             ProbeResult::There(server) => return Ok((Probed::There(server.found()), Ok(server))),
             ProbeResult::Gone(error) => return Ok((Probed::Gone(reason_of(&error)), Err(error))),
             ProbeResult::Unusable(error) => return Err(error),

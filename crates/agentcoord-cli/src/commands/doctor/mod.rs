@@ -4,9 +4,9 @@ mod view;
 
 use std::time::{Duration, Instant};
 
-use agentcoord::Workspace;
 use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
+use agentcoord::{Condition, RedisNow, Workspace};
 use agentcoord_caller::BackendStatus;
 use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};
@@ -92,6 +92,16 @@ async fn check_backend(context: &Context) -> Vec<Check> {
     };
     let health = if !connection.has_space() {
         warn(BackendStatus::DISK_FULL)
+    } else if let RedisNow::Away(reason) = &condition.redis
+        && !condition.by_hand
+    {
+        if connection.is_redis_full().await {
+            report_full_redis(&condition)
+        } else if condition.degraded || condition.protected {
+            warn(condition.reason.as_ref().unwrap_or(reason))
+        } else {
+            Check::problem("store", reason).with_next_step("agentcoord store".to_owned())
+        }
     } else if condition.degraded {
         warn(
             condition
@@ -111,6 +121,22 @@ async fn check_backend(context: &Context) -> Vec<Check> {
         );
     }
     checks
+}
+
+fn report_full_redis(condition: &Condition) -> Check {
+    let (effect, next_step) = if condition.degraded || condition.protected {
+        (
+            "agents fall back to SQLite",
+            "raise `maxmemory` on the Redis server, or stay on SQLite with `agentcoord store use sqlite`",
+        )
+    } else {
+        (
+            "it refuses new tasks, messages, approvals and audit entries",
+            "raise `maxmemory` on the Redis server; or finish or cancel tasks, and delete them with `agentcoord store \
+             prune --older-than 0s`; or move the workspace with `agentcoord store use sqlite`",
+        )
+    };
+    Check::problem("store", format!("Redis is full, so {effect}")).with_next_step(next_step.to_owned())
 }
 
 /// Checks each coding agent's configuration, completing it first with `--fix`, and then tries its hooks.

@@ -34,7 +34,7 @@ pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
         clones::settle(host).await?;
     }
     // Check before copying, so as not to fill a Redis that this workspace mustn't use.
-    if !may_fail_back(host, &row, &host.primary().await?) {
+    if !may_fail_back(host, &row, &host.probe().await?.server()?) {
         return Err(not_ours(host));
     }
     let mut copy = StateCopy::begin(host).await?;

@@ -1,0 +1,98 @@
+//! A Redis server that's out of memory refuses new content, but everything that leads out of that state works.
+
+use agentcoord_testkit::redis_server::RedisServer;
+use serde_json::Value;
+
+use crate::terminal::{Repository, Terminal};
+
+fn add_tasks(terminal: &Terminal) -> [String; 3] {
+    let ann = terminal.agent("ann");
+    let ids = ["a", "b", "c"].map(|title| ann.data(&["tasks", "add", title, "--payload", "1"])["task"]["id"].take());
+    ann.data(&["agents", "deregister"]);
+    ids.map(|id| id.as_str().unwrap().to_owned())
+}
+
+fn fill(server: &RedisServer) {
+    drop(server.command(&["CONFIG", "SET", "maxmemory", "1"]));
+}
+
+fn count_tasks(terminal: &Terminal) -> usize {
+    terminal.data(&["tasks"])["items"].as_array().unwrap().len()
+}
+
+fn assert_doctor_reports_it(terminal: &Terminal) {
+    let said = terminal.run(&["--json", "doctor"]);
+    let output: Value = serde_json::from_str(&said.stdout).unwrap();
+    let checks = output["data"]["checks"].as_array().unwrap();
+    let check = checks.iter().find(|check| check["about"] == "store").unwrap();
+
+    assert_eq!((said.exit, &check["verdict"]), (8, &"problem".into()), "{check}");
+    assert!(check["next"].as_str().unwrap().contains("maxmemory"), "{check}");
+}
+
+#[test]
+fn the_queue_can_be_drained_and_deleted() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    let person = repository.on_redis(&server.url());
+    let [cancelled, ..] = add_tasks(&person);
+    // An upgrade has the same effect: the server lacks this version's functions, and is too full to load them.
+    drop(server.command(&["FUNCTION", "FLUSH"]));
+    fill(&server);
+
+    let refused = person.agent("bob").start(&["tasks", "add", "new"]);
+    assert_doctor_reports_it(&person);
+    person.data(&["export"]);
+    person.agent("cat").data(&["tasks", "cancel", &cancelled]);
+
+    // The worker is on a machine that hasn't used the workspace before, and its command takes a lock.
+    let elsewhere = Repository::new();
+    let command = [env!("CARGO_BIN_EXE_agentcoord"), "locks", "acquire", "a.rs"];
+    let work = [&["tasks", "work", "--until-empty", "--"], &command[..]].concat();
+    let worked = elsewhere.on_redis(&server.url()).run(&work);
+    assert_eq!(worked.exit, 0, "{}", worked.stderr);
+
+    let refused = refused.finish();
+    assert_eq!(refused.exit, 7);
+    let explains = ["Redis is full", "maxmemory", "agentcoord doctor"].map(|text| refused.stderr.contains(text));
+    assert_eq!(explains, [true; 3], "{}", refused.stderr);
+
+    assert_eq!(person.data(&["store", "prune", "--older-than", "0s"])["tasks"], 3);
+    assert_eq!(count_tasks(&person), 0);
+}
+
+#[test]
+fn the_workspace_can_be_moved_and_purged_even_after_a_restart() {
+    let arguments = ["--appendonly", "yes", "--appendfsync", "always"];
+    let mut server = RedisServer::start_with(&RedisServer::binaries()[0], &arguments);
+    let repository = Repository::new();
+    let person = repository.on_redis(&server.url());
+    add_tasks(&person);
+    server.kill9();
+    server.restart();
+    fill(&server);
+    assert_eq!(count_tasks(&person), 3);
+
+    person.data(&["store", "use", "sqlite"]);
+    let person = person.variable("AGENTCOORD_BACKEND", "auto");
+    assert_eq!(person.run(&["store", "use", "redis"]).exit, 7);
+    assert_eq!(count_tasks(&person), 3);
+
+    person.data(&["store", "purge", "--namespace", "shared", "--yes"]);
+    assert!(server.command(&["KEYS", "ac:{shared}:g*"]).starts_with("*0"));
+}
+
+#[test]
+fn a_private_server_is_replaced_by_sqlite_and_still_reported() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    let person = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
+    add_tasks(&person);
+    fill(&server);
+    assert_doctor_reports_it(&person);
+
+    person.agent("bob").data(&["tasks", "add", "new"]);
+    assert_eq!(person.data(&["store"])["engine"], "files");
+    assert_eq!(count_tasks(&person), 4);
+    assert_doctor_reports_it(&person);
+}
