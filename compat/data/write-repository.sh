@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Records what a release stores in and around a git repository: an approved check, hook state and the merge queue.
 #
-# Usage: write-repository.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (45eb191e or later). It needs git,
+# Usage: write-repository.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (a40972fd or later). It needs git,
 # sqlite3 and util-linux's `script`, and writes DIRECTORY/repository:
 #
-#   history   all branches, as a `git fast-import` stream
+#   history   all branches and the merge queue's refs, as a `git fast-import` stream
 #   git/      AgentCoord's files in .git, including those of the linked worktrees
 #   trust/    the approvals from ~/.local/state/agentcoord/trust
 #
@@ -110,9 +110,31 @@ resume_queue() {
     "$program" --as keeper locks release @land/main
 }
 
+# Prints a field of a branch's entry in the queue: entry_field BRANCH FIELD.
+entry_field() {
+    sqlite3 :memory: "SELECT value ->> '$2'
+        FROM json_each(CAST(readfile('.git/agentcoord/land/queue.json') AS TEXT), '$.entries')
+        WHERE value ->> 'branch' = '$1'"
+}
+
+# Waits until the process that's landing a branch has exited.
+await_worker() {
+    local worker
+    worker=$(entry_field "$1" process)
+    while ps -o stat= -p "$worker" | grep -qv Z; do sleep 0.1; done
+}
+
+# Kills the process that's landing a branch, as a reboot would.
+kill_worker() {
+    kill -9 "$(entry_field "$1" process)"
+    await_worker "$1"
+}
+
 # Adds a branch to the paused queue. Exit code 6 means that the landing is still under way.
 enqueue() {
-    on_branch "$1" land --wait 0s "${@:2}" || [ $? = 6 ]
+    local options=("${@:2}")
+    [ "${2:-}" = --no-wait ] || options+=(--wait 0s)
+    on_branch "$1" land "${options[@]}" || [ $? = 6 ]
     until "$program" --json locks | grep '"waiters":\[{' >/dev/null; do sleep 0.1; done
 }
 
@@ -121,7 +143,15 @@ land_unattended() {
     pause_queue
     enqueue "$1"
     resume_queue
-    until [ -s ".git/worktrees/$1/agentcoord/landing" ]; do sleep 0.1; done
+    await_worker "$1"
+}
+
+# Has a new branch's agent claim a task, commit a file and land it in the background: hand_off BRANCH FILE TEXT TITLE.
+hand_off() {
+    git worktree add --quiet "../$1"
+    on_branch "$1" tasks claim "$("$program" -o id tasks add "$4")"
+    commit "$@"
+    enqueue "$1" --no-wait
 }
 
 record_landings() {
@@ -130,8 +160,8 @@ record_landings() {
     commit search src/search.rs 'fn search() {}' "Add search"
     land_unattended search
 
-    # "totals" gets a third commit while its first two are being squashed onto main. From then on, only its queue entry
-    # says that those two have landed. Replaying them would conflict.
+    # "totals" gets a third commit while its first two are being squashed onto main. From then on, only the merge queue
+    # knows that those two have landed. Replaying them would conflict.
     git worktree add --quiet ../totals
     commit totals src/total.rs 'fn total() {}' "Add totals"
     commit totals src/total.rs 'fn total() { sum() }' "Sum the prices"
@@ -139,7 +169,7 @@ record_landings() {
     enqueue totals --squash
     commit totals src/total.rs 'fn total() { round(sum()) }' "Round the total"
     resume_queue
-    on_branch totals land --wait 10m
+    await_worker totals
 
     # "taxes" has failed the check, but its agent doesn't know yet.
     git worktree add --quiet ../taxes
@@ -150,26 +180,37 @@ record_landings() {
     cp ../totals/src/total.rs src/total.rs
     "$program" --as totals try src/total.rs
     git restore src/total.rs
+}
 
-    # "totals" is waiting in the queue when its process dies, as it would in a reboot.
-    pause_queue
+# "totals" is waiting in the paused queue when its process dies.
+record_interrupted_landing() {
     enqueue totals
-    local worker
-    worker=$(grep -o '"branch":"totals"[^}]*' .git/agentcoord/land/state | sed 's/.*"process":\([0-9]*\).*/\1/')
-    kill -9 "$worker"
-    flock .git/worktrees/totals/agentcoord/landing true
+    kill_worker totals
+}
+
+record_background_landings() {
+    # "gifts" has failed the check in the background, but its agent doesn't know yet.
+    pause_queue
+    hand_off gifts src/gift.rs 'fn gift() { broken() }' "Wrap gifts"
+    resume_queue
+    await_worker gifts
+
+    # "refunds" is waiting in the background, and the queue is holding its task.
+    pause_queue
+    hand_off refunds src/refund.rs 'fn refund() {}' "Allow refunds"
+    kill_worker refunds
 }
 
 save() {
     rm -rf "$out"
     mkdir -p "$out/git"
-    git fast-export --branches >"$out/history"
+    git fast-export --branches --glob=refs/agentcoord >"$out/history"
     cp -r "$HOME/.local/state/agentcoord/trust" "$out/trust"
 
     find .git/agentcoord -name agentcoord.db -exec sqlite3 {} 'PRAGMA wal_checkpoint(TRUNCATE)' \;
     (cd .git && cp -r --parents agentcoord worktrees/*/agentcoord "$out/git")
     # The scratch worktrees for checks are caches. The empty files in sessions/ stay: they show that a process has died.
-    rm -rf "$out"/git/agentcoord/{check,landed}
+    rm -rf "$out"/git/agentcoord/scratch
     find "$out" -type f \( -name '*-wal' -o -name '*-shm' -o -name '*.lock' \) -delete
     find "$out" -type d -empty -delete
     # Keep the state directory's id, but not the machine and inode that follow it.
@@ -180,4 +221,6 @@ create_repository
 approve_check
 record_conversations
 record_landings
+record_background_landings
+record_interrupted_landing
 save

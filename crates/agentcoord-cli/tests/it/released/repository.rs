@@ -1,4 +1,4 @@
-//! Upgrading in the middle of work: the approved check, the hook state and the merge queue of 45eb191e still take effect.
+//! Upgrading in the middle of work: the approved check, the hook state and the merge queue of a release still take effect.
 //!
 //! `compat/data/write-repository.sh` recorded the repository, and describes what each agent was doing at the time.
 
@@ -13,16 +13,13 @@ use super::stored::{begin_epoch, bring, copy, data};
 use crate::conversation::{Conversation, refused, told};
 use crate::terminal::{Repository, Said, Terminal, configure};
 
-const RELEASE: &str = "45eb191e";
+const RELEASES: [&str; 2] = ["45eb191e", "a40972fd"];
 
 /// The directory that held the main checkout and the linked worktrees when they were recorded.
 const RECORDED_DIR: &str = "/tmp/agentcoord-compat";
 
 /// The main checkout when it was recorded.
 const RECORDED_ROOT: &str = "/tmp/agentcoord-compat/shop";
-
-/// Each of these branches has a worktree and an agent of the same name.
-const BRANCHES: [&str; 3] = ["search", "taxes", "totals"];
 
 /// The recorded repository, restored into a temporary directory.
 struct Shop {
@@ -33,7 +30,7 @@ struct Shop {
 }
 
 impl Shop {
-    fn restore() -> Self {
+    fn restore(release: &str) -> Self {
         let repository = Repository::new();
         let check_log = repository.root().with_file_name("checks");
         let terminal = repository.terminal().variable("CHECK_LOG", check_log.to_str().unwrap());
@@ -43,7 +40,7 @@ impl Shop {
             check_log,
         };
 
-        let fixture = data(RELEASE, "repository");
+        let fixture = data(release, "repository");
         shop.restore_history(&fixture.join("history"));
         shop.restore_state(&fixture.join("git"));
         shop.restore_approval(&fixture.join("trust"));
@@ -70,7 +67,9 @@ impl Shop {
         begin_epoch(&self.repository);
 
         self.git(&["reset", "--quiet", "--hard"]);
-        for branch in BRANCHES {
+        // Each of these has a branch and an agent of the same name.
+        for worktree in fs::read_dir(recorded.join("worktrees")).unwrap() {
+            let branch = &worktree.unwrap().file_name().into_string().unwrap();
             self.git(&["worktree", "add", "--quiet", &format!("../{branch}"), branch]);
         }
 
@@ -132,6 +131,12 @@ impl Shop {
         self.terminal.agent("keeper").data(&["locks", "release", "@land/main"]);
     }
 
+    fn task(&self, title: &str) -> Value {
+        let tasks = self.terminal.data(&["tasks", "list"])["items"].take();
+        let found = tasks.as_array().unwrap().iter().find(|task| task["title"] == title);
+        found.unwrap().clone()
+    }
+
     fn has_run_check(&self) -> bool {
         self.check_log.exists()
     }
@@ -172,128 +177,175 @@ fn assert_contains(text: &str, expected: &str) {
 
 #[test]
 fn an_approved_check_runs_until_someone_changes_it() {
-    let shop = Shop::restore();
+    for shop in RELEASES.map(Shop::restore) {
+        let approved = shop.try_change("src/new.rs", "fn new() {}\n");
+        assert_eq!(approved.exit, 0, "{}", approved.stderr);
+        assert!(shop.has_run_check());
 
-    let approved = shop.try_change("src/new.rs", "fn new() {}\n");
-    assert_eq!(approved.exit, 0, "{}", approved.stderr);
-    assert!(shop.has_run_check());
-
-    fs::remove_file(&shop.check_log).unwrap();
-    configure(&shop.repository.root(), "check = \"sh -e check.sh\"\n");
-    let changed = shop.try_change("src/new.rs", "fn newer() {}\n");
-    assert_eq!(changed.exit, 5, "{}", changed.stderr);
-    assert_contains(&changed.stderr, "NOT_TRUSTED");
-    assert!(!shop.has_run_check());
+        fs::remove_file(&shop.check_log).unwrap();
+        configure(&shop.repository.root(), "check = \"sh -e check.sh\"\n");
+        let changed = shop.try_change("src/new.rs", "fn newer() {}\n");
+        assert_eq!(changed.exit, 5, "{}", changed.stderr);
+        assert_contains(&changed.stderr, "NOT_TRUSTED");
+        assert!(!shop.has_run_check());
+    }
 }
 
 #[test]
 fn try_does_not_repeat_a_check_that_has_passed() {
-    let shop = Shop::restore();
+    for shop in RELEASES.map(Shop::restore) {
+        let tried = shop.try_change("src/total.rs", "fn total() { round(sum()) }\n");
 
-    let tried = shop.try_change("src/total.rs", "fn total() { round(sum()) }\n");
-
-    assert_eq!(tried.exit, 0, "{}", tried.stderr);
-    assert!(!shop.has_run_check());
+        assert_eq!(tried.exit, 0, "{}", tried.stderr);
+        assert!(!shop.has_run_check());
+    }
 }
 
 #[test]
 fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
-    let shop = Shop::restore();
-    let totals = shop.on_branch("totals");
-    let old_main = shop.git(&["rev-parse", "main"]);
+    for shop in RELEASES.map(Shop::restore) {
+        let totals = shop.on_branch("totals");
+        let old_main = shop.git(&["rev-parse", "main"]);
 
-    let queued = totals.data(&["me"])["landing"].take();
-    assert_eq!(queued["branch"], "totals");
-    assert_eq!(queued["state"], "waits");
+        let queued = totals.data(&["me"])["landing"].take();
+        assert_eq!(queued["branch"], "totals");
+        assert_eq!(queued["state"], "waits");
 
-    shop.resume_queue();
-    assert_eq!(totals.data(&["land", "--wait", "5m"])["state"], "landed");
+        shop.resume_queue();
+        assert_eq!(totals.data(&["land", "--wait", "5m"])["state"], "landed");
 
-    // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
-    assert_eq!(
-        shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]),
-        "Round the total\n"
-    );
-    assert_eq!(
-        shop.git(&["show", "main:src/total.rs"]),
-        "fn total() { round(sum()) }\n"
-    );
-    assert!(
-        shop.has_run_check(),
-        "the release stored a pass for this tree, which `land` must not trust"
-    );
+        // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
+        assert_eq!(
+            shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]),
+            "Round the total\n"
+        );
+        assert_eq!(
+            shop.git(&["show", "main:src/total.rs"]),
+            "fn total() { round(sum()) }\n"
+        );
+        assert!(
+            shop.has_run_check(),
+            "the release stored a pass for this tree, which `land` must not trust"
+        );
+    }
 }
 
 #[test]
 fn an_unread_success_is_reported_once() {
-    let shop = Shop::restore();
-    let search = shop.on_branch("search");
-    shop.resume_queue();
+    for shop in RELEASES.map(Shop::restore) {
+        let search = shop.on_branch("search");
+        shop.resume_queue();
 
-    let landed = search.data(&["land"]);
-    assert_eq!(landed["state"], "landed");
-    assert!(
-        shop.git(&["rev-parse", "search"])
-            .starts_with(landed["commit"].as_str().unwrap()),
-        "{landed}"
-    );
+        let landed = search.data(&["land"]);
+        assert_eq!(landed["state"], "landed");
+        assert!(
+            shop.git(&["rev-parse", "search"])
+                .starts_with(landed["commit"].as_str().unwrap()),
+            "{landed}"
+        );
 
-    assert_eq!(search.data(&["land"])["state"], "nothing");
+        assert_eq!(search.data(&["land"])["state"], "nothing");
+    }
 }
 
 #[test]
 fn an_unread_failure_is_reported_with_the_output_of_its_check() {
-    let shop = Shop::restore();
-    let taxes = shop.on_branch("taxes");
-    shop.resume_queue();
-    assert_eq!(taxes.data(&["me"])["landing"]["state"], "check_failed");
+    for shop in RELEASES.map(Shop::restore) {
+        let taxes = shop.on_branch("taxes");
+        shop.resume_queue();
+        assert_eq!(taxes.data(&["me"])["landing"]["state"], "check_failed");
 
-    let failed = taxes.run(&["land"]);
+        let failed = taxes.run(&["land"]);
 
-    let output = failed.stdout + &failed.stderr;
-    assert_eq!(failed.exit, 8, "{output}");
-    assert_contains(&output, "src/tax.rs:fn tax() { broken() }");
-    assert!(!shop.has_run_check());
+        let output = failed.stdout + &failed.stderr;
+        assert_eq!(failed.exit, 8, "{output}");
+        assert_contains(&output, "src/tax.rs:fn tax() { broken() }");
+        assert!(!shop.has_run_check());
+    }
 }
 
 #[test]
 fn a_conversation_continues_as_the_same_agent_and_keeps_its_locks() {
-    let shop = Shop::restore();
-    let holder = shop.conversation("holder");
-    let newcomer = shop.conversation("newcomer");
+    for shop in RELEASES.map(Shop::restore) {
+        let holder = shop.conversation("holder");
+        let newcomer = shop.conversation("newcomer");
 
-    let resumed = holder.answer(json!({"hook_event_name": "SessionStart", "source": "resume", "cwd": holder.root}));
-    assert_contains(told(&resumed), "claude-dove");
-    assert_contains(refused(&newcomer.edit("src/cart.rs")), "claude-dove");
-    assert_contains(refused(&newcomer.edit("src/stock.rs")), "explore-f55f");
+        let resumed = holder.answer(json!({"hook_event_name": "SessionStart", "source": "resume", "cwd": holder.root}));
+        assert_contains(told(&resumed), "claude-dove");
+        assert_contains(refused(&newcomer.edit("src/cart.rs")), "claude-dove");
+        assert_contains(refused(&newcomer.edit("src/stock.rs")), "explore-f55f");
 
-    assert_allowed(&holder.edit("src/cart.rs"));
-    assert_allowed(&holder.subagent("a1").edit("src/stock.rs"));
-    assert_eq!(holder.name(), "claude-dove");
+        assert_allowed(&holder.edit("src/cart.rs"));
+        assert_allowed(&holder.subagent("a1").edit("src/stock.rs"));
+        assert_eq!(holder.name(), "claude-dove");
+    }
 }
 
 #[test]
 fn ending_a_conversation_frees_its_files_and_notifies_the_agent_that_was_refused() {
-    let shop = Shop::restore();
-    let waiter = shop.conversation("waiter");
-    assert_eq!(told(&waiter.fire("UserPromptSubmit")), "");
+    for shop in RELEASES.map(Shop::restore) {
+        let waiter = shop.conversation("waiter");
+        assert_eq!(told(&waiter.fire("UserPromptSubmit")), "");
 
-    shop.conversation("holder").fire("SessionEnd");
+        shop.conversation("holder").fire("SessionEnd");
 
-    assert_contains(told(&waiter.fire("UserPromptSubmit")), "src/cart.rs");
-    assert_allowed(&waiter.edit("src/cart.rs"));
-    // The subagent held this one.
-    assert_allowed(&waiter.edit("src/stock.rs"));
+        assert_contains(told(&waiter.fire("UserPromptSubmit")), "src/cart.rs");
+        assert_allowed(&waiter.edit("src/cart.rs"));
+        // The subagent held this one.
+        assert_allowed(&waiter.edit("src/stock.rs"));
+    }
 }
 
 #[test]
 fn a_commit_made_by_a_conversation_is_still_protected_from_others() {
-    let shop = Shop::restore();
-    let command = "git reset --soft HEAD~3";
+    for shop in RELEASES.map(Shop::restore) {
+        let command = "git reset --soft HEAD~3";
 
-    assert_contains(
-        refused(&shop.conversation("waiter").shell("PreToolUse", command)),
-        "claude-dove",
-    );
-    assert_allowed(&shop.conversation("holder").shell("PreToolUse", command));
+        assert_contains(
+            refused(&shop.conversation("waiter").shell("PreToolUse", command)),
+            "claude-dove",
+        );
+        assert_allowed(&shop.conversation("holder").shell("PreToolUse", command));
+    }
+}
+
+#[test]
+fn a_background_landing_continues_and_completes_its_task() {
+    let shop = Shop::restore("a40972fd");
+    let refunds = shop.on_branch("refunds");
+    assert_eq!(shop.task("Allow refunds")["status"], "claimed");
+
+    shop.resume_queue();
+    assert_eq!(refunds.data(&["land", "--wait", "5m"])["state"], "landed");
+
+    assert_eq!(shop.git(&["show", "main:src/refund.rs"]), "fn refund() {}\n");
+    assert_eq!(shop.task("Allow refunds")["status"], "completed");
+}
+
+#[test]
+fn a_failed_background_landing_is_reported_and_its_fix_completes_the_task() {
+    let shop = Shop::restore("a40972fd");
+    let gifts = shop.on_branch("gifts");
+    shop.resume_queue();
+
+    let failed = gifts.run(&["land", "--wait", "5m"]);
+    let output = failed.stdout + &failed.stderr;
+    assert_eq!(failed.exit, 8, "{output}");
+    assert_contains(&output, "src/gift.rs:fn gift() { broken() }");
+    assert_eq!(shop.task("Wrap gifts")["status"], "claimed");
+
+    fs::write(shop.repository.root().join("../gifts/src/gift.rs"), "fn gift() {}\n").unwrap();
+    shop.git(&[
+        "-C",
+        "../gifts",
+        "commit",
+        "--quiet",
+        "--all",
+        "--message",
+        "Fix the gifts",
+    ]);
+    assert_eq!(gifts.data(&["land", "--wait", "5m"])["state"], "landed");
+
+    assert_eq!(shop.git(&["show", "main:src/gift.rs"]), "fn gift() {}\n");
+    assert_eq!(shop.task("Wrap gifts")["status"], "completed");
 }

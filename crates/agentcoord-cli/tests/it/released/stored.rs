@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The releases, by their commits.
-const RELEASES: [&str; 3] = ["9d94254", "1863788", "45eb191e"];
+const RELEASES: [&str; 4] = ["9d94254", "1863788", "45eb191e", "a40972fd"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
