@@ -19,6 +19,8 @@ pub mod clock;
 pub mod describe;
 pub mod differential;
 #[cfg(unix)]
+pub mod disturbance;
+#[cfg(unix)]
 pub mod fault_proxy;
 pub mod harness;
 pub mod history;

@@ -102,6 +102,11 @@ impl Database {
     /// Deletes the write-ahead log left behind by a lost database. Otherwise SQLite would apply it to the next file
     /// with that name, such as a restored backup. The caller must hold the mode lock, and have found no database.
     pub(crate) fn delete_log(&self) -> Result<(), Fault> {
+        // A database whose creator was killed has no tables either, but other processes may be reading its log.
+        if self.files.database.metadata().is_ok_and(|meta| meta.len() > 0) {
+            return Ok(());
+        }
+
         self.files
             .database_log
             .iter()

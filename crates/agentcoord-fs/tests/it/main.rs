@@ -4,6 +4,8 @@
 mod basics;
 mod commits;
 mod conformance;
+#[cfg(unix)]
+mod host_program;
 mod mode;
 mod peer;
 mod processes;

@@ -4,6 +4,8 @@ use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
+#[cfg(unix)]
+use crate::host_program;
 use crate::{processes, wakes};
 
 const ROLE: &str = "AGENTCOORD_FS_PEER";
@@ -118,6 +120,14 @@ fn peer_without_a_known_role_fails() {
         "creator" => processes::create(dir),
         "founder" => processes::found(dir),
         "releaser" => wakes::release_on_command(dir),
+        #[cfg(unix)]
+        "stock" => host_program::run_stock_sql(dir),
+        #[cfg(unix)]
+        "incrementer" | "stock-incrementer" => host_program::increment(dir, role.starts_with("stock")),
+        #[cfg(unix)]
+        "forker" => host_program::fork_with_locks(dir),
+        #[cfg(unix)]
+        "busy-forker" => host_program::fork_while_busy(dir),
         _ => panic!("no role {role}"),
     }
 }

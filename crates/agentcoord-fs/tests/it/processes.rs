@@ -127,6 +127,8 @@ fn tasks_are_claimed_once_each_by_many_processes() {
 
 /// Role: creates tasks without end, several at a time, and reports each one that is acknowledged.
 pub(crate) fn create(dir: &Path) {
+    #[cfg(unix)]
+    agentcoord_testkit::disturbance::start(dir, std::process::id().into());
     run(async {
         let engine = engine(&open(dir));
         let agent = Arc::new(Agent::register(engine.clone(), "creator").await);

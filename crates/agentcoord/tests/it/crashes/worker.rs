@@ -11,9 +11,9 @@ use agentcoord::core::failpoint;
 use agentcoord::core::lock::{LockMode, LockPath};
 use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, FileLock};
-use agentcoord_testkit::PATIENCE;
 use agentcoord_testkit::history::Recorder;
 use agentcoord_testkit::history::locks::{Call, Outcome};
+use agentcoord_testkit::{PATIENCE, disturbance};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 use super::process::{End, Fall, GOES_ON, ORDERS, Orders, READY, REST, RESTS, file, histories, kept_by, quick};
@@ -79,6 +79,7 @@ fn reached(place: &'static str) {
 async fn works_as_it_is_told() {
     let Ok(orders) = std::env::var(ORDERS) else { return };
     let orders: Orders = serde_json::from_str(&orders).unwrap();
+    disturbance::start(&orders.dir.join("state"), orders.process.into());
     if let Some(end) = orders.end.clone() {
         let counts = AtomicBool::new(end.after.is_empty());
         assert!(

@@ -1,4 +1,5 @@
-//! Races of many processes, some of which are killed by `kill -9`. Their histories are checked afterwards.
+//! Races of many processes, which also read their state directory and fork, and some of which are killed by `kill -9`.
+//! Their histories are checked afterwards.
 //!
 //! A process of a race is this test binary, started again with the same test and its instructions in [`WORKER`].
 
@@ -16,8 +17,8 @@ use std::time::Duration;
 
 use agentcoord::{BackendChoice, CoordinationClient};
 use agentcoord_testkit::PATIENCE;
-use agentcoord_testkit::history;
 use agentcoord_testkit::random::Random;
+use agentcoord_testkit::{disturbance, history};
 use serde::{Deserialize, Serialize};
 
 use crate::place::{Place, SHARED};
@@ -79,6 +80,7 @@ impl Worker {
             drop(fs::write(&failure, panic.to_string()));
             usual(panic);
         }));
+        disturbance::start(&worker.dir.join(worker.host()), worker.random().number());
         Some(worker)
     }
 
