@@ -7,8 +7,10 @@ use std::os::fd::AsRawFd;
 
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_IOERR_LOCK};
 
-use super::Result;
 use crate::locks::LockFile;
+
+/// The error is one of SQLite's result codes.
+pub(super) type Result<T = ()> = std::result::Result<T, c_int>;
 
 /// Offsets in a file. They don't have to exist.
 pub(super) type Bytes = Range<i32>;

@@ -10,8 +10,7 @@ use rusqlite::ffi::{
     SQLITE_LOCK_PENDING, SQLITE_LOCK_RESERVED, SQLITE_LOCK_SHARED,
 };
 
-use super::Result;
-use super::byte_locks::{self, Bytes, Lock};
+use super::byte_locks::{self, Bytes, Lock, Result};
 use super::wal_index::WalIndex;
 use crate::files;
 use crate::locks::LockFile;

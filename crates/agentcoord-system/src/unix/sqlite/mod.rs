@@ -20,6 +20,7 @@ use std::sync::atomic::{Ordering, fence};
 
 use rusqlite::ffi::{self, SQLITE_OK, sqlite3_file, sqlite3_filename, sqlite3_io_methods, sqlite3_vfs};
 
+use self::byte_locks::Result;
 use self::database_file::DatabaseFile;
 use super::{files, fork};
 
@@ -34,9 +35,6 @@ const GLOBAL_MUTEXES: [c_int; 6] = [
     ffi::SQLITE_MUTEX_STATIC_PMEM,
     ffi::SQLITE_MUTEX_STATIC_MEM,
 ];
-
-/// The error is one of SQLite's result codes.
-type Result<T = ()> = std::result::Result<T, c_int>;
 
 /// Returns the name of the VFS to open databases with.
 #[must_use]

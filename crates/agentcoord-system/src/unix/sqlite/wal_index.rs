@@ -14,8 +14,7 @@ use rusqlite::ffi::{
     SQLITE_READONLY_CANTINIT, SQLITE_SHM_SHARED, SQLITE_SHM_UNLOCK,
 };
 
-use super::Result;
-use super::byte_locks::{self, Bytes, Lock};
+use super::byte_locks::{self, Bytes, Lock, Result};
 use crate::locks::LockFile;
 use crate::{files, machine};
 
