@@ -8,11 +8,14 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::Channel;
 use agentcoord_system::files::FileExt;
+use agentcoord_system::fork::PerProcess;
 use agentcoord_system::locks::{self, LockFile};
 use agentcoord_system::watch::{Listener, Waker};
+use parking_lot::Mutex;
 
 use super::{file_lock, subscriber};
 use crate::error::Fault;
@@ -30,13 +33,25 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    pub(crate) fn open(files: &Files, database: (u64, u64)) -> Result<Self, Fault> {
-        Ok(Self {
+    /// Returns a database's files, which all its writers in this process share to save descriptors.
+    pub(crate) fn open(files: &Files, database: (u64, u64)) -> Result<Arc<Self>, Fault> {
+        static ALL: PerProcess<Mutex<Vec<Weak<Signals>>>> = PerProcess::new();
+        let mut all = ALL.get_or_init(Mutex::default).lock();
+        all.retain(|signals| signals.strong_count() > 0);
+
+        let is_ours = |signals: &Arc<Self>| signals.database == database && signals.waiters == files.waiters;
+        if let Some(signals) = all.iter().filter_map(Weak::upgrade).find(is_ours) {
+            return Ok(signals);
+        }
+
+        let signals = Arc::new(Self {
             database,
             waiters: files.waiters.clone(),
             wakes: open::file(&files.wakes)?,
             feed: open::lock_file(&files.feed)?,
-        })
+        });
+        all.push(Arc::downgrade(&signals));
+        Ok(signals)
     }
 
     /// Notifies everyone who's waiting on a commit's topics. Failures are safe to ignore, because the work is already

@@ -39,7 +39,7 @@ struct Shared {
     queue: Mutex<Queue>,
     /// Requests leave the queue only while this is locked.
     committer: Mutex<Committer>,
-    signals: Signals,
+    signals: Arc<Signals>,
 }
 
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ struct Queue {
 }
 
 impl Writer {
-    pub(crate) fn new(committer: Committer, signals: Signals) -> Self {
+    pub(crate) fn new(committer: Committer, signals: Arc<Signals>) -> Self {
         let shared = Shared {
             queue: Mutex::default(),
             committer: Mutex::new(committer),
