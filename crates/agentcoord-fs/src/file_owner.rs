@@ -2,11 +2,12 @@
 
 use std::fs::Metadata;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::OnceLock;
 
 use agentcoord_system::files::{give, others_can_write, owner, real};
 use agentcoord_system::machine::user;
+use agentcoord_system::programs::read_stdout;
 
 /// The user who ran this process with `sudo`.
 static CALLER: OnceLock<u32> = OnceLock::new();
@@ -71,8 +72,7 @@ fn safe_directories() -> Vec<String> {
     for name in ["GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_CONFIG"] {
         git.env_remove(name);
     }
-    git.stdin(Stdio::null()).stderr(Stdio::null());
-    let output = git.output().map(|output| output.stdout).unwrap_or_default();
+    let output = read_stdout(&mut git).unwrap_or_default();
     String::from_utf8_lossy(&output)
         .lines()
         .map(ToOwned::to_owned)

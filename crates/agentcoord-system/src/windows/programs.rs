@@ -1,12 +1,24 @@
-//! How programs are named and found.
+//! How programs are named, found and read.
 
+use std::io;
 use std::path::{Path, PathBuf, is_separator};
+use std::process::{Command, Stdio};
 
 /// Whether the default shell is PowerShell. If not, it's compatible with `sh`.
 pub const USES_POWERSHELL: bool = true;
 
 /// The extensions that a shell tries on a program's name, in order.
 const EXTENSIONS: [&str; 4] = [".com", ".exe", ".bat", ".cmd"];
+
+/// Runs a command without input, and returns its stdout. Fails unless the command succeeds.
+pub fn read_stdout(command: &mut Command) -> io::Result<Vec<u8>> {
+    let output = command.stdin(Stdio::null()).stderr(Stdio::null()).output()?;
+    if output.status.success() {
+        Ok(output.stdout)
+    } else {
+        Err(io::Error::other(output.status.to_string()))
+    }
+}
 
 /// Returns the name of the program that a command word runs, such as `git` for `C:\Git\cmd\Git.exe`.
 #[must_use]

@@ -3,11 +3,12 @@
 //! That commit is public, so it grants no access: it takes a person to join a workspace that another clone created.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::process;
 use agentcoord_redis::{Deadlines, Founder};
+use agentcoord_system::programs::read_stdout;
 
 use super::{Host, SHARED, machine_name};
 use crate::config::BackendChoice;
@@ -126,10 +127,7 @@ fn read_first_commit(root: &Path) -> Option<String> {
             .arg("-C")
             .arg(root)
             .args(words);
-        let output = command.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-        let text = String::from_utf8(output.stdout)
-            .ok()
-            .filter(|_| output.status.success())?;
+        let text = String::from_utf8(read_stdout(&mut command).ok()?).ok()?;
         Some(text.trim().to_owned()).filter(|text| !text.is_empty())
     };
     git(&["rev-parse", "--is-shallow-repository"]).filter(|answer| answer == "false")?;
