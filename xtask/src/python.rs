@@ -87,7 +87,7 @@ impl Suite {
         match install {
             // On other systems, the native module needs linker flags that only maturin passes.
             Install::Workspace if cfg!(target_os = "linux") => install_from_workspace(&environment)?,
-            Install::Workspace | Install::Wheel => install_wheel()?,
+            Install::Workspace | Install::Wheel => install_wheel().and_then(|()| build_workspace())?,
         }
 
         report::stage("types");
@@ -144,7 +144,8 @@ fn install_wheel() -> Result<()> {
     )
 }
 
-fn install_from_workspace(environment: &Environment) -> Result<()> {
+/// Builds the native module, the command, and the Rust worker that a test runs.
+fn build_workspace() -> Result<()> {
     // The examples bring in the dev-dependencies, so that everything has the same features as in the tests.
     command::run(&mut command::cargo(&[
         "build",
@@ -154,7 +155,11 @@ fn install_from_workspace(environment: &Environment) -> Result<()> {
         "--lib",
         "--bins",
         "--examples",
-    ]))?;
+    ]))
+}
+
+fn install_from_workspace(environment: &Environment) -> Result<()> {
+    build_workspace()?;
     let built = command::target_dir()?.join("debug");
 
     let find_packages = ["-c", "import sysconfig; print(sysconfig.get_path('platlib'))"];
