@@ -9,6 +9,7 @@
 //! - [`machine`]: clocks, IDs and the current user;
 //! - [`programs`]: naming and finding programs, and how to [`quote`] their arguments;
 //! - [`processes`]: which processes are running, and the [`signals`] that stop them;
+//! - [`supervisor`]: running commands that mustn't outlive this process;
 //! - [`terminal`]: reading keys, and detecting a closed pipe.
 //!
 //! `unix/` covers Linux and macOS, with a separate file for each where they differ. The differences on Windows are
@@ -24,6 +25,7 @@ mod system;
 pub mod fork;
 pub mod processes;
 pub mod quote;
+pub mod supervisor;
 pub mod watch;
 
 pub use system::{files, locks, machine, programs, signals, sqlite, terminal};

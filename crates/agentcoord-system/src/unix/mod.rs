@@ -5,6 +5,7 @@ compile_error!("AgentCoord supports Linux, macOS and Windows; another Unix needs
 
 pub mod files;
 pub(crate) mod fork;
+pub(crate) mod groups;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;

@@ -27,13 +27,14 @@ pub const FORWARDED: &[Signal] = &[
 pub struct Caught(Vec<(Signal, tokio::signal::unix::Signal)>);
 
 impl Caught {
-    /// Starts catching the given signals.
+    /// Starts catching the given signals. If SIGHUP is ignored, as it is under `nohup`, it stays that way.
     ///
     /// # Errors
     /// Fails if the system doesn't allow one of them to be caught.
     pub fn of(signals: &[Signal]) -> Result<Self> {
         let catch = |one: &Signal| Ok((*one, signal(SignalKind::from_raw(one.as_raw()))?));
-        signals.iter().map(catch).collect::<Result<_>>().map(Self)
+        let wanted = signals.iter().filter(|one| **one != Signal::HUP || !is_ignored(**one));
+        wanted.map(catch).collect::<Result<_>>().map(Self)
     }
 
     /// Waits for the next signal.
@@ -47,6 +48,16 @@ impl Caught {
             Poll::Pending
         })
         .await
+    }
+}
+
+#[allow(unsafe_code, reason = "only libc can read a signal's disposition")]
+fn is_ignored(signal: Signal) -> bool {
+    // SAFETY: all zeros is a valid `sigaction`, and without a new action, the call only writes the current one.
+    unsafe {
+        let mut current: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal.as_raw(), std::ptr::null(), &raw mut current) == 0
+            && current.sa_sigaction == libc::SIG_IGN
     }
 }
 

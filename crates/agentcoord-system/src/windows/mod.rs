@@ -3,6 +3,7 @@
 mod calls;
 pub mod files;
 pub(crate) mod fork;
+pub(crate) mod groups;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;

@@ -1,0 +1,80 @@
+//! Runs unattended commands, and makes sure that nothing they start outlives them or this process.
+
+use std::io::Result;
+use std::process::ExitStatus;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::process::{Child, Command};
+
+use crate::signals::{Signal, send_to_group};
+use crate::system::groups::Groups;
+
+/// How often a group is checked while it's exiting. There's no way to wait for a process that isn't our child.
+const CHECKS_APART: Duration = Duration::from_millis(10);
+
+/// Starts commands, each in a process group of its own. The groups are killed if this process dies.
+///
+/// The commands don't get the terminal's signals. On Unix they have no controlling terminal, so one that asks for a
+/// password fails instead of hanging.
+#[derive(Debug, Default)]
+pub struct Supervisor(Arc<Mutex<Groups>>);
+
+impl Supervisor {
+    /// Starts a command.
+    ///
+    /// # Errors
+    /// Fails if the command can't be started.
+    pub fn spawn(&self, command: Command) -> Result<Supervised> {
+        let child = lock(&self.0).spawn(command)?;
+        Ok(Supervised {
+            group: child.id().unwrap_or_default(),
+            child,
+            groups: Arc::clone(&self.0),
+        })
+    }
+}
+
+/// A command and its process group, which is killed on drop.
+#[derive(Debug)]
+pub struct Supervised {
+    /// The command's own process.
+    pub child: Child,
+    group: u32,
+    groups: Arc<Mutex<Groups>>,
+}
+
+impl Supervised {
+    /// Sends `signal` to whatever is still running in the group, and kills what hasn't exited when `deadline` resolves.
+    /// Returns the command's exit status.
+    ///
+    /// # Errors
+    /// Fails if the command can't be waited for.
+    pub async fn stop(mut self, signal: Signal, deadline: impl Future<Output = ()>) -> Result<ExitStatus> {
+        send_to_group(self.group, signal);
+
+        let exited = async {
+            // If this fails, so does the second wait.
+            drop(self.child.wait().await);
+            while Groups::is_running(self.group) {
+                tokio::time::sleep(CHECKS_APART).await;
+            }
+        };
+        tokio::select! {
+            () = exited => {}
+            () = deadline => send_to_group(self.group, Signal::KILL),
+        }
+        self.child.wait().await
+    }
+}
+
+impl Drop for Supervised {
+    fn drop(&mut self) {
+        send_to_group(self.group, Signal::KILL);
+        lock(&self.groups).forget(self.group);
+    }
+}
+
+fn lock(groups: &Mutex<Groups>) -> MutexGuard<'_, Groups> {
+    groups.lock().unwrap_or_else(PoisonError::into_inner)
+}

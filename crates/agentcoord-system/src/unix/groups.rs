@@ -1,0 +1,83 @@
+//! Process groups that are killed if this process dies.
+//!
+//! A killed process can't clean up, so a watchdog does. It reads the groups' IDs from a pipe that only this process
+//! holds, and kills them when the pipe closes. All groups share one watchdog, so that a command costs no extra process.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{PipeWriter, Result, Write, pipe};
+use std::process::Stdio;
+
+use rustix::process::{setsid, test_kill_process_group};
+use tokio::process::{Child, Command};
+
+use super::signals::number;
+
+/// Each line lists all the groups. The signals are ignored because a service manager sends them to every process, and
+/// may have to kill this one afterward.
+const WATCHDOG: &str = r#"trap '' HUP INT TERM
+while read -r line; do groups=$line; done
+for group in $groups; do kill -9 "-$group"; done"#;
+
+/// The groups that are being guarded.
+#[derive(Debug, Default)]
+pub(crate) struct Groups {
+    ids: BTreeSet<u32>,
+    watchdog: Option<PipeWriter>,
+}
+
+impl Groups {
+    /// Starts a command in a new group that has no controlling terminal.
+    #[allow(unsafe_code, reason = "only `pre_exec` can start a session")]
+    pub(crate) fn spawn(&mut self, mut command: Command) -> Result<Child> {
+        if self.watchdog.is_none() {
+            self.watchdog = Some(start_watchdog()?);
+        }
+
+        // Only a new session leaves the terminal, but it takes a fork, which is much slower than an ordinary spawn.
+        if File::open("/dev/tty").is_ok() {
+            // SAFETY: the closure only makes a system call.
+            unsafe { command.pre_exec(|| Ok(setsid().map(drop)?)) };
+        } else {
+            command.process_group(0);
+        }
+
+        let child = command.spawn()?;
+        self.ids.extend(child.id());
+        self.tell_watchdog();
+        Ok(child)
+    }
+
+    /// Stops guarding a group, whose ID may now be reused.
+    pub(crate) fn forget(&mut self, group: u32) {
+        self.ids.remove(&group);
+        self.tell_watchdog();
+    }
+
+    /// Returns whether any process is left in a group.
+    pub(crate) fn is_running(group: u32) -> bool {
+        number(group).is_some_and(|group| test_kill_process_group(group).is_ok())
+    }
+
+    fn tell_watchdog(&mut self) {
+        let ids: Vec<String> = self.ids.iter().map(u32::to_string).collect();
+        let line = ids.join(" ") + "\n";
+
+        // If the watchdog has been killed, the next command starts another.
+        self.watchdog.take_if(|pipe| pipe.write_all(line.as_bytes()).is_err());
+    }
+}
+
+fn start_watchdog() -> Result<PipeWriter> {
+    let (reader, writer) = pipe()?;
+    Command::new("/bin/sh")
+        .args(["-c", WATCHDOG])
+        .env_clear()
+        .current_dir("/")
+        .process_group(0)
+        .stdin(reader)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    Ok(writer)
+}
