@@ -280,9 +280,32 @@ impl Write for Complaints {
     }
 }
 
-/// Forwards a command's stderr unchanged.
-pub(crate) fn relay(bytes: &[u8]) {
-    drop(std::io::stderr().lock().write_all(bytes));
+/// One of this process's output streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stream {
+    Stdout,
+    Stderr,
+}
+
+impl Stream {
+    pub(crate) fn is_terminal(self) -> bool {
+        match self {
+            Self::Stdout => is_screen(),
+            Self::Stderr => is_watched(),
+        }
+    }
+
+    /// Forwards a command's output unchanged. A slow reader only holds up the caller, not the whole runtime.
+    pub(crate) async fn relay(self, bytes: Vec<u8>) -> std::io::Result<()> {
+        let write = move || match self {
+            Self::Stdout => {
+                let mut out = std::io::stdout().lock();
+                out.write_all(&bytes).and_then(|()| out.flush())
+            }
+            Self::Stderr => std::io::stderr().write_all(&bytes),
+        };
+        tokio::task::spawn_blocking(write).await?
+    }
 }
 
 pub(crate) fn is_watched() -> bool {

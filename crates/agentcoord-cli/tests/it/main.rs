@@ -76,3 +76,4 @@ mod upkeep;
 mod values;
 mod watch;
 mod working;
+mod working_commands;

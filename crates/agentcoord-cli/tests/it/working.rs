@@ -10,22 +10,22 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Running, Terminal};
 
-const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
+pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
 
 /// Adds a task with a single attempt.
-fn add(terminal: &Terminal, title: &str) -> String {
+pub(crate) fn add(terminal: &Terminal, title: &str) -> String {
     terminal.data(&["tasks", "add", title, "--max-attempts", "1"])["task"]["id"]
         .as_str()
         .unwrap()
         .to_owned()
 }
 
-fn show(terminal: &Terminal, id: &str) -> Value {
+pub(crate) fn show(terminal: &Terminal, id: &str) -> Value {
     terminal.data(&["tasks", "show", id])["task"].take()
 }
 
 /// Starts a worker that runs a shell script for each task.
-fn work(terminal: &Terminal, flags: &[&str], script: &str) -> Running {
+pub(crate) fn work(terminal: &Terminal, flags: &[&str], script: &str) -> Running {
     let words: Vec<&str> = ["tasks", "work"]
         .iter()
         .chain(flags)
@@ -35,12 +35,12 @@ fn work(terminal: &Terminal, flags: &[&str], script: &str) -> Running {
     terminal.start(&words)
 }
 
-fn lines(running: &mut Running) -> Lines<BufReader<ChildStdout>> {
+pub(crate) fn lines(running: &mut Running) -> Lines<BufReader<ChildStdout>> {
     BufReader::new(running.child().stdout.take().unwrap()).lines()
 }
 
 /// Waits until a process has ended.
-fn until_gone(pid: &str) {
+pub(crate) fn until_gone(pid: &str) {
     let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
     let deadline = std::time::Instant::now() + PATIENCE;
     while test_kill_process(pid).is_ok() {
@@ -111,15 +111,15 @@ fn worker_until_empty_names_each_failure_and_ends_with_8_when_a_task_has_failed_
     let said = work(&terminal, &["--until-empty"], script).finish();
     assert_eq!(said.exit, 0, "{}", said.stderr);
     assert_eq!(
-        said.stderr,
-        format!("{mends} mends: exit code 7 (next attempt in about 0s)\n1 done, 1 retried\n")
+        said.stderr.replace(&format!("{mends} mends: "), ""),
+        "started\nexit code 7 (next attempt in about 0s)\nstarted\ndone\n1 done, 1 retried\n"
     );
     let bad = add("bad one", "2");
-    let said = work(&terminal, &["--until-empty"], script).finish();
+    let said = work(&terminal, &["--until-empty", "--quiet"], script).finish();
     assert_eq!(said.exit, 8, "{}", said.stderr);
     let told =
         ["next attempt in about 0s", "won't be retried"].map(|fate| format!("{bad} bad one: exit code 7 ({fate})\n"));
-    assert_eq!(said.stderr, told.concat() + "0 done, 1 retried, 1 failed\n");
+    assert_eq!(said.stderr, told.concat());
     assert_eq!(show(&terminal, &bad)["status"], "dead");
 }
 
@@ -286,12 +286,12 @@ fn command_whose_claim_is_over_is_killed_with_all_that_it_started() {
 }
 
 #[test]
-fn task_of_a_killed_worker_runs_again_elsewhere() {
+fn task_of_a_killed_worker_runs_again_elsewhere_and_its_processes_are_killed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = add(&terminal, "survives");
-    let mut doomed = work(&terminal, &[], "echo $$; exec sleep 600");
-    let command = lines(&mut doomed).next().unwrap().unwrap();
+    let mut doomed = work(&terminal, &[], "trap '' TERM; sleep 600 & echo $!; echo $$; wait");
+    let pids: Vec<String> = lines(&mut doomed).take(2).map(Result::unwrap).collect();
     let other = work(&terminal, &["--limit", "1", "--result"], "echo rescued");
     doomed.signal(Signal::KILL);
     let said = other.finish();
@@ -302,9 +302,7 @@ fn task_of_a_killed_worker_runs_again_elsewhere() {
         (&json!("completed"), &json!("rescued"))
     );
     assert_eq!((&task["attempt"], &task["crashes"]), (&json!(1), &json!(1)));
-    // The command of a killed worker keeps running, with a stale fencing token. The test ends it.
-    let orphan = Pid::from_raw(command.parse().unwrap()).unwrap();
-    rustix::process::kill_process(orphan, Signal::KILL).unwrap();
+    pids.iter().for_each(|pid| until_gone(pid));
 }
 
 #[test]
@@ -323,27 +321,42 @@ fn command_that_cannot_be_started_burns_no_task() {
 }
 
 #[test]
-fn result_is_json_or_text_and_not_too_long() {
+fn result_is_stored_as_it_was_printed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let cases = [
-        ("echo '[1,2]'", json!([1, 2])),
-        ("echo plain words", json!("plain words")),
-        ("true", Value::Null),
+        ("--result", "echo '[1,2]'", "[1,2]"),
+        ("--result", "echo plain words", r#""plain words""#),
+        ("--result", "true", "null"),
+        ("--result", "echo 3.10", "3.10"),
+        ("--result", r"printf 'caf\351'", "\"caf\u{fffd}\""),
+        ("--result-text", "echo ' 8214e07'", r#"" 8214e07""#),
     ];
-    for (script, result) in cases {
+    for (flag, script, result) in cases {
         let id = add(&terminal, script);
-        assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
-        assert_eq!(show(&terminal, &id)["result"], result);
+        assert_eq!(work(&terminal, &["--until-empty", flag], script).finish().exit, 0);
+        let shown = terminal.run(&["--json", "tasks", "show", &id]).stdout;
+        assert!(shown.contains(&format!("\"result\":{result},")), "{shown}");
     }
-    let id = add(&terminal, "too much");
-    work(
-        &terminal,
-        &["--until-empty", "--result"],
-        "head -c 2000000 /dev/zero | tr '\\0' x",
-    )
-    .finish();
-    let task = show(&terminal, &id);
-    assert_eq!(task["status"], "failed");
-    assert!(task["error"].as_str().unwrap().contains("1048576 bytes"), "{task}");
+}
+
+#[test]
+fn result_that_is_too_long_is_truncated_and_marked() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    // The second is only too long once it has been escaped, and the third only with its white space.
+    for script in [
+        r"head -c 2000000 /dev/zero | tr '\0' 1",
+        "head -c 200000 /dev/zero",
+        r"head -c 2000000 /dev/zero | tr '\0' ' '; echo end",
+    ] {
+        let id = add(&terminal, "too much");
+        assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
+        assert!(
+            show(&terminal, &id)["result"]
+                .as_str()
+                .unwrap()
+                .ends_with(" [truncated]")
+        );
+    }
 }

@@ -202,3 +202,22 @@ async fn handler_that_blocks_its_thread_after_its_claim_is_over_does_not_keep_th
         drop(unblock);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn handler_that_blocks_its_thread_beyond_its_lease_does_not_keep_the_slot() {
+    for place in [Place::files(), Place::redis()] {
+        let agent = place.session("worker").await.unwrap();
+        create(&agent, &["blocks"]).await;
+        let (unblock, blocked) = std::sync::mpsc::channel::<()>();
+        let blocked = Arc::new(Mutex::new(blocked));
+
+        let worker = agent.worker([]).lease(Duration::from_millis(100)).limit(1);
+        let worked = worker.run(move |_| {
+            let blocked = Arc::clone(&blocked);
+            async move { Ok(blocked.lock().unwrap().recv().is_err()) }
+        });
+
+        assert_eq!(worked.await.unwrap().lost, 1);
+        drop(unblock);
+    }
+}

@@ -1,12 +1,11 @@
 //! Decides which task a landing is for, hands it to the merge queue, and settles it once there's an outcome.
 
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{Caller, IfUnknown};
 use agentcoord_land::{Custody, Entry, Foundation, Handoff, Outcome, Queue};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, list_own_claims};
 use crate::operations::tasks::lookup::find_task;
 
 /// Lists the tasks that the caller has claimed, except the ones that its other queued branches will complete.
@@ -19,7 +18,7 @@ pub(super) async fn list_candidates(context: &Context, queue: &Queue, branch: &s
     entries.retain(|entry| entry.branch != branch && !entry.is_reported);
     let taken: Vec<String> = entries.into_iter().filter_map(|entry| entry.options.task).collect();
 
-    let tasks = context.store().await?.tasks().of_session(&session).await?;
+    let tasks = list_own_claims(context, &session).await?;
     let keys = tasks.into_iter().map(|task| task.key);
     Ok(keys
         .filter(|key| !taken.iter().any(|prefix| key.starts_with(prefix)))

@@ -22,6 +22,7 @@ use std::time::Duration;
 use agentcoord::duration;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_caller::IfUnknown;
+use agentcoord_caller::variables::TASK_ID;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
@@ -36,7 +37,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::next::claim_next_task;
-use crate::output::Render;
+use crate::output::{self, Colour, Format, Page, Render};
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);
@@ -139,7 +140,22 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             Err(error) => return follower.settle(Err(error)).await,
         }
     }
+    tell_worker_why(context, &view);
     Ok(view)
+}
+
+/// Under `tasks work`, repeats a failure's first line on stderr, which is where the worker looks for the reason.
+fn tell_worker_why(context: &Context, view: &View) {
+    let is_in_worker = context.invocation().environment().variable(TASK_ID).is_some();
+    if !is_in_worker || view.exit() == Exit::Done || context.options().format != Format::Table {
+        return;
+    }
+
+    let mut page = Page::of_terminal(Colour::Never);
+    view.table(&mut page);
+    if let Some(line) = page.finish().lines().next() {
+        output::complain(&format!("{line}\n"));
+    }
 }
 
 async fn land(

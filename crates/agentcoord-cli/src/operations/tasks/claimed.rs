@@ -4,6 +4,7 @@ use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
+use agentcoord_caller::variables::{SESSION, TASK_ID};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};
 use serde_json::json;
 
@@ -141,7 +142,7 @@ impl ClaimedTask {
     /// Finds the caller's only claim. It's an error if there are none or several.
     pub(crate) async fn find_only(context: &Context) -> Result<Self, CliError> {
         let caller = context.invocation().caller(IfUnknown::Fail).await?;
-        let mut tasks = context.store().await?.tasks().of_session(&caller.session).await?;
+        let mut tasks = list_own_claims(context, &caller.session).await?;
 
         if tasks.len() > 1 {
             let labels: Vec<String> = tasks.iter().map(|task| task_label(&task.key, &task.title)).collect();
@@ -173,6 +174,20 @@ impl ClaimedTask {
 
         find_task(context, &changed.key).await
     }
+}
+
+/// Lists the tasks that the caller has claimed. The commands of a `tasks work` share its session, and each of them has
+/// only the task that it was started for.
+pub(crate) async fn list_own_claims(context: &Context, session: &Id) -> Result<Vec<Task>, CliError> {
+    let mut tasks = context.store().await?.tasks().of_session(session).await?;
+
+    let environment = context.invocation().environment();
+    if environment.variable(SESSION).as_deref() == Some(session.as_str())
+        && let Some(own) = environment.variable(TASK_ID)
+    {
+        tasks.retain(|task| task.key == own);
+    }
+    Ok(tasks)
 }
 
 /// Builds the error for a task that the caller hasn't claimed. It names the task's owner, or else its status.

@@ -9,6 +9,7 @@ mod estimate;
 pub(crate) mod fixture;
 mod git_settings;
 mod history;
+mod in_worker;
 mod main_branch;
 mod no_wait;
 mod queue;

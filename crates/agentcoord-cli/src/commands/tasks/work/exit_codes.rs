@@ -59,11 +59,11 @@ impl ExitCodes {
         Ok(Self { fatal, snoozes })
     }
 
-    pub(super) fn to_failure(&self, code: u8, reason: String) -> Failure {
+    /// Returns the failure that a code stands for, or `None` if it has no special meaning.
+    pub(super) fn to_failure(&self, code: u8, reason: &str) -> Option<Failure> {
         match self.snoozes.iter().find(|rule| rule.code == code) {
-            Some(rule) => Failure::snooze(rule.delay, reason),
-            None if code == self.fatal => Failure::fatal(reason),
-            None => Failure::retry(reason),
+            Some(rule) => Some(Failure::snooze(rule.delay, reason)),
+            None => (code == self.fatal).then(|| Failure::fatal(reason)),
         }
     }
 }

@@ -4,19 +4,28 @@
 //! anonymous agent named after the command. No matter how the process exits, its unfinished tasks return to their place
 //! in the queue.
 
+mod capture;
 mod exit_codes;
 mod job;
+mod report;
+mod shutdown;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::escape::escape_line;
-use agentcoord::{Task, Worked, duration};
+use agentcoord::core::agent::Heartbeat;
+use agentcoord::{CoordinationClient, Failure, Worked, Worker, duration};
 use agentcoord_caller::session_variables;
+use agentcoord_system::supervisor::Supervisor;
 use serde::Serialize;
+use tokio::sync::Notify;
 
+use self::capture::ResultFormat;
 use self::exit_codes::{ExitCodes, SnoozeRule};
-use self::job::{Crew, Order};
+use self::job::Crew;
+use self::report::{summary, tell, tell_fate};
+use self::shutdown::{Shutdown, Stage};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -24,6 +33,9 @@ use crate::number;
 use crate::operations::session::close_session;
 use crate::output::{self, Page, Render};
 use crate::process::{self, Signals};
+
+/// How often the commands' output is reported as progress, at most.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
@@ -41,18 +53,27 @@ locks are released when the task finishes or returns to the queue
 
 If CMD exits with code 0, the task is completed. The --fatal code fails it without a retry, and a --snooze code \
 returns it to the queue later without using up an attempt. Any other code, or a signal, fails the attempt, and the \
-task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, and the worker \
-prints each failure to stderr. If CMD can't be started, the task returns to the queue and the worker exits with code \
-126 or 127.
+task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, or the last line \
+of its stdout if that came much later. If five different tasks fail in a row, the worker backs off until one succeeds. \
+If CMD can't be started, the task returns to the queue and the worker exits with code 126 or 127.
 
-The worker exits with code 8 if any task failed and won't be retried, and with code 0 otherwise. Use `agentcoord tasks \
-retry ID` to requeue such a task.
+CMD can also settle the task itself, with `land`, `commit --done`, `tasks done`, `tasks fail` or `tasks release`. It \
+then runs to its end, and its exit code is ignored.
+
+The worker reports on stderr when each task starts and finishes. CMD's output is passed on unchanged and counts as \
+progress. When several commands write to a terminal, each line is labelled with its task's ID. CMD can't read from the \
+terminal, so a password prompt fails.
+
+The worker exits with code 8 if any of its tasks failed and won't be retried, and with code 0 otherwise. Use \
+`agentcoord tasks retry ID` to requeue such a task.
 
 On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
 signal is forwarded to the commands, which are killed if they're still running 5 seconds later. A third signal kills \
-them immediately. Either way, their tasks return to the queue. The exit code is then 128 plus the number of the first \
-signal. A command is also killed if its claim expires, its task is cancelled or the worker's session is lost. Each CMD \
-runs in its own process group, and any processes left in the group are killed when CMD exits.")]
+them immediately. A command that fails during a shutdown doesn't use up an attempt. The exit code is 128 plus the \
+number of the first signal. Under nohup, SIGHUP is ignored.
+
+Each CMD runs in its own process group. The group gets SIGTERM, and SIGKILL 5 seconds later, when CMD exits, its claim \
+expires, its task is cancelled or the worker's session is lost. If the worker is killed, so is the group.")]
 pub(crate) struct Args {
     /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
@@ -70,12 +91,18 @@ pub(crate) struct Args {
     /// Stop after this many tasks
     #[arg(long, value_name = "N", value_parser = number::positive::<u64>)]
     limit: Option<u64>,
-    /// Stop when there's nothing left to claim and none of this worker's tasks is snoozed or waiting for a retry
+    /// Stop when there's nothing left to claim and none of this worker's tasks is running, snoozed or due for a retry
     #[arg(long)]
     until_empty: bool,
-    /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text
+    /// Like --until-empty, but also wait while any other task is claimed or scheduled
+    #[arg(long)]
+    until_done: bool,
+    /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text; truncated at 1 MiB
     #[arg(long)]
     result: bool,
+    /// Like --result, but always store the output as text
+    #[arg(long)]
+    result_text: bool,
     /// Fail the task without retrying if CMD exits with this code
     #[arg(long, value_name = "CODE", default_value_t = 65, value_parser = number::between::<u8>(1, 255))]
     fatal: u8,
@@ -116,41 +143,6 @@ impl Render for View {
     }
 }
 
-fn summary(worked: &Worked) -> String {
-    let Worked {
-        completed,
-        retried,
-        failed,
-        released,
-        lost,
-    } = worked;
-    let mut parts = vec![format!("{completed} done")];
-    for (count, what) in [
-        (retried, "retried"),
-        (failed, "failed"),
-        (released, "returned to the queue"),
-        (lost, "lost"),
-    ] {
-        if *count > 0 {
-            parts.push(format!("{count} {what}"));
-        }
-    }
-    parts.join(", ")
-}
-
-/// Reports a failed task, and whether it will be retried.
-fn tell(task: &Task, reason: &str, pause: Option<Duration>) {
-    let (title, reason) = (escape_line(task.title()), escape_line(reason));
-    let again = |pause| {
-        format!(
-            "next attempt in about {}",
-            duration::format_short(duration::millis(pause))
-        )
-    };
-    let fate = pause.map_or_else(|| "won't be retried".to_owned(), again);
-    output::complain(&format!("{} {title}: {reason} ({fate})\n", task.id()));
-}
-
 /// Runs the worker.
 ///
 /// # Errors
@@ -177,16 +169,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         session = session.capability(capability);
     }
     let client = session.on(connection.clone()).await?;
-    let directory = context.settings().cwd.clone();
-    let crew = Crew::new(
-        args.command,
-        directory,
-        session_variables(context.settings(), &client),
-        args.result,
+
+    let result = match (args.result_text, args.result) {
+        (true, _) => Some(ResultFormat::Text),
+        (false, true) => Some(ResultFormat::Json),
+        (false, false) => None,
+    };
+    let crew = Arc::new(Crew {
+        words: args.command,
+        directory: context.settings().cwd.clone(),
+        environment: session_variables(context.settings(), &client),
+        result,
+        is_parallel: args.concurrency > 1,
         exit_codes,
-    );
-    let crew = Arc::new(crew);
-    let listening = tokio::spawn(Arc::clone(&crew).listen(signals));
+        shutdown: Shutdown::default(),
+        supervisor: Supervisor::default(),
+        progress: Notify::new(),
+    });
+
     let mut worker = client.worker(args.tags).concurrency(args.concurrency.into());
     if let Some(lease) = args.lease {
         worker = worker.lease(lease);
@@ -197,23 +197,62 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if args.until_empty {
         worker = worker.until_empty();
     }
-    let at_work = Arc::clone(&crew);
-    let outcome = worker
-        .on_failure(tell)
-        .until(Arc::clone(&crew).ordered(Order::Finish))
-        .release_when(Arc::clone(&crew).ordered(Order::Release))
-        .run(move |task| Arc::clone(&at_work).perform(task))
-        .await;
-    listening.abort();
+    if args.until_done {
+        worker = worker.until_done();
+    }
+
+    let is_quiet = context.options().quiet;
+    let outcome = tokio::select! {
+        outcome = run_commands(worker, &crew, is_quiet) => outcome,
+        never = crew.shutdown.listen(signals) => match never {},
+        never = report_progress(&client, &crew.progress) => match never {},
+    };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
     close_session(&client, "claimed tasks will return to the queue when it expires").await;
     let worked = outcome?;
-    if !args.result && !context.options().quiet {
+
+    if result.is_none() && !is_quiet {
         output::complain(&format!("{}\n", summary(&worked)));
     }
     Ok(View {
         worked,
-        exit: crew.exit(),
-        silent: !args.result,
+        exit: crew.shutdown.exit(),
+        silent: result.is_none(),
     })
+}
+
+/// Runs the worker, and returns once all its commands are gone.
+async fn run_commands(worker: Worker, crew: &Arc<Crew>, is_quiet: bool) -> agentcoord::Result<Worked> {
+    let worker = worker
+        .on_fate(move |task, fate| tell_fate(task, fate, is_quiet))
+        .until(crew.shutdown.reach(Stage::Finish))
+        .release_when(crew.shutdown.reach(Stage::Release));
+
+    let shared = Arc::clone(crew);
+    let outcome = worker
+        .run_raw(Arc::new(move |task, claim_over| {
+            if !is_quiet {
+                tell(&task, "started");
+            }
+            // The worker drops its handlers if it loses its session, but a command still needs time to exit.
+            let crew = Arc::clone(&shared);
+            let job = tokio::spawn(async move { crew.perform(&task, claim_over).await });
+            Box::pin(async move { job.await.map_err(Failure::retry)? })
+        }))
+        .await;
+
+    crew.shutdown.wait_for_commands().await;
+    outcome
+}
+
+/// Reports progress whenever a command has written something, so that a busy worker isn't flagged as stuck.
+async fn report_progress(client: &CoordinationClient, output: &Notify) -> Infallible {
+    loop {
+        output.notified().await;
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+
+        if let Err(error) = client.run(Heartbeat { progress: true }).await {
+            tracing::debug!(%error, "could not report progress");
+        }
+    }
 }

@@ -1,0 +1,37 @@
+//! Landings by the commands of `tasks work`.
+
+use super::fixture::Project;
+
+/// Defines `work ACTION FLAG...`, which runs a worker whose command commits a file and then runs ACTION. The file is
+/// named after the task's title.
+const WORK: &str = r#"
+work() {
+    action=$1; shift
+    agentcoord tasks work --until-empty "$@" -- sh -ec '
+        name=$(grep -o "\"title\":\"[a-z]*" | head -1 | cut -d \" -f 4)
+        cd "$TOP/$name"; touch "$name"; git add "$name"; git commit --quiet --message "$name"
+        '"$action"
+}
+add() { branch "$1"; agentcoord -o id tasks add --max-attempts 1 "$@"; }
+"#;
+
+#[test]
+fn parallel_commands_each_hand_their_own_task_to_the_merge_queue() {
+    let project = Project::new("").with_check("test ! -e bad");
+    let script = r#"good=$(add good); bad=$(add bad); add next --depends-on "$good"
+        work "agentcoord land --no-wait" --concurrency 2"#;
+
+    let output = project.expect("repo", 8, &format!("{WORK}{script}"));
+
+    output.assert_mentions(&["bad didn't land: the check failed", "2 done, 1 failed\n"]);
+    assert_eq!(project.files(), "f good next");
+}
+
+#[test]
+fn failed_check_is_recorded_as_the_reason() {
+    let project = Project::new("").with_check("test ! -e bad");
+
+    let output = project.expect("repo", 8, &format!("{WORK} add good; add bad; work 'agentcoord land'"));
+
+    output.assert_mentions(&["bad: exit code 8: check failed", "1 done, 1 failed\n"]);
+}
