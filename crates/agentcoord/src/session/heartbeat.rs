@@ -155,10 +155,10 @@ impl Keeper {
         answer.await
     }
 
-    /// Publishes the session's standing if it has changed.
+    /// Publishes the session's standing, even if it hasn't changed. A task that blocks one thread of a Tokio runtime can
+    /// stop all its timers until something outside wakes it, and a worker needs them to give up on such a handler.
     fn set_standing(&self, now: Standing) {
-        self.standing
-            .send_if_modified(|known| std::mem::replace(known, now) != now);
+        self.standing.send_replace(now);
     }
 
     /// Closes the session. If that fails, the next call to

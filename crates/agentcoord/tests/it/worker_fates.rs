@@ -206,7 +206,8 @@ async fn handler_that_blocks_its_thread_after_its_claim_is_over_does_not_keep_th
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn handler_that_blocks_its_thread_beyond_its_lease_does_not_keep_the_slot() {
     for place in [Place::files(), Place::redis()] {
-        let agent = place.session("worker").await.unwrap();
+        // It may take a heartbeat to get the runtime's timers going again.
+        let agent = place.session("worker").ttl(Duration::from_secs(6)).await.unwrap();
         create(&agent, &["blocks"]).await;
         let (unblock, blocked) = std::sync::mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));
