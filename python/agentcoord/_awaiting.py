@@ -11,7 +11,8 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
-from ._calls import log_warnings, start
+from ._calls import log_warnings
+from ._dispatcher import start
 from ._native import Call
 from ._tools import lock_around_async
 
@@ -32,10 +33,7 @@ _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 async def run(call: Call[T]) -> T:
     """Awaits a call, in any event loop. When the task is cancelled, the call ends."""
     try:
-        loop = asyncio.get_running_loop()
-        finished = asyncio.Event()
-        start(call, functools.partial(loop.call_soon_threadsafe, finished.set))
-        await finished.wait()
+        await start(call)
         log_warnings()
     except BaseException:
         call.cancel()

@@ -33,6 +33,8 @@ def _parse_float(digits: str) -> float:
     return number if repr(number) == digits else ExactFloat(digits)
 
 
+_SCALARS = {str, int, float, bool, type(None)}
+
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
@@ -70,7 +72,7 @@ def _has_exact_numbers(value: object) -> bool:
         types = set(map(type, group))
         if ExactFloat in types or Decimal in types:
             return True
-        if types <= {str, int, float, bool, type(None)}:
+        if types <= _SCALARS:
             continue
 
         for item in group:

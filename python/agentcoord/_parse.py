@@ -139,7 +139,11 @@ def path(name: str, value: object) -> str:
 
 def words(name: str, value: object) -> list[str]:
     """Returns none, one or several strings as a list."""
-    return [text(name, item) for item in several(value)]
+    items = list(several(value))
+    for item in items:
+        if not isinstance(item, str):
+            raise wrong_type(name, item, "one or more strings")
+    return [text(name, item) for item in items]
 
 
 def paths(name: str, value: object) -> list[str]:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
-from ._calls import CHECK_INTERVAL, log_warnings, run, start
+from ._calls import CHECK_INTERVAL, log_warnings, run, wait
 from ._endings import after_raise, after_return, is_interruption
 from .errors import AgentCoordError
 from .records import Worked
@@ -98,7 +98,7 @@ class Pool(Generic[T]):
         sees the `KeyboardInterrupt`, so going through it keeps such an ending from being recorded.
         """
         join = self._worker.join()
-        start(join, lambda: self._inbox.put(None))
+        threading.Thread(target=self._announce_end, args=[join], daemon=True).start()
 
         while True:
             self._start_threads()
@@ -110,8 +110,12 @@ class Pool(Generic[T]):
                 continue
 
             if finish is None:
-                return run(join)
+                return join.take()
             finish()
+
+    def _announce_end(self, join: _native.Call[Worked]) -> None:
+        wait(join)
+        self._inbox.put(None)
 
     def _stop_if_asked(self) -> bool:
         """Passes a request to stop on to the worker, and returns whether there is one."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import sys
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
@@ -388,9 +389,9 @@ class CoordinationClient:
         call = self._session.reply(parse.text("thread", thread), parse.text("message", message), to=parse.words("to", to))
         await run(call)
 
-    async def inbox(self, limit: int = 32) -> list[Message]:
+    async def inbox(self, limit: int | None = 32) -> list[Message]:
         """Returns the oldest unread messages for this agent. They stay unread until you call `mark_read`."""
-        return await run(self._session.inbox(parse.integer("limit", limit)))
+        return await run(self._session.inbox(sys.maxsize if limit is None else parse.integer("limit", limit)))
 
     async def mark_read(self, message: Message) -> None:
         """Marks a message and all earlier ones as read."""
