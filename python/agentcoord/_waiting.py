@@ -3,17 +3,30 @@
 from __future__ import annotations
 
 import itertools
+import sys
 import threading
+from contextvars import ContextVar
 from weakref import WeakKeyDictionary
 
 from ._calls import run as run
 from ._tools import lock_around as lock_around
 
-_lanes = itertools.count(1)
+_numbers = itertools.count(1)
 _threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()
+# A lock can outlive a job on a pool's thread, too. `asyncio.to_thread` gives each job a copy of its caller's context.
+_lane: ContextVar[str] = ContextVar("agentcoord lane", default="")
 
 
 def lane() -> str:
     """Names the thread that asks for a lock: a deadlock is a circle of threads, not of whole sessions."""
     # A thread's ID won't do, because a lock can outlive its thread, whose ID is then reused.
-    return f"thread-{_threads.setdefault(threading.current_thread(), next(_lanes))}"
+    thread = f"thread-{_threads.setdefault(threading.current_thread(), next(_numbers))}"
+
+    # A blocking call holds up all the tasks of an event loop. Importing asyncio just to ask would slow down startup.
+    get_running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
+    if get_running_loop and get_running_loop():
+        return thread
+
+    if not _lane.get().startswith(f"{thread}-"):
+        _lane.set(f"{thread}-{next(_numbers)}")
+    return _lane.get()

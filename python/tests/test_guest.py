@@ -5,12 +5,11 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-import threading
 from pathlib import Path
 
 import agentcoord
 import pytest
-from agentcoord import CoordinationClient, LockHeld, _native
+from agentcoord import LockHeld, _native
 from clients import PATIENCE
 
 
@@ -52,7 +51,7 @@ def test_native_code_runs_no_python_code(coord):
         coord.tasks.list(status=["completed"])
         coord.agents.list()
         coord.events(since=0).next()
-        coord.post_thread("a", "b", to=["@human"])
+        coord.post_thread("a", "b", to=["human:eve"])
         with coord.lock_file("a", ttl=60), pytest.raises(LockHeld):
             coord.lock_file("a")
     finally:
@@ -206,21 +205,3 @@ def test_the_module_finds_its_command_however_it_was_installed(tmp_path, monkeyp
     monkeypatch.setenv("PYTHONPATH", packages)
 
     assert subprocess.check_output([sys.executable, "-m", "agentcoord", "found"], text=True) == "found\n"
-
-
-def test_a_lock_that_outlives_its_thread_is_not_a_deadlock(home):
-    with CoordinationClient.session("amber") as coord:
-        outcomes = []
-
-        def lock():
-            try:
-                outcomes.append(coord.lock_file("a", wait=0.01))
-            except LockHeld as held:
-                outcomes.append(held)
-
-        for _ in range(4):
-            thread = threading.Thread(target=lock)
-            thread.start()
-            thread.join()
-
-        assert [type(outcome) for outcome in outcomes] == [agentcoord.Lock, LockHeld, LockHeld, LockHeld]

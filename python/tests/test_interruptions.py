@@ -4,6 +4,7 @@ import asyncio
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
@@ -133,12 +134,39 @@ async def test_a_cancellation_never_leaves_a_session_open(coord):
             assert events.next(timeout=15) is not None
 
 
+@pytest.mark.parametrize("outlived", ["task", "thread", "job"])
 @async_test
-async def test_a_lock_that_outlives_its_task_is_not_a_deadlock(workspace):
-    async with aio.CoordinationClient.session("amber") as coord, await asyncio.shield(coord.lock_file("a")):
+async def test_a_lock_that_outlives_its_taker_is_not_part_of_a_deadlock(coord, outlived):
+    """A later task or thread usually gets the same ID, and would seem to wait in line for its own lock."""
+
+    async def lock_in_passing():
+        if outlived == "task":
+            return await asyncio.shield(heron.lock_file("a", wait=0.001))
+        if outlived == "job":
+            return await asyncio.to_thread(coord.lock_file, "a", wait=0.001)
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(coord.lock_file, "a", wait=0.001).result()
+
+    async with aio.CoordinationClient.session("heron") as heron:
+        is_locked = asyncio.Event()
+
+        async def wait_in_line():
+            await is_locked.wait()
+            await (await heron.lock_file("a", wait=PATIENCE)).release()
+
+        waiter = asyncio.create_task(wait_in_line())
+        lock = await lock_in_passing()
+        is_locked.set()
+        while not coord.list_locks()[0].waiters:
+            await asyncio.sleep(0)
+
         for _ in range(ROUNDS):
             with pytest.raises(LockHeld):
-                await asyncio.shield(coord.lock_file("a", wait=0.001))
+                await lock_in_passing()
+
+        if releasing := lock.release():
+            await releasing
+        await waiter
 
 
 @pytest.mark.parametrize("is_same_session", [True, False])
