@@ -1,4 +1,4 @@
-"""Wakes event loops when their calls finish. One thread per process does that, since native threads never run Python."""
+"""Wakes event loops when their calls finish. That takes a Python thread, since native ones never run Python code."""
 
 from __future__ import annotations
 

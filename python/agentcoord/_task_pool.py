@@ -7,14 +7,12 @@ import functools
 import inspect
 import os
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from typing import Generic, TypeVar
 
 from . import _native
 from ._awaiting import run
 from ._calls import log_warnings
 from ._endings import after_raise, after_return, is_interruption
-from .errors import AgentCoordError
 from .records import Worked
 
 T = TypeVar("T")
@@ -134,12 +132,10 @@ class Pool(Generic[T]):
         job.finish(_native.Ending.release() if was_cancelled else ending)
 
     async def _shut_down(self) -> None:
-        self._worker.release()
+        released = self._worker.shut_down()
         for token in self._running:
             self._cancel(token)
+        await run(released)
 
         if stopping := [self._running[token] for token, job in self._jobs.items() if not job.is_abandoned]:
             await asyncio.wait(stopping)
-        # Either the worker has been joined already, or another exception is on its way out.
-        with suppress(AgentCoordError):
-            await run(self._worker.join())

@@ -8,13 +8,11 @@ import inspect
 import queue
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
 from ._calls import CHECK_INTERVAL, log_warnings, run, wait
 from ._endings import after_raise, after_return, is_interruption
-from .errors import AgentCoordError
 from .records import Worked
 
 T = TypeVar("T")
@@ -75,10 +73,7 @@ class Pool(Generic[T]):
             worked = self._record_endings()
         finally:
             self._finished.set()
-            self._worker.release()
-            # Either the worker has been joined already, or another exception is on its way out.
-            with suppress(AgentCoordError):
-                run(self._worker.join())
+            run(self._worker.shut_down())
 
         if self._aborted_by is not None:
             raise self._aborted_by

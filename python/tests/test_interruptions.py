@@ -192,3 +192,33 @@ async def test_a_cancelled_wait_is_not_part_of_a_deadlock(workspace, is_same_ses
                 await has_given_up.wait()
                 async with other.lock_file("a", wait=PATIENCE):
                     await waiter
+
+
+@pytest.mark.parametrize("how", ["complete", "release", "work"])
+@async_test
+async def test_closing_a_cancelled_session_does_not_overtake_its_tasks(coord, how):
+    async def hold(task=None):
+        is_claimed.set()
+        await asyncio.Event().wait()
+
+    async def use():
+        async with aio.CoordinationClient.session("heron") as heron:
+            if how == "work":
+                await heron.work(hold)
+            async with await heron.claim_task():
+                if how == "release":
+                    await hold()
+                is_claimed.set()
+
+    with coord.events() as events:
+        for _ in range(ROUNDS // 2):
+            task_id, is_claimed = coord.create_task("task"), asyncio.Event()
+            user = asyncio.create_task(use())
+            await is_claimed.wait()
+            await cancel_repeatedly(user)
+            while (task := coord.tasks.get(task_id)).status == "claimed":
+                assert events.next(PATIENCE)
+
+            assert (task.status, task.failed_attempts) == ("completed" if how == "complete" else "pending", [])
+            if how != "complete":
+                coord.cancel_task(task_id)

@@ -36,8 +36,10 @@ impl CurrentDirectory {
 
     fn moved_to(&self) -> Option<PathBuf> {
         // A directory that has been deleted isn't in the worktree.
-        let current = std::env::current_dir().ok().filter(|path| *path != self.opened_in)?;
-        let current = real(&current).ok().filter(|path| path.starts_with(&self.root))?;
+        let current = real(Path::new(".")).ok()?;
+        if current == self.opened_in || !current.starts_with(&self.root) {
+            return None;
+        }
 
         // Another worktree can be nested in this one. Without a state home, only a repository can be discovered.
         let is_in_another = Workspace::discover(&current, None).is_ok_and(|found| found.root != self.root);

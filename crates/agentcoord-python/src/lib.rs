@@ -6,12 +6,12 @@
 
 mod approval;
 mod call;
+mod closing;
 mod convert;
 mod directory;
 mod ending;
 mod error;
 mod events;
-mod exit;
 mod interpreter;
 mod lock;
 mod log;
@@ -37,11 +37,11 @@ mod _native {
     #[pymodule_export]
     use super::call::{CallHandle, finished_calls};
     #[pymodule_export]
+    use super::closing::close_sessions;
+    #[pymodule_export]
     use super::ending::Ending;
     #[pymodule_export]
     use super::events::{Events, follow_events};
-    #[pymodule_export]
-    use super::exit::close_sessions;
     #[pymodule_export]
     use super::lock::Lock;
     #[pymodule_export]

@@ -1,6 +1,6 @@
 //! A session: everything that an agent does.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -9,14 +9,15 @@ use agentcoord::core::limits;
 use agentcoord::environment::Environment;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
+use agentcoord_system::files::real;
 use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
+use crate::closing::{Endings, OpenSession};
 use crate::convert::{self, in_range, moment, not_negative, patience, seconds, time_limit};
 use crate::directory::CurrentDirectory;
 use crate::error::ended;
-use crate::exit::close_at_exit;
 use crate::interpreter::from_list;
 use crate::lock::{Lock, Terms, Within};
 use crate::new_task::{TaskOptions, to_new_tasks};
@@ -48,7 +49,7 @@ pub(crate) fn open(
     let follows_current_directory = directory.is_none();
     // If there's no current directory, opening the session will say so.
     let directory = directory
-        .or_else(|| std::env::current_dir().ok())
+        .or_else(|| real(Path::new(".")).ok())
         .unwrap_or_else(|| ".".into());
 
     let open = async move {
@@ -100,7 +101,7 @@ pub(crate) fn open(
         }
         Ok(Session {
             current_directory: follows_current_directory.then(|| CurrentDirectory::new(directory, &config.root)),
-            client: Owned::new(close_at_exit(client)),
+            open: Owned::new(OpenSession::new(client)),
         })
     };
     Call::new(open).shielded()
@@ -109,7 +110,7 @@ pub(crate) fn open(
 /// An open session. It can be used from any thread or event loop in its process.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Session {
-    client: Owned<Arc<CoordinationClient>>,
+    open: Owned<Arc<OpenSession>>,
     /// `None` if the session was given a directory.
     current_directory: Option<CurrentDirectory>,
 }
@@ -117,11 +118,15 @@ pub(crate) struct Session {
 impl Session {
     /// Returns the client, if the session can be used.
     pub(crate) fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
-        let client = self.client.get(py)?;
+        let client = &self.open.get(py)?.client;
         if client.is_lost() {
             return Err(ended(py, &format!("{}'s session has ended", client.name())));
         }
-        Ok(CoordinationClient::clone(client))
+        Ok(client.clone())
+    }
+
+    pub(crate) fn endings(&self, py: Python<'_>) -> PyResult<Endings> {
+        Ok(self.open.get(py)?.endings.clone())
     }
 
     fn resolve(&self, paths: &mut [String]) {
@@ -136,19 +141,19 @@ impl Session {
     /// The agent's name. If the requested name was taken, it has a number appended.
     #[getter]
     fn name(&self, py: Python<'_>) -> PyResult<String> {
-        Ok(self.client.get(py)?.name().to_owned())
+        Ok(self.open.get(py)?.client.name().to_owned())
     }
 
     /// Whether this process can still use the session.
     #[getter]
     fn is_open(&self, py: Python<'_>) -> bool {
-        self.client.get(py).is_ok_and(|client| !client.is_lost())
+        self.open.get(py).is_ok_and(|open| !open.client.is_lost())
     }
 
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.
     fn close(&self, py: Python<'_>) -> Option<Call> {
-        let client = self.client.get(py).ok()?.clone();
-        Some(Call::new(async move { Ok(client.close().await?) }).shielded())
+        let open = Arc::clone(self.open.get(py).ok()?);
+        Some(Call::new(async move { Ok(open.close().await?) }).shielded())
     }
 
     fn working_on(&self, py: Python<'_>, what: String) -> PyResult<Call> {
@@ -279,9 +284,10 @@ impl Session {
 
     fn claim_task_by_id(&self, py: Python<'_>, id: String) -> PyResult<Call> {
         let client = self.client(py)?;
+        let endings = self.endings(py)?;
         Ok(Call::new(async move {
             let task = client.claim_task_by_id(&id).await?;
-            Ok(Task::watched(task))
+            Ok(Task::watched(task, endings))
         }))
     }
 
@@ -294,13 +300,14 @@ impl Session {
         lease: Option<f64>,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
+        let endings = self.endings(py)?;
         Ok(Call::new(async move {
             let mut claim = client.claim_task(tags).wait(patience(wait)?);
             if let Some(lease) = lease {
                 claim = claim.lease(seconds("lease", lease)?);
             }
             let task = claim.await?;
-            Ok(task.map(Task::watched))
+            Ok(task.map(|task| Task::watched(task, endings)))
         }))
     }
 

@@ -12,6 +12,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use crate::call::Call;
+use crate::closing::Endings;
 use crate::convert::{in_range, seconds};
 use crate::ending::Ending;
 use crate::interpreter::to_list;
@@ -28,14 +29,16 @@ pub(crate) struct Claim {
     /// the claim is over can arrive before the reply.
     has_ended: Mutex<bool>,
     is_lost: AtomicBool,
+    endings: Endings,
 }
 
 impl Claim {
-    pub(crate) fn new(task: Arc<agentcoord::Task>) -> Arc<Self> {
+    pub(crate) fn new(task: Arc<agentcoord::Task>, endings: Endings) -> Arc<Self> {
         Arc::new(Self {
             task,
             has_ended: Mutex::default(),
             is_lost: AtomicBool::new(false),
+            endings,
         })
     }
 
@@ -80,7 +83,7 @@ impl Claim {
 /// A claim on its way to the program. It's released if it never arrives, which happens if the call is interrupted just
 /// as it succeeds.
 struct Delivery {
-    task: Arc<agentcoord::Task>,
+    claim: Arc<Claim>,
     runtime: Handle,
     has_arrived: AtomicBool,
 }
@@ -91,13 +94,13 @@ impl Drop for Delivery {
             return;
         }
 
-        let task = Arc::clone(&self.task);
-        self.runtime.spawn(async move {
+        let task = Arc::clone(&self.claim.task);
+        self.runtime.spawn(self.claim.endings.track(async move {
             match task.release().await {
                 Ok(()) | Err(Error::Stale { .. }) => {}
                 Err(error) => tracing::warn!(task = task.id(), %error, "could not release an interrupted claim"),
             }
-        });
+        }));
     }
 }
 
@@ -129,12 +132,12 @@ pub(crate) struct Task {
 
 impl Task {
     /// Wraps a task that the program claimed itself. This must be called on the runtime.
-    pub(crate) fn watched(task: agentcoord::Task) -> Self {
-        let claim = Claim::new(Arc::new(task));
+    pub(crate) fn watched(task: agentcoord::Task, endings: Endings) -> Self {
+        let claim = Claim::new(Arc::new(task), endings);
         let mut watcher = JoinSet::new();
         watcher.spawn(Arc::clone(&claim).watch());
         let delivery = Delivery {
-            task: Arc::clone(&claim.task),
+            claim: Arc::clone(&claim),
             runtime: Handle::current(),
             has_arrived: AtomicBool::new(false),
         };
@@ -200,7 +203,8 @@ impl Task {
     /// Records how the attempt ended. A result is stored unchanged.
     fn end(&self, py: Python<'_>, ending: Ending) -> PyResult<Call> {
         let claim = Arc::clone(self.claim.get(py)?);
-        Ok(Call::new(async move { Ok(claim.end(ending).await?) }).shielded())
+        let endings = claim.endings.clone();
+        Ok(Call::new(endings.track(async move { Ok(claim.end(ending).await?) })).shielded())
     }
 
     fn progress(&self, py: Python<'_>, note: String, percent: Option<i64>) -> PyResult<Call> {

@@ -14,6 +14,7 @@ use tokio::sync::{Mutex, oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::call::Call;
+use crate::closing::Endings;
 use crate::convert::{in_range, not_negative, seconds, time_limit};
 use crate::ending::Ending;
 use crate::error::raise;
@@ -43,6 +44,7 @@ enum Order {
 struct Handlers {
     orders: UnboundedSender<Order>,
     abandoned: Arc<AtomicU64>,
+    endings: Endings,
 }
 
 /// One run of the handler. If Python drops it unfinished, its task is released.
@@ -94,7 +96,7 @@ impl Drop for CancelOnDrop<'_> {
 
 /// Hands a task to Python, and waits for its handler to return.
 async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimOver, handlers: Handlers) -> Handled {
-    let claim = Claim::new(Arc::clone(&task));
+    let claim = Claim::new(Arc::clone(&task), handlers.endings);
     let (reply, mut returned) = oneshot::channel();
     let is_abandoned = Arc::new(AtomicBool::new(false));
     let job = Job {
@@ -203,6 +205,7 @@ pub(crate) struct Worker {
     #[pyo3(get)]
     concurrency: i64,
     abandoned: Arc<AtomicU64>,
+    endings: Endings,
 }
 
 impl Worker {
@@ -223,9 +226,11 @@ impl Worker {
 
         let (sender, orders) = unbounded_channel();
         let abandoned = Arc::default();
+        let endings = session.endings(py)?;
         let handlers = Handlers {
             orders: sender,
             abandoned: Arc::clone(&abandoned),
+            endings: endings.clone(),
         };
         let work = worker.run_raw(Arc::new(move |task, claim_over| {
             Box::pin(handle(task, claim_over, handlers.clone()))
@@ -242,6 +247,7 @@ impl Worker {
             running: Owned::new(Arc::new(running)),
             concurrency,
             abandoned,
+            endings,
         };
         to_object(py, worker)
     }
@@ -285,6 +291,19 @@ impl Worker {
     /// Stops claiming, and releases the running tasks.
     fn release(&self, py: Python<'_>) -> PyResult<()> {
         self.advance(py, Phase::Releasing)
+    }
+
+    /// Releases the running tasks, and waits for that.
+    fn shut_down(&self, py: Python<'_>) -> PyResult<Call> {
+        self.release(py)?;
+
+        let running = Arc::clone(self.running.get(py)?);
+        let finish = async move {
+            // Either the worker has been joined already, or an exception is on its way out that says more.
+            running.run.lock().await.join_next().await;
+            Ok(())
+        };
+        Ok(Call::new(self.endings.track(finish)).shielded())
     }
 
     /// Waits for the worker to finish. Only the first call that gets that far returns the counts.

@@ -82,7 +82,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("agentcoord-http", &[]),
     ("agentcoord-mcp", &["agentcoord-http"]),
-    ("agentcoord-python", &["agentcoord"]),
+    ("agentcoord-python", &["agentcoord", "agentcoord-system"]),
     ("agentcoord-testkit", &["agentcoord-core", "agentcoord-system"]),
     ("xtask", &[]),
 ];

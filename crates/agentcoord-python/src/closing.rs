@@ -1,0 +1,73 @@
+//! Closes sessions, either on request or when the program exits.
+
+use std::sync::{Arc, Mutex, Weak};
+
+use agentcoord::CoordinationClient;
+use agentcoord_system::fork::PerProcess;
+use pyo3::prelude::*;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::call::Call;
+use crate::runtime::lock;
+
+static SESSIONS: PerProcess<Mutex<Vec<Weak<OpenSession>>>> = PerProcess::new();
+
+/// The requests that are finishing or releasing a session's tasks.
+///
+/// They continue in the background after a cancellation. If closing the session overtook one, its result would be lost,
+/// and its task would be charged with a crash.
+#[derive(Clone, Default)]
+pub(crate) struct Endings(watch::Sender<()>);
+
+impl Endings {
+    /// Keeps the session from closing until `request` has finished or is dropped.
+    pub(crate) fn track<F: Future>(&self, request: F) -> impl Future<Output = F::Output> + use<F> {
+        let in_flight = self.0.subscribe();
+        async move {
+            let _in_flight = in_flight;
+            request.await
+        }
+    }
+}
+
+pub(crate) struct OpenSession {
+    pub(crate) client: CoordinationClient,
+    pub(crate) endings: Endings,
+}
+
+impl OpenSession {
+    /// Remembers a session for [`close_sessions`], for as long as the result is alive.
+    pub(crate) fn new(client: CoordinationClient) -> Arc<Self> {
+        let endings = Endings::default();
+        let session = Arc::new(Self { client, endings });
+
+        let mut sessions = lock(SESSIONS.get_or_init(Mutex::default));
+        sessions.retain(|session| session.strong_count() > 0);
+        sessions.push(Arc::downgrade(&session));
+        session
+    }
+
+    pub(crate) async fn close(self: Arc<Self>) -> agentcoord::Result<()> {
+        // During an outage, a worker's requests would wait indefinitely.
+        let patience = self.client.connection().config().patience;
+        tokio::time::timeout(patience, self.endings.0.closed())
+            .await
+            .unwrap_or(());
+
+        self.client.close().await
+    }
+}
+
+/// Closes all of this process's sessions. Returns `None` if it has never had one.
+#[pyfunction]
+pub(crate) fn close_sessions() -> Option<Call> {
+    let sessions: Vec<_> = lock(SESSIONS.get()?).iter().filter_map(Weak::upgrade).collect();
+
+    Some(Call::new(async move {
+        let closing: JoinSet<_> = sessions.into_iter().map(OpenSession::close).collect();
+        // A session that can't be closed will expire.
+        closing.join_all().await;
+        Ok(())
+    }))
+}
