@@ -15,7 +15,8 @@ from clients import PATIENCE
 
 def run(code):
     """Runs a program that has to exit cleanly, and returns its output."""
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=PATIENCE)
+    watchdog = f"import faulthandler; faulthandler.dump_traceback_later({PATIENCE}, exit=True)\n"
+    done = subprocess.run([sys.executable, "-c", watchdog + code], capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
     return done.stdout
 
@@ -73,8 +74,10 @@ busy = threading.Semaphore(0)
 class Garbage:
     def __init__(self):
         self.cycle = self
-    def __del__(self, sleep=time.sleep):
-        sleep(0.001)
+    def __del__(self, sleep=time.sleep, current=threading.get_ident, main=threading.get_ident()):
+        # The main thread would take minutes to get through what the others leave behind.
+        if current() != main:
+            sleep(0.001)
 
 def keep_reading(task=None):
     busy.release()
