@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
+use agentcoord::core::owner::Owner;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::{Invocation, LockOwner};
@@ -97,8 +98,15 @@ impl<'a> AgentLocks<'a> {
         let store = self.invocation.store().await?;
 
         let mut locks = store.locks().of_session(&self.owner.owner.session).await?;
-        locks.retain(|lock| applies_in_checkout(lock, &checkout_id));
+        locks.retain(|lock| applies_in_checkout(lock, &checkout_id) && !self.is_in_other_lane(lock));
         Ok(locks)
+    }
+
+    /// Returns whether one of the session's locks belongs to a sibling, such as another command of a `tasks work`.
+    fn is_in_other_lane(&self, lock: &Lock) -> bool {
+        let Owner { session, lane } = &self.owner.owner;
+        let (_, its_lane) = lock.owner.split_once(&format!("{session}/")).unwrap_or_default();
+        !its_lane.starts_with(lane.as_str()) && !lane.as_str().starts_with(its_lane)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Landings by the commands of `tasks work`.
+//! Landings and commits by the commands of `tasks work`.
 
 use super::fixture::Project;
 
@@ -34,4 +34,21 @@ fn failed_check_is_recorded_as_the_reason() {
     let output = project.expect("repo", 8, &format!("{WORK} add good; add bad; work 'agentcoord land'"));
 
     output.assert_mentions(&["bad: exit code 8: check failed", "1 done, 1 failed\n"]);
+}
+
+#[test]
+fn parallel_commands_each_commit_their_own_files_and_complete_their_own_task() {
+    let project = Project::new("");
+    let script = r#"agentcoord tasks add one; agentcoord tasks add two
+        agentcoord tasks work --until-empty --concurrency 2 -- sh -ec '
+            file=$AGENTCOORD_TASK_ID.txt; agentcoord locks acquire $file; touch $file
+            until [ "$(ls *.txt | wc -l)" -eq 2 ]; do sleep 0.01; done
+            agentcoord commit --done --message $file'"#;
+
+    project.expect("repo", 0, script).assert_mentions(&["2 done\n"]);
+
+    // Each commit has one file, which is named by its message.
+    let log = project.sh("repo", "git log -2 --format=%s --name-only | grep . | uniq -c");
+    assert!(log.lines().all(|line| line.trim().starts_with("2 ")), "{log}");
+    assert_eq!(log.lines().count(), 2, "{log}");
 }
