@@ -151,10 +151,14 @@ def test_no_lock_has_two_holders_and_no_task_is_lost(repository, agentcoord):
 
     crew = Crew(log, rng)
     try:
-        for kind in ("rust", "python", "cli"):
-            crew.start(kind)
+        crew.start("rust")
+        crew.start("python")
 
         for first in range(0, TASKS, BATCH):
+            # The CLI worker reads nothing, so its locks on the database would cover for any that the others lose.
+            if first == TASKS // 2:
+                crew.start("cli")
+
             endless = add_task("endless")
             for number in range(first, first + BATCH):
                 payload = {"number": number, "path": rng.choice(PATHS)}
