@@ -179,7 +179,11 @@ pub(crate) fn fork_while_busy(dir: &Path) {
     let is_done = AtomicBool::new(false);
     let statuses: Vec<_> = std::thread::scope(|scope| {
         for _ in 0..2 {
-            scope.spawn(|| while !is_done.load(Ordering::Relaxed) && read() {});
+            scope.spawn(|| {
+                while !is_done.load(Ordering::Relaxed) {
+                    assert!(read());
+                }
+            });
         }
         // SAFETY: the child uses only SQLite and the allocator, and both are prepared for a fork.
         let fork = |_| unsafe {
