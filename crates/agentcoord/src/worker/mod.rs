@@ -157,7 +157,7 @@ impl Worker {
         self.on_fate(move |task, fate| match fate {
             Fate::Retried(reason, delay) => tell(task, reason, Some(*delay)),
             Fate::Dead(reason) | Fate::Failed(reason) | Fate::Lost { reason, is_dead: true } => {
-                tell(task, reason, None)
+                tell(task, reason, None);
             }
             _ => {}
         })
