@@ -15,8 +15,7 @@ from clients import PATIENCE
 
 def run(code):
     """Runs a program that has to exit cleanly, and returns its output."""
-    watchdog = f"import faulthandler; faulthandler.dump_traceback_later({PATIENCE}, exit=True)\n"
-    done = subprocess.run([sys.executable, "-c", watchdog + code], capture_output=True, text=True)
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=PATIENCE)
     assert (done.returncode, done.stderr) == (0, "")
     return done.stdout
 
