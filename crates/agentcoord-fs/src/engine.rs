@@ -67,6 +67,7 @@ impl FsEngine {
             return Ok(writer);
         }
         let (database, clock) = (Arc::clone(self.namespace.database()), Arc::clone(&self.clock));
+        database.restore_log()?;
         let signals = Signals::open(self.namespace.files(), database.file())?;
         let writer = Writer::new(Committer::new(database, clock, self.durability), signals);
         // If another thread has opened a writer in the meantime, ours is dropped before it has committed anything.

@@ -75,6 +75,8 @@ fn backup_can_be_restored_even_if_old_database_files_remain() {
             .query_row("PRAGMA integrity_check", [], |row| row.get(0))
             .unwrap();
         assert_eq!(check, "ok");
+        let journal = database.query_row("PRAGMA journal_mode", [], |row| row.get::<_, String>(0));
+        assert_eq!(journal.unwrap(), "wal");
     }
 }
 

@@ -99,6 +99,17 @@ impl Database {
         }
     }
 
+    /// Turns on the write-ahead log of a restored backup, which has none. Readers would block writers without it.
+    pub(crate) fn restore_log(&self) -> Result<()> {
+        let Some(opened) = self.opened.get() else { return Ok(()) };
+        let reader = opened.reader.lock();
+        if self.identify_log_files() == [None; 2] {
+            schema::enable_log(&reader.conn)?;
+            *opened.log_files.lock() = self.identify_log_files();
+        }
+        Ok(())
+    }
+
     /// Deletes the write-ahead log left behind by a lost database. Otherwise SQLite would apply it to the next file
     /// with that name, such as a restored backup. The caller must hold the mode lock, and have found no database.
     pub(crate) fn delete_log(&self) -> Result<(), Fault> {

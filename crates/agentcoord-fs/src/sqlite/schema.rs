@@ -96,6 +96,14 @@ fn make(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
     Ok(None)
 }
 
+/// Switches a database to a write-ahead log, and opens that log.
+pub(super) fn enable_log(conn: &Connection) -> Result<()> {
+    if let Err(error) = conn.pragma_update_and_check(None, "journal_mode", "WAL", |_| Ok(())) {
+        tracing::debug!(%error, "could not turn on the write-ahead log; the database works without it");
+    }
+    version(conn).map(drop)
+}
+
 /// Checkpoints the entire log, so that the database file is complete on its own. The caller must keep all writers out.
 /// Returns `false` if the database has no tables.
 pub(crate) fn empty_log(path: &Path) -> Result<bool> {

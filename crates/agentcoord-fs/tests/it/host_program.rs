@@ -269,3 +269,27 @@ fn stock_connection_that_lost_its_locks_deletes_no_commits() {
     let count = connect(&path).query_one("SELECT count(*) FROM log", [], |row| row.get::<_, u32>(0));
     assert_eq!(count.unwrap(), 1);
 }
+
+#[test]
+fn log_is_not_emptied_under_a_stock_reader_that_lost_its_lock_on_the_database() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("counter.db");
+    let ours = connect(&path);
+    ours.execute_batch("PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 0; CREATE TABLE log (n)")
+        .unwrap();
+    let mut stock = Peer::start("stock-reader", dir.path());
+    stock.hear().unwrap();
+
+    drop(ours);
+
+    assert!(fs::metadata(path.with_extension("db-wal")).unwrap().len() > 0);
+}
+
+/// Role: stays in a read transaction on a stock connection, and reads the database file as well.
+pub(crate) fn read_twice(dir: &Path) {
+    let stock = Connection::open(dir.join("counter.db")).unwrap();
+    stock.execute_batch("BEGIN; SELECT * FROM log").unwrap();
+    fs::read(dir.join("counter.db")).unwrap();
+    say("reading");
+    listen();
+}

@@ -125,6 +125,8 @@ fn peer_without_a_known_role_fails() {
         #[cfg(unix)]
         "incrementer" | "stock-incrementer" => host_program::increment(dir, role.starts_with("stock")),
         #[cfg(unix)]
+        "stock-reader" => host_program::read_twice(dir),
+        #[cfg(unix)]
         "forker" => host_program::fork_with_locks(dir),
         #[cfg(unix)]
         "busy-forker" => host_program::fork_while_busy(dir),

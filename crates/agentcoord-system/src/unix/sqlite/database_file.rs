@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use rusqlite::ffi::{
-    SQLITE_CANTOPEN, SQLITE_IOERR_FSTAT, SQLITE_IOERR_SHMLOCK, SQLITE_IOERR_VNODE, SQLITE_LOCK_NONE,
+    SQLITE_BUSY, SQLITE_CANTOPEN, SQLITE_IOERR_FSTAT, SQLITE_IOERR_SHMLOCK, SQLITE_IOERR_VNODE, SQLITE_LOCK_NONE,
     SQLITE_LOCK_PENDING, SQLITE_LOCK_RESERVED, SQLITE_LOCK_SHARED,
 };
 
@@ -70,6 +70,10 @@ impl DatabaseFile {
                 if self.level == SQLITE_LOCK_RESERVED {
                     self.set(PENDING, Lock::Exclusive)?;
                     self.level = SQLITE_LOCK_PENDING;
+                }
+                // A program that has lost its POSIX lock on the database may still be reading the log.
+                if self.index.as_ref().map_or(Ok(false), WalIndex::has_other_users)? {
+                    return Err(SQLITE_BUSY);
                 }
                 self.set(SHARED, Lock::Exclusive)?;
             }

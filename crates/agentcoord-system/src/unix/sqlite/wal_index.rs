@@ -58,6 +58,10 @@ impl WalIndex {
         self.is_writable
     }
 
+    pub(super) fn has_other_users(&self) -> Result<bool> {
+        Ok(byte_locks::held_by_others(&self.file, IN_USE)? != Lock::Unlocked)
+    }
+
     /// Joins the connections that use the index. The first one discards it, because a crash may have left it damaged.
     pub(super) fn attach(&mut self) -> Result {
         if self.is_attached {
