@@ -64,8 +64,9 @@ fn parts(folder: &std::path::Path) -> Result<Vec<String>> {
 fn pairs(table: &str) -> Vec<(String, String)> {
     let lines = table.lines().filter_map(|line| {
         let (name, request) = line.trim().strip_suffix(',')?.split_once(": ")?;
-        let request = request.trim_end_matches(" (allow_oom)");
-        (name.contains('/') && !request.contains(' ')).then(|| (request.to_owned(), name.to_owned()))
+        // A flag in parentheses may follow.
+        let request = request.split(' ').next()?;
+        (name.contains('/') && !name.contains(' ')).then(|| (request.to_owned(), name.to_owned()))
     });
     lines.collect()
 }
@@ -96,7 +97,7 @@ mod tests {
 
     #[test]
     fn verbs_are_read_from_the_table_with_their_documentation() {
-        let table = "$then! {\n    agent/register: Register,\n    agent/tick: Tick (allow_oom),\n}";
+        let table = "$then! {\n    agent/register: Register,\n    agent/tick: Tick (flag),\n}";
         let pair = |request: &str, name: &str| (request.to_owned(), name.to_owned());
         assert_eq!(
             pairs(table),
