@@ -207,3 +207,23 @@ def test_the_module_finds_its_command_however_it_was_installed(tmp_path, monkeyp
     monkeypatch.setenv("PYTHONPATH", packages)
 
     assert subprocess.check_output([sys.executable, "-m", "agentcoord", "found"], text=True) == "found\n"
+
+
+def test_a_daemonized_child_is_refused_instead_of_reading_its_own_sockets(home):
+    code = """
+import os, socket, warnings
+from agentcoord import CoordinationClient, Unavailable
+warnings.simplefilter("ignore", DeprecationWarning)
+
+CoordinationClient.session("parent").close()
+if os.fork():
+    raise SystemExit(os.wait()[1])
+
+os.closerange(3, 1024)
+own = [socket.socketpair() for _ in range(50)]
+try:
+    CoordinationClient.session("daemon")
+except Unavailable as error:
+    print(error)
+"""
+    assert "daemonize before" in run(code)

@@ -222,3 +222,14 @@ async def test_closing_a_cancelled_session_does_not_overtake_its_tasks(coord, ho
             assert (task.status, task.failed_attempts) == ("completed" if how == "complete" else "pending", [])
             if how != "complete":
                 coord.cancel_task(task_id)
+
+
+@async_test
+async def test_a_lock_whose_release_was_cancelled_is_free_for_the_next_request(workspace):
+    async with aio.CoordinationClient.session("amber") as coord:
+        for _ in range(10 * ROUNDS):
+            release = asyncio.ensure_future((await coord.lock_file("a")).release())
+            await asyncio.sleep(0)
+            release.cancel()
+            with suppress(asyncio.CancelledError):
+                await release

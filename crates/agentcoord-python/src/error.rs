@@ -103,6 +103,13 @@ pub(crate) fn forked(py: Python<'_>, parent: u32) -> PyErr {
     exception(py, "Unavailable", &text, &[])
 }
 
+/// Returns the exception for a forked process that has closed the descriptors it inherited.
+pub(crate) fn daemonized(py: Python<'_>) -> PyErr {
+    let text = "this process has closed file descriptors that agentcoord opened before the fork; daemonize before you \
+                open the first session";
+    exception(py, "Unavailable", text, &[])
+}
+
 /// Returns the exception for a lock that someone else holds.
 fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
     let (name, intent) = (

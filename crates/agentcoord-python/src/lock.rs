@@ -121,6 +121,18 @@ impl Lock {
     /// Releases the lock. A second call does nothing.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
         let guard = Arc::clone(&self.held.get(py)?.guard);
+
+        // A lock that's dropped is released too, and the session's next request waits for that. It wouldn't wait for a
+        // shielded call, and could run into its own lock.
+        if let Ok(mut idle) = Arc::clone(&guard).try_lock_owned()
+            && let Some(lock) = idle.take()
+        {
+            return Ok(Call::new(async move {
+                let _until_released = idle;
+                Ok(lock.release().await?)
+            }));
+        }
+
         let release = async move {
             match guard.lock().await.take() {
                 Some(lock) => Ok(lock.release().await?),

@@ -3,16 +3,21 @@
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use agentcoord_system::fork::PerProcess;
+use agentcoord_system::fork::{PerProcess, has_closed_descriptors};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::error::forked;
+use crate::error::{daemonized, forked};
 
 /// Returns the runtime that all of this process's calls share. A forked child gets its own.
 pub(crate) fn runtime() -> PyResult<&'static Runtime> {
     static RUNTIME: PerProcess<io::Result<Runtime>> = PerProcess::new();
+
+    // All Tokio runtimes share one socket for signals. A new one would read from whatever has its number by now.
+    if RUNTIME.get().is_none() && has_closed_descriptors() {
+        return Err(Python::attach(daemonized));
+    }
 
     let started = RUNTIME.get_or_init(|| {
         Builder::new_multi_thread()

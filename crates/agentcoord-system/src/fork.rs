@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use crate::system::fork::depth;
+pub use crate::system::fork::has_closed_descriptors;
 
 /// A `static` that every process initializes for itself.
 ///

@@ -9,9 +9,10 @@ use std::fs::File;
 use std::io;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Mutex, MutexGuard, Once, OnceLock, PoisonError};
 
 /// Locked for the duration of every fork. Unlike parking_lot's, std's mutex can be unlocked in the child.
 static REGISTRY: Mutex<Registry> = Mutex::new(Registry {
@@ -98,6 +99,22 @@ pub(crate) fn depth() -> usize {
     static INSTALL: Once = Once::new();
     INSTALL.call_once(|| install_handlers(before_fork, in_parent, in_child));
     DEPTH.load(Ordering::Relaxed)
+}
+
+/// Returns whether the program has closed descriptors that it didn't open, as a daemon does after it forks. This only
+/// notices what happens after the first call.
+#[must_use]
+pub fn has_closed_descriptors() -> bool {
+    static WITNESS: OnceLock<Option<(File, u64)>> = OnceLock::new();
+    let witness = WITNESS.get_or_init(|| {
+        let pipe = File::from(OwnedFd::from(io::pipe().ok()?.0));
+        let inode = pipe.metadata().ok()?.ino();
+        Some((pipe, inode))
+    });
+
+    witness
+        .as_ref()
+        .is_some_and(|(pipe, inode)| !pipe.metadata().is_ok_and(|meta| meta.ino() == *inode))
 }
 
 /// Has `fork` call these functions, on the thread that forks.

@@ -4,3 +4,9 @@
 pub(crate) fn depth() -> usize {
     0
 }
+
+/// Returns whether the program has closed descriptors that it didn't open, as a daemon does on Unix.
+#[must_use]
+pub fn has_closed_descriptors() -> bool {
+    false
+}
