@@ -27,5 +27,8 @@ pub const FENCE_NAMESPACE: &str = "AGENTCOORD_FENCE_NAMESPACE";
 /// The task that `tasks work` runs a command for.
 pub const TASK_ID: &str = "AGENTCOORD_TASK_ID";
 
+/// The token of the claim on that task. Unlike the fencing token, `locks run` doesn't replace it.
+pub const TASK_TOKEN: &str = "AGENTCOORD_TASK_TOKEN";
+
 /// The number of the permit that `locks run --slots` holds for its command.
 pub const PERMIT: &str = "AGENTCOORD_PERMIT";

@@ -13,14 +13,26 @@ use crate::system::groups::Groups;
 /// How often a group is checked while it's exiting. There's no way to wait for a process that isn't our child.
 const CHECKS_APART: Duration = Duration::from_millis(10);
 
+/// Three pipes, and a handle to wait on.
+const FILES_PER_COMMAND: u64 = 4;
+/// What the rest of the process may need.
+const OWN_FILES: u64 = 128;
+
 /// Starts commands, each in a process group of its own. The groups are killed if this process dies.
 ///
 /// The commands don't get the terminal's signals. On Unix they have no controlling terminal, so one that asks for a
 /// password fails instead of hanging.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Supervisor(Arc<Mutex<Groups>>);
 
 impl Supervisor {
+    /// Prepares to run this many commands at once, which may raise the limit on open files.
+    #[must_use]
+    pub fn for_commands(commands: u16) -> Self {
+        Groups::allow_open_files(OWN_FILES + FILES_PER_COMMAND * u64::from(commands));
+        Self(Arc::default())
+    }
+
     /// Starts a command.
     ///
     /// # Errors

@@ -295,7 +295,7 @@ impl Stream {
         }
     }
 
-    /// Forwards a command's output unchanged. A slow reader only holds up the caller, not the whole runtime.
+    /// Forwards a command's output unchanged. A slow reader only holds up the caller, not the runtime or the exit.
     pub(crate) async fn relay(self, bytes: Vec<u8>) -> std::io::Result<()> {
         let write = move || match self {
             Self::Stdout => {
@@ -304,7 +304,11 @@ impl Stream {
             }
             Self::Stderr => std::io::stderr().write_all(&bytes),
         };
-        tokio::task::spawn_blocking(write).await?
+
+        // The runtime would wait for a blocking task when it shuts down.
+        let (sender, written) = tokio::sync::oneshot::channel();
+        std::thread::Builder::new().spawn(move || drop(sender.send(write())))?;
+        written.await.map_err(std::io::Error::other)?
     }
 }
 

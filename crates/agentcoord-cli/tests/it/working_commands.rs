@@ -226,6 +226,10 @@ fn reason_is_the_last_thing_that_the_command_had_to_say() {
     let terminal = repository.terminal();
     let cases = [
         (r"printf '10%%\r\033[31mno space\033[0m\n\n' >&2; echo bye", "no space"),
+        (
+            r"printf 'error: no such file\n  try this\nnote: that\n' >&2",
+            "error: no such file",
+        ),
         ("echo '2 tests failed'", "2 tests failed"),
         ("echo starting >&2; sleep 2; echo '3 tests failed'", "3 tests failed"),
     ];
@@ -261,4 +265,113 @@ fn worker_until_done_waits_for_a_worker_that_starts_after_it() {
     work(&terminal, &["--limit", "1"], "true").finish();
 
     assert!(tester.finish().stderr.ends_with("1 done\n"));
+}
+
+#[test]
+fn command_that_outlasts_its_claim_neither_overlaps_with_nor_settles_the_next_attempt() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.data(&["tasks", "add", "twice"]);
+    let script = format!(
+        r#"if ! mkdir first 2> /dev/null; then echo second; exit; fi
+        {BINARY} tasks release $AGENTCOORD_TASK_ID > /dev/null
+        until {BINARY} --json tasks show $AGENTCOORD_TASK_ID | grep -q '"status":"claimed"'; do sleep 0.01; done
+        {BINARY} tasks fail $AGENTCOORD_TASK_ID --no-retry -m stale > /dev/null 2>&1; echo "first: $?""#
+    );
+
+    let said = work(&terminal, &["--until-empty", "--concurrency", "2"], &script).finish();
+
+    assert_eq!(
+        (said.exit, said.stdout.as_str()),
+        (0, "first: 9\nsecond\n"),
+        "{}",
+        said.stderr
+    );
+}
+
+#[test]
+fn worker_continues_after_a_task_is_pruned_under_its_command() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    add(&terminal, "one");
+    add(&terminal, "two");
+    let script = format!(
+        "{{ {BINARY} tasks done $AGENTCOORD_TASK_ID; sleep 0.01; {BINARY} store prune --older-than 0s; }} >&2; echo ran"
+    );
+
+    let said = work(&terminal, &["--until-empty"], &script).finish();
+
+    assert_eq!((said.exit, said.stdout.as_str()), (0, "ran\nran\n"), "{}", said.stderr);
+}
+
+#[test]
+fn worker_exits_with_8_when_it_finds_that_a_task_has_lost_its_last_worker() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    add(&terminal, "poison");
+    for _ in 0..3 {
+        let mut killed = work(&terminal, &[], "kill -9 $PPID");
+        killed.child().wait().unwrap();
+    }
+
+    let said = work(&terminal, &["--until-done"], "true").finish();
+
+    assert_eq!(said.exit, 8, "{}", said.stderr);
+    assert!(
+        said.stderr.contains("poison: dead after losing 3 workers"),
+        "{}",
+        said.stderr
+    );
+}
+
+#[test]
+fn detached_process_can_keep_writing_after_the_worker_has_exited() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    add(&terminal, "starts a server");
+    let server = "import os, time\nos.setsid()\nopen('on', 'w')\nwhile not os.path.exists('go'): time.sleep(0.01)\nprint('alive')";
+    let script = format!(r#"python3 -c "{server}" 2> /dev/null & until [ -e on ]; do sleep 0.01; done"#);
+    let mut worker = work(&terminal, &["--until-empty"], &script);
+
+    assert!(worker.child().wait().unwrap().success());
+    std::fs::write(repository.root().join("go"), "").unwrap();
+
+    assert_eq!(lines(&mut worker).next().unwrap().unwrap(), "alive");
+}
+
+#[test]
+fn worker_stops_without_failing_tasks_if_its_stdout_is_closed_or_stalled() {
+    for is_closed in [true, false] {
+        let repository = Repository::new();
+        let terminal = repository.terminal();
+        let id = add(&terminal, "talks");
+        let mut worker = work(&terminal, &[], "exec yes");
+        let mut output = lines(&mut worker);
+        output.next().unwrap().unwrap();
+
+        if is_closed {
+            drop(output);
+        } else {
+            worker.signal(Signal::TERM);
+            worker.read_error_up_to("waiting for 1 command to finish");
+            worker.signal(Signal::TERM);
+        }
+
+        let code = worker.child().wait().unwrap().code();
+        assert_eq!(code, Some(if is_closed { 141 } else { 143 }));
+        assert_eq!(show(&terminal, &id)["status"], "pending");
+    }
+}
+
+#[test]
+fn worker_raises_the_limit_on_open_files_for_its_commands() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let script = r#"for n in $(seq 20); do "$0" tasks add $n; done; ulimit -S -n 64
+        exec "$0" tasks work --until-empty --concurrency 20 -- sh -c '
+            touch $AGENTCOORD_TASK_ID.on; until [ "$(ls *.on | wc -l)" -eq 20 ]; do sleep 0.1; done'"#;
+
+    let said = Running(terminal.program("sh").args(["-c", script, BINARY]).spawn().unwrap()).finish();
+
+    assert!(said.stderr.ends_with("20 done\n"), "{}", said.stderr);
 }

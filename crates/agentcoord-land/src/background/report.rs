@@ -3,9 +3,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use agentcoord::core::ids::Token;
+
 use super::steps::list_steps;
 use crate::error::{Result, list};
-use crate::queue::{Entry, Handoff, Outcome, Queue};
+use crate::queue::{Entry, Handoff, HeldTask, Outcome, Queue};
 
 /// A worker settles the task just before it stores the outcome. An agent that may have noticed the one should hear the
 /// other, so a worker that's finishing gets this long.
@@ -143,6 +145,27 @@ impl<'a> Reports<'a> {
         lines.extend(merged.map(|file| format!("  auto-merged {}, keeping both additions", file.path)));
         lines.extend(notes);
         Ok(lines)
+    }
+}
+
+impl Queue {
+    /// Returns `None` unless a claim was handed to the queue with commits that aren't on their target yet. Otherwise it
+    /// says in one line why they aren't.
+    pub fn explain_unlanded(&self, task: &str, claim: Token) -> Result<Option<String>> {
+        let mut handoffs = self.handoffs()?.into_iter();
+        let is_for_claim = |held: &HeldTask| held.key == task && held.token == claim;
+        let Some(handoff) = handoffs.rfind(|handoff| handoff.task.as_ref().is_some_and(is_for_claim)) else {
+            return Ok(None);
+        };
+
+        let entry = self.entries()?.into_iter().find(|entry| entry.id == handoff.carrier);
+        Ok(
+            match entry.as_ref().and_then(|entry| Some((entry, entry.outcome.as_ref()?))) {
+                Some((_, Outcome::Landed { .. })) => None,
+                Some((entry, outcome)) => Some(describe_failure(entry, Some(outcome))),
+                None => Some(format!("{} didn't land", handoff.branch)),
+            },
+        )
     }
 }
 

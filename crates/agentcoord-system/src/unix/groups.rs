@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{PipeWriter, Result, Write, pipe};
 use std::process::Stdio;
 
-use rustix::process::{setsid, test_kill_process_group};
+use rustix::process::{Resource, getrlimit, setrlimit, setsid, test_kill_process_group};
 use tokio::process::{Child, Command};
 
 use super::signals::number;
@@ -46,6 +46,16 @@ impl Groups {
         self.ids.extend(child.id());
         self.tell_watchdog();
         Ok(child)
+    }
+
+    /// Raises the limit on open files to `needed`, as far as that's allowed.
+    pub(crate) fn allow_open_files(needed: u64) {
+        let mut limit = getrlimit(Resource::Nofile);
+        if limit.current.is_some_and(|current| current < needed) {
+            limit.current = Some(needed.min(limit.maximum.unwrap_or(needed)));
+            // If this fails, a command that can't be started says why.
+            setrlimit(Resource::Nofile, limit).unwrap_or(());
+        }
     }
 
     /// Stops guarding a group, whose ID may now be reused.

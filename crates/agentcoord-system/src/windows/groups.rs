@@ -30,6 +30,9 @@ impl Groups {
         Ok(child)
     }
 
+    /// Does nothing, because Windows has no such limit.
+    pub(crate) fn allow_open_files(_: u64) {}
+
     /// Stops guarding a group.
     pub(crate) fn forget(&mut self, group: u32) {
         self.jobs.remove(&group);

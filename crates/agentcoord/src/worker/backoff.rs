@@ -19,7 +19,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 pub(super) struct Patience {
     longest_pause: Duration,
-    total: Duration,
+    pub(super) total: Duration,
 }
 
 impl Patience {

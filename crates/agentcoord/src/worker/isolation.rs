@@ -3,14 +3,16 @@
 //! When a process dies, the backend counts a crash against every task that it had claimed, and those tasks are next in
 //! the queue. If they ran together again, the one that kills its worker would take the others down with it every time.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use agentcoord_core::limits;
-use agentcoord_core::task::TaskDetail;
 use tokio::time::Instant;
 
-/// The reason that the backend records for an expired lease. That counts as a crash too, but no process has died.
-const LEASE_EXPIRED: &str = "its lease ended";
+use crate::task::Task;
+
+/// How many lost claims a worker remembers.
+const MAX_OUTLIVED: usize = 1_000;
 
 /// How long a task may hold up the others after its first crash, which usually just means that a worker was killed.
 const AFTER_FIRST_CRASH: Duration = Duration::from_secs(3);
@@ -18,16 +20,25 @@ const AFTER_FIRST_CRASH: Duration = Duration::from_secs(3);
 /// can wait for each other.
 const BEFORE_LAST_CRASH: Duration = Duration::from_secs(10 * 60);
 
-/// Returns how long a task may hold up the others in order to run alone, or `None` if it has no need to.
-pub(super) fn time_alone(task: &TaskDetail) -> Option<Duration> {
-    let mut attempts = task.failed_attempts.iter();
-    let last_crash = attempts.rfind(|attempt| attempt.crashed == Some(true))?;
+/// The tasks whose claim this worker has lost while it was running them. The backend counts an expired lease as a crash
+/// too, and can't tell whether the process had died. The process itself can.
+#[derive(Default)]
+pub(super) struct Outlived(VecDeque<String>);
 
-    match task.task.crashes {
-        0 => None,
-        _ if last_crash.reason == LEASE_EXPIRED => None,
-        crashes if crashes + 1 < limits::MAX_CRASHES => Some(AFTER_FIRST_CRASH),
-        _ => Some(BEFORE_LAST_CRASH),
+impl Outlived {
+    pub(super) fn add(&mut self, task: &Task) {
+        self.0.truncate(MAX_OUTLIVED - 1);
+        self.0.push_front(task.id().to_owned());
+    }
+
+    /// Returns how long a task may hold up the others in order to run alone, or `None` if it has no need to.
+    pub(super) fn time_alone(&self, task: &Task) -> Option<Duration> {
+        match task.detail().task.crashes {
+            0 => None,
+            _ if self.0.iter().any(|id| id == task.id()) => None,
+            crashes if crashes + 1 < limits::MAX_CRASHES => Some(AFTER_FIRST_CRASH),
+            _ => Some(BEFORE_LAST_CRASH),
+        }
     }
 }
 

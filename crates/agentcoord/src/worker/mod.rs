@@ -145,7 +145,8 @@ impl Worker {
     /// Stops the worker once there's nothing left to claim, and no task in the workspace is claimed or scheduled.
     ///
     /// Use this if the worker's tasks depend on tasks that other workers run. It doesn't wait for tasks that can't
-    /// start, such as those that depend on a dead task, or for tasks that no worker is taking.
+    /// start, such as those that depend on a dead task. If pending tasks may unblock some, it gives other workers 3
+    /// seconds to take them, or 78 seconds while another process has a session.
     pub fn until_done(mut self) -> Self {
         self.orders.until = Until::Done;
         self

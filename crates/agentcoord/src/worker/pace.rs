@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::backoff::{Backoff, Patience};
-use super::isolation::{self, Company, Isolation};
+use super::isolation::{Company, Isolation, Outlived};
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -36,6 +36,7 @@ struct State {
     returned_by: Instant,
     backoff: Backoff,
     isolation: Isolation,
+    outlived: Outlived,
 }
 
 /// Whether a slot may claim a task.
@@ -83,6 +84,7 @@ impl Pace {
             returned_by: Instant::now(),
             backoff: Backoff::new(patience),
             isolation: Isolation::default(),
+            outlived: Outlived::default(),
         };
         Self {
             state: Mutex::new(state),
@@ -149,6 +151,7 @@ impl Pace {
         }
         match fate {
             Fate::Completed => state.backoff.succeed(),
+            Fate::Lost { .. } => state.outlived.add(task),
             // A fatal failure is the task's own fault, so it's no sign of an outage.
             Fate::Retried(..) | Fate::Dead(_) if state.backoff.fail(task.id(), is_recent, now) => {
                 self.interruptions.send_replace(());
@@ -207,7 +210,7 @@ impl<'a> Seat<'a> {
             (_, 0) => Company::Claiming,
             _ => Company::Running,
         };
-        let time_alone = isolation::time_alone(task.detail());
+        let time_alone = state.outlived.time_alone(task);
         if !state.isolation.admit(time_alone, company, now) {
             self.pace.interruptions.send_replace(());
             return false;

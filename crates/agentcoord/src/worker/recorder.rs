@@ -51,7 +51,7 @@ impl Recorder {
         let next = match ended {
             Ok((true, next)) => return Ok((held.task.fate_after(&outcome), next)),
             Ok((false, next)) => next,
-            Err(Error::Stale { .. }) => None,
+            Err(Error::Stale { .. } | Error::NotFound { .. }) => None,
             Err(error) => return Err(error),
         };
 
@@ -88,7 +88,8 @@ impl Recorder {
         let (ended, claimed) = self.turns.end(part).await?;
         let is_recorded = match ended {
             Ok(_) => true,
-            Err(Refusal::Stale { .. }) => false,
+            // A finished task may have been pruned already.
+            Err(Refusal::Stale { .. } | Refusal::NotFound { .. }) => false,
             Err(refusal) => return Err(refusal.into()),
         };
 

@@ -1,12 +1,15 @@
 //! A worker's slot handles one task at a time, from claiming it to recording the result.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Result, boxed};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::backoff::Patience;
 use super::handler::{Handler, Ran};
@@ -21,6 +24,9 @@ use crate::task::{self, Fate, Task};
 /// How long [`Until::Done`] gives other workers to claim the pending tasks that blocked ones may be waiting for.
 /// Workers that are started together don't all connect at the same moment.
 const TIME_TO_SHOW_UP: Duration = Duration::from_secs(3);
+
+/// How long a task waits for its earlier run to end. There has to be a limit, because that run may be waiting for it.
+const TIME_TO_WIND_DOWN: Duration = Duration::from_secs(10);
 
 type OnFate = Box<dyn Fn(&Task, &Fate) + Send + Sync>;
 
@@ -54,6 +60,8 @@ pub(super) struct Slots {
     /// In a worker that stops by itself, only the idle slot that holds this waits for a task. The backend could offer
     /// a task to a second one just as the first decides that there's no work left.
     lookout: tokio::sync::Mutex<()>,
+    /// The tasks whose handlers are running. A handler can outlast its claim.
+    running: watch::Sender<HashSet<String>>,
     worked: Mutex<Worked>,
 }
 
@@ -71,6 +79,7 @@ impl Slots {
             phases,
             handler,
             lookout: tokio::sync::Mutex::default(),
+            running: watch::Sender::default(),
             worked: Mutex::default(),
         }
     }
@@ -183,15 +192,31 @@ impl Slots {
         }
 
         let mut before = None;
+        let mut unchanged_since = Instant::now();
         loop {
             let counts = self.client.connection().wait_for_idle_queue(None).await?;
-            let now = Some((counts.pending, counts.blocked, counts.completed));
-            if counts.pending == 0 || counts.blocked == 0 || now == before {
+            if counts.pending == 0 || counts.blocked == 0 {
                 return Ok(started);
             }
 
-            before = now;
+            let now = Some((counts.pending, counts.blocked, counts.completed));
+            if now != before {
+                before = now;
+                unchanged_since = Instant::now();
+            } else if unchanged_since.elapsed() >= self.time_for_other_workers().await {
+                return Ok(started);
+            }
             tokio::time::sleep(TIME_TO_SHOW_UP).await;
+        }
+    }
+
+    /// Returns how long pending tasks can go unclaimed before it's clear that no worker is going to take them.
+    async fn time_for_other_workers(&self) -> Duration {
+        let sessions = async { self.client.store().await?.bound_sessions().await };
+        match sessions.await {
+            Ok(sessions) if sessions.iter().all(|(id, _)| id == self.client.session_id()) => TIME_TO_SHOW_UP,
+            // Another worker may be backing off.
+            _ => Patience::BATCH.total + TIME_TO_SHOW_UP,
         }
     }
 
@@ -212,11 +237,12 @@ impl Slots {
         delegated: &mut JoinSet<()>,
     ) -> Result<Option<Held>> {
         let task = &held.task;
-        if !seat.start(task) {
+        if self.wait_for_earlier_run(task).await || !seat.start(task) {
             drop(held);
             self.wait_for_withdrawals().await;
             return Ok(None);
         }
+        let _running = Running::new(&self.running, task);
 
         let (fate, next) = match self.handler.run(task, &self.phases).await {
             Ran::Over(fate) => (fate, None),
@@ -234,6 +260,22 @@ impl Slots {
         }
         seat.finish(task, &fate);
         Ok(next)
+    }
+
+    /// Waits while another slot is still running a task under an earlier claim, and returns whether that ended. The
+    /// current claim has then lost part of its lease, so the task has to be claimed again.
+    async fn wait_for_earlier_run(&self, task: &Task) -> bool {
+        if !self.running.borrow().contains(task.id()) {
+            return false;
+        }
+
+        let mut running = self.running.subscribe();
+        tokio::select! {
+            _ = running.wait_for(|tasks| !tasks.contains(task.id())) => {}
+            () = self.phases.reach(Phase::Finishing) => {}
+            () = tokio::time::sleep(TIME_TO_WIND_DOWN) => return false,
+        }
+        true
     }
 
     /// Follows a delegated claim, which still counts as one of the worker's tasks but doesn't need a slot.
@@ -257,5 +299,24 @@ impl Slots {
     async fn gives_up(&self) {
         self.phases.reach(Phase::Releasing).await;
         tokio::time::sleep(self.client.connection().config().patience).await;
+    }
+}
+
+/// Lists a task as running until it's dropped.
+struct Running<'a> {
+    tasks: &'a watch::Sender<HashSet<String>>,
+    task: &'a Task,
+}
+
+impl<'a> Running<'a> {
+    fn new(tasks: &'a watch::Sender<HashSet<String>>, task: &'a Task) -> Self {
+        tasks.send_if_modified(|tasks| tasks.insert(task.id().to_owned()));
+        Self { tasks, task }
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.tasks.send_if_modified(|tasks| tasks.remove(self.task.id()));
     }
 }

@@ -19,7 +19,7 @@ on_both_engines!(
     until_done_waits_for_another_workers_task_but_not_for_a_dead_one,
     worker_backs_off_while_every_task_fails_and_says_so,
     task_that_kills_its_worker_takes_no_other_task_with_it,
-    task_whose_lease_expired_does_not_run_alone,
+    task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire,
 );
 
 async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: &Place) {
@@ -164,21 +164,32 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
     }
 }
 
-async fn task_whose_lease_expired_does_not_run_alone(place: &Place) {
+async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    let slow = create(&agent, &["slow"]).await;
-    for _ in 0..2 {
-        let claim = agent.claim_task([]).lease(Duration::from_millis(1)).wait(Duration::MAX);
-        claim.await.unwrap().unwrap().lost().await;
-    }
-    create(&agent, &["other"]).await;
+    let tasks = create(&agent, &["slow"]).await;
+    let claim = agent.claim_task([]).lease(Duration::from_millis(1));
+    claim.await.unwrap().unwrap().lost().await;
     let together = Arc::new(Barrier::new(2));
+    let client = agent.clone();
 
-    let worker = agent.worker([]).concurrency(2).until_empty().run(move |_| {
-        let together = Arc::clone(&together);
-        async move { Ok(together.wait().await.is_leader()) }
+    let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
+        let (client, together) = (client.clone(), Arc::clone(&together));
+        async move {
+            match (task.title(), task.detail().task.crashes) {
+                // Another process may have died with it, so the second slot isn't waiting for work.
+                ("slow", 1) => {
+                    assert_eq!(client.store().await?.now().await?.0.task_waiters, 0);
+                    task.extend(Duration::from_millis(1)).await?;
+                    std::future::pending::<()>().await;
+                }
+                ("slow", _) => drop(client.create_task("other").await?),
+                _ => {}
+            }
+            together.wait().await;
+            Ok(())
+        }
     });
 
     assert_eq!(worker.await.unwrap().completed, 2);
-    assert_eq!(show(&agent, &slow[0]).await.task.crashes, 2);
+    assert_eq!(show(&agent, &tasks[0]).await.task.crashes, 2);
 }

@@ -78,6 +78,7 @@ command takes |
 | `AGENTCOORD_SESSION` | `run`, `tasks work` | the session that nested `agentcoord` commands use |
 | `AGENTCOORD_TASK`, `AGENTCOORD_TASK_ID` | [`tasks work`](cli.md#agentcoord-tasks-work) | the task as JSON, and its \
 ID |
+| `AGENTCOORD_TASK_TOKEN` | `tasks work` | the claim that nested `agentcoord` commands act on |
 | `AGENTCOORD_SLOT_TOKENS` | `locks run @machine/NAME`, and commands that run the check | tokens that let nested \
 commands use the same slot |
 | `AGENTCOORD_SLOT` | `locks run @machine/NAME` | the [slot](../guides/build-queue.md) number, for choosing a port or \

@@ -5,7 +5,7 @@ use agentcoord_land::{Custody, Entry, Foundation, Handoff, Outcome, Queue};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, list_own_claims};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, assigned_claim, list_own_claims};
 use crate::operations::tasks::lookup::find_task;
 
 /// Lists the tasks that the caller has claimed, except the ones that its other queued branches will complete.
@@ -16,6 +16,10 @@ pub(super) async fn list_candidates(context: &Context, queue: &Queue, branch: &s
 
     let mut entries = queue.entries()?;
     entries.retain(|entry| entry.branch != branch && !entry.is_reported);
+    // A worker retries a task whose landing failed, and nobody goes back to that branch.
+    if assigned_claim(context, &session).is_some() {
+        entries.retain(|entry| entry.outcome.is_none());
+    }
     let taken: Vec<String> = entries.into_iter().filter_map(|entry| entry.options.task).collect();
 
     let tasks = list_own_claims(context, &session).await?;

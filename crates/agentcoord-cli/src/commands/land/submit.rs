@@ -22,7 +22,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::require_recipe;
-use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
+use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, assigned_claim};
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
@@ -300,8 +300,11 @@ async fn complete_entry(
     if let Some(caller) = context.invocation().find_caller(IfUnknown::Register).await? {
         if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {
             // This is decided now, because the agent may claim another task while the branch waits.
-            let claimed = list_candidates(context, queue, &entry.branch).await?;
-            entry.options.task = foundation.find_only_task(&claimed);
+            let mut claimed = list_candidates(context, queue, &entry.branch).await?;
+            entry.options.task = match assigned_claim(context, &caller.session) {
+                Some(_) => claimed.pop(),
+                None => foundation.find_only_task(&claimed),
+            };
         }
         entry.agent = Some(caller.name);
     }

@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 
 use agentcoord::Error;
-use agentcoord::core::store::Backend;
-use agentcoord::core::task::{RedriveTask, TaskFilter, TaskStatus};
+use agentcoord::core::task::RedriveTask;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 use serde_json::json;
@@ -12,12 +11,9 @@ use serde_json::json;
 use super::view::{OneTask, TaskView, grid};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
+use crate::operations::tasks::lookup::{change_task, find_task, list_dead_tasks, resolve_task_ids};
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
-
-/// How many dead tasks to read at a time.
-const PAGE_TASKS: usize = 500;
 
 /// Arguments for `tasks retry`.
 #[derive(Debug, clap::Args)]
@@ -67,7 +63,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     }
 
     let mut keys = if args.dead {
-        list_dead_tasks(context, args.tags).await?
+        let dead = list_dead_tasks(context, args.tags).await?;
+        dead.into_iter().map(|task| task.key).collect()
     } else {
         resolve_task_ids(context, &args.ids).await?
     };
@@ -94,26 +91,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 }
 
 /// Lists them all up front, so that a task that dies again in the meantime isn't retried twice.
-async fn list_dead_tasks(context: &Context, tags: Vec<String>) -> Result<Vec<String>, CliError> {
-    let store = context.store().await?;
-    let mut filter = TaskFilter {
-        statuses: vec![TaskStatus::Dead],
-        tags,
-        limit: PAGE_TASKS,
-        ..TaskFilter::default()
-    };
-
-    let mut keys = Vec::new();
-    loop {
-        let page = store.tasks().list(&filter).await?;
-        keys.extend(page.items.into_iter().map(|task| task.key));
-        filter.cursor = page.cursor;
-        if filter.cursor.is_none() {
-            return Ok(keys);
-        }
-    }
-}
-
 /// Builds an error that also says what became of the other tasks.
 fn report_partial_retry(cause: &Error, others: &[Error], retried: &[TaskView]) -> CliError {
     let mut notes: Vec<String> = others.iter().map(ToString::to_string).collect();

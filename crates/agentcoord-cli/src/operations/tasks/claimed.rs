@@ -4,7 +4,7 @@ use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
-use agentcoord_caller::variables::{SESSION, TASK_ID};
+use agentcoord_caller::variables::{SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};
 use serde_json::json;
 
@@ -124,7 +124,10 @@ impl ClaimedTask {
         let is_ours = task.session.as_ref() == Some(&caller.session);
         let token = match (selector.token, task.token) {
             (Some(given), _) => Token(given),
-            (None, Some(current)) if is_ours => current,
+            (None, Some(current)) if is_ours => match assigned_claim(context, &caller.session) {
+                Some((key, assigned)) if key == task.key => assigned,
+                _ => current,
+            },
             (None, _) => {
                 let mut queued = list_queued_tasks(context, &caller.name).into_iter();
                 return Err(match queued.find(|(held, _)| held.is_claim_on(&task)) {
@@ -176,16 +179,23 @@ impl ClaimedTask {
     }
 }
 
-/// Lists the tasks that the caller has claimed. The commands of a `tasks work` share its session, and each of them has
-/// only the task that it was started for.
+/// Returns the task and the token that `tasks work` started the caller for. A worker's commands share its session, which
+/// may have other claims too, and even a later claim on the same task.
+pub(crate) fn assigned_claim(context: &Context, session: &Id) -> Option<(String, Token)> {
+    let environment = context.invocation().environment();
+    environment
+        .variable(SESSION)
+        .filter(|given| given == session.as_str())?;
+
+    let token = environment.variable(TASK_TOKEN)?.parse().ok()?;
+    Some((environment.variable(TASK_ID)?, Token(token)))
+}
+
+/// Lists the tasks that the caller has claimed.
 pub(crate) async fn list_own_claims(context: &Context, session: &Id) -> Result<Vec<Task>, CliError> {
     let mut tasks = context.store().await?.tasks().of_session(session).await?;
-
-    let environment = context.invocation().environment();
-    if environment.variable(SESSION).as_deref() == Some(session.as_str())
-        && let Some(own) = environment.variable(TASK_ID)
-    {
-        tasks.retain(|task| task.key == own);
+    if let Some((key, token)) = assigned_claim(context, session) {
+        tasks.retain(|task| task.key == key && task.token == Some(token));
     }
     Ok(tasks)
 }

@@ -1,16 +1,19 @@
-//! Finds a task by the ID that a user typed, and makes changes that don't require a claim.
+//! Finds tasks, usually by the ID that a user typed, and makes changes that don't require a claim.
 
 use agentcoord::Error;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::limits;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{AssignTask, TaskDetail};
+use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord_caller::login_name;
 
 use super::id::{explain_lookup_error, parse_task_id};
 use crate::context::Context;
 use crate::error::CliError;
+
+/// How many dead tasks to read at a time.
+const PAGE_TASKS: usize = 500;
 
 /// Reads a task, including its description, payload and result.
 pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskDetail, CliError> {
@@ -19,6 +22,27 @@ pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskD
 
     let found = store.tasks().show(&id).await;
     found.map_err(|error| explain_lookup_error(error, typed_id))
+}
+
+/// Lists the dead tasks that have one of `tags`, or all of them if there are no tags.
+pub(crate) async fn list_dead_tasks(context: &Context, tags: Vec<String>) -> Result<Vec<Task>, CliError> {
+    let store = context.store().await?;
+    let mut filter = TaskFilter {
+        statuses: vec![TaskStatus::Dead],
+        tags,
+        limit: PAGE_TASKS,
+        ..TaskFilter::default()
+    };
+
+    let mut tasks = Vec::new();
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        tasks.extend(page.items);
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() {
+            return Ok(tasks);
+        }
+    }
 }
 
 /// Returns the tasks' short IDs, in the order they were typed.

@@ -52,3 +52,28 @@ fn parallel_commands_each_commit_their_own_files_and_complete_their_own_task() {
     assert!(log.lines().all(|line| line.trim().starts_with("2 ")), "{log}");
     assert_eq!(log.lines().count(), 2, "{log}");
 }
+
+#[test]
+fn background_landing_that_fails_before_the_command_exits_fails_the_attempt() {
+    let project = Project::new("").with_check("test ! -e bad");
+    let script = "add bad; work 'agentcoord land --no-wait; agentcoord land || true'";
+
+    let output = project.expect("repo", 8, &format!("{WORK}{script}"));
+
+    output.assert_mentions(&["bad didn't land", "0 done, 1 failed\n"]);
+}
+
+#[test]
+fn retry_on_a_new_branch_hands_the_task_to_the_merge_queue_again() {
+    let project = Project::new("").with_check("test ! -e bad");
+    let script = r#"agentcoord tasks add bad --max-attempts 2
+        agentcoord tasks work --until-empty -- sh -ec '
+            attempt=$TOP/attempt-$AGENTCOORD_FENCING_TOKEN
+            git worktree add --quiet "$attempt"; cd "$attempt"
+            echo "$attempt" > bad; git add bad; git commit --quiet --message bad
+            exec agentcoord land --no-wait'"#;
+
+    project
+        .expect("repo", 8, script)
+        .assert_mentions(&["0 done, 1 retried, 1 failed\n"]);
+}

@@ -43,6 +43,7 @@ pub(super) struct Capture {
     held: Vec<u8>,
     tail: Vec<u8>,
     last_read: Option<Instant>,
+    has_lost_its_reader: bool,
 }
 
 impl Capture {
@@ -52,17 +53,19 @@ impl Capture {
             held: Vec::new(),
             tail: Vec::new(),
             last_read: None,
+            has_lost_its_reader: false,
         }
     }
 
     /// Reads `pipe` until it closes, or until shortly after `exited` resolves. Any output notifies `progress`.
-    pub(super) async fn read(
+    /// Returns the pipe if some process still has it open.
+    pub(super) async fn read<P: AsyncRead + Unpin>(
         &mut self,
-        pipe: Option<impl AsyncRead + Unpin>,
+        pipe: Option<P>,
         exited: impl Future<Output = ()>,
         progress: &Notify,
-    ) {
-        let Some(mut pipe) = pipe else { return };
+    ) -> Option<P> {
+        let mut pipe = pipe?;
         let abandoned = async {
             exited.await;
             tokio::time::sleep(DRAIN).await;
@@ -70,6 +73,7 @@ impl Capture {
         tokio::pin!(abandoned);
 
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        let mut is_abandoned = false;
         let mut is_last = false;
         while !is_last {
             chunk.clear();
@@ -78,6 +82,7 @@ impl Capture {
                 () = &mut abandoned => {
                     // Passing output on may have taken all that time, so take what's in the pipe by now.
                     drop(tokio::time::timeout(Duration::ZERO, pipe.read_buf(&mut chunk)).await);
+                    is_abandoned = true;
                     is_last = true;
                 }
                 read = pipe.read_buf(&mut chunk) => is_last = !matches!(read, Ok(1..)),
@@ -92,9 +97,16 @@ impl Capture {
                 && stream.relay(bytes).await.is_err()
                 && stream == Stream::Stdout
             {
-                return;
+                self.has_lost_its_reader = true;
+                return None;
             }
         }
+        is_abandoned.then_some(pipe)
+    }
+
+    /// Returns whether the output couldn't be passed on, as in `tasks work | head`.
+    pub(super) fn has_lost_its_reader(&self) -> bool {
+        self.has_lost_its_reader
     }
 
     fn keep_tail(&mut self, chunk: &[u8]) {
@@ -146,14 +158,18 @@ impl Capture {
         (result.get() != "null").then(|| result.get().to_owned())
     }
 
-    /// Returns the last line that isn't blank, without colors.
+    /// Returns the last line that says something of its own, without colors. Notes don't, and indented lines are usually
+    /// the hints or the stack trace that follow an error.
     fn last_line(&self) -> Option<String> {
         let tail = String::from_utf8_lossy(&self.tail);
-        let mut lines = tail
+        let lines = tail
             .rsplit(['\n', '\r'])
-            .map(|line| anstream::adapter::strip_str(line).to_string());
-        lines
-            .find(|line| !line.trim().is_empty())
+            .map(|line| anstream::adapter::strip_str(line).to_string())
+            .filter(|line| !line.trim().is_empty() && !line.starts_with("note: "));
+
+        let unindented = lines.clone().find(|line| !line.starts_with([' ', '\t']));
+        unindented
+            .or_else(|| lines.clone().next())
             .map(|line| line.trim().to_owned())
     }
 }

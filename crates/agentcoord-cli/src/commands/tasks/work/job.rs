@@ -7,11 +7,12 @@ use std::time::Duration;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::escape_line;
 use agentcoord::{ClaimOver, Failure, Handled, Task};
-use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID};
+use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID, TASK_TOKEN};
+use agentcoord_land::Queue;
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
 use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
+use tokio::process::{ChildStdout, Command};
 use tokio::sync::Notify;
 
 use super::capture::{Capture, Destination, ResultFormat, last_words};
@@ -36,6 +37,7 @@ const SHORT_SIGNAL_DELAY: Duration = Duration::from_millis(50);
 pub(super) struct Crew {
     pub(super) words: Vec<String>,
     pub(super) directory: PathBuf,
+    pub(super) merge_queue: Queue,
     pub(super) environment: Vec<(&'static str, String)>,
     pub(super) result: Option<ResultFormat>,
     pub(super) is_parallel: bool,
@@ -60,7 +62,7 @@ impl Crew {
         let mut stderr = Capture::new(self.destination(Stream::Stderr, task));
         let exited = Notify::new();
         let (stdout_ends, stderr_ends) = (exited.notified(), exited.notified());
-        let (ended, (), ()) = tokio::join!(
+        let (ended, open_stdout, _) = tokio::join!(
             async {
                 let ended = self.accompany(supervised, &input, claim_over).await;
                 exited.notify_waiters();
@@ -70,10 +72,24 @@ impl Crew {
             stderr.read(pipes.1, stderr_ends, &self.progress),
         );
 
+        if let Some(pipe) = open_stdout.filter(|_| self.result.is_none()) {
+            keep_relaying(pipe);
+        }
+
         let (status, was_stopped) = ended?;
         match Exit::from(status) {
-            Exit::Code(0) => Ok(self.result.and_then(|format| stdout.to_result(format))),
+            // While the merge queue holds the claim, the backend refuses this failure, and the worker follows the
+            // landing. It only counts if the claim has come back.
+            Exit::Code(0) => match self.merge_queue.explain_unlanded(task.id(), task.token())? {
+                Some(reason) => Err(Failure::retry(reason)),
+                None => Ok(self.result.and_then(|format| stdout.to_result(format))),
+            },
             _ if was_stopped => Err(Failure::put_back("the worker stopped the command")),
+            // Every other command would fail in the same way.
+            exit if stdout.has_lost_its_reader() => {
+                self.shutdown.begin(exit);
+                Err(Failure::put_back("the worker's stdout was closed"))
+            }
             exit => Err(self.judge_failure(exit, last_words(&stdout, &stderr)).await),
         }
     }
@@ -89,6 +105,7 @@ impl Crew {
         command
             .env(FENCING_TOKEN, &token)
             .env(FENCE, &token)
+            .env(TASK_TOKEN, &token)
             .env(OWNER, task.owner().to_string());
         // The task may outlive a lock that was taken around the worker.
         command.env_remove(LOCK).env_remove(FENCE_NAMESPACE);
@@ -181,6 +198,21 @@ impl Crew {
             Ok(()) => Failure::put_back(reason),
             Err(_) => Failure::retry(reason),
         }
+    }
+}
+
+/// Hands a command's stdout to `cat`. A server that the command has detached may outlive the worker, and would die of
+/// SIGPIPE if nothing read its output.
+fn keep_relaying(pipe: ChildStdout) {
+    let relay = || {
+        process::spawn_in_own_group(
+            Command::new("cat")
+                .stdin(TryInto::<Stdio>::try_into(pipe)?)
+                .stderr(Stdio::null()),
+        )
+    };
+    if let Err(error) = relay() {
+        tracing::debug!(%error, "could not relay the output of a detached process");
     }
 }
 

@@ -12,11 +12,12 @@ mod shutdown;
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::{CoordinationClient, Failure, Worked, Worker, duration};
 use agentcoord_caller::session_variables;
+use agentcoord_land::Queue;
 use agentcoord_system::supervisor::Supervisor;
 use serde::Serialize;
 use tokio::sync::Notify;
@@ -24,7 +25,7 @@ use tokio::sync::Notify;
 use self::capture::ResultFormat;
 use self::exit_codes::{ExitCodes, SnoozeRule};
 use self::job::Crew;
-use self::report::{summary, tell, tell_fate};
+use self::report::{report_crashed_tasks, summary, tell, tell_fate};
 use self::shutdown::{Shutdown, Stage};
 use crate::context::Context;
 use crate::error::CliError;
@@ -60,12 +61,12 @@ If CMD can't be started, the task returns to the queue and the worker exits with
 CMD can also settle the task itself, with `land`, `commit --done`, `tasks done`, `tasks fail` or `tasks release`. It \
 then runs to its end, and its exit code is ignored.
 
-The worker reports on stderr when each task starts and finishes. CMD's output is passed on unchanged and counts as \
-progress. When several commands write to a terminal, each line is labelled with its task's ID. CMD can't read from the \
+The worker reports on stderr when each task starts and finishes. CMD's output is passed on unchanged. It counts as \
+progress, except for the stdout of a single command on a terminal. When several commands write to a terminal, each line is labelled with its task's ID. CMD can't read from the \
 terminal, so a password prompt fails.
 
-The worker exits with code 8 if any of its tasks failed and won't be retried, and with code 0 otherwise. Use \
-`agentcoord tasks retry ID` to requeue such a task.
+The worker exits with code 8 if any of its tasks failed and won't be retried, or a task with its tags lost its last \
+worker in the meantime. Otherwise it exits with code 0. Use `agentcoord tasks retry ID` to requeue such a task.
 
 On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
 signal is forwarded to the commands, which are killed if they're still running 5 seconds later. A third signal kills \
@@ -158,6 +159,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Catch signals before opening the session. Otherwise one could kill this process in between, and nothing would
     // close the session.
     let signals = Signals::catch_termination()?;
+    let started = SystemTime::now();
     let connection = context.long_lived_connection().await?;
     let name = process::program_name(&args.command);
     let mut session = context
@@ -178,16 +180,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let crew = Arc::new(Crew {
         words: args.command,
         directory: context.settings().cwd.clone(),
+        merge_queue: Queue::locate(&context.settings().root),
         environment: session_variables(context.settings(), &client),
         result,
         is_parallel: args.concurrency > 1,
         exit_codes,
         shutdown: Shutdown::default(),
-        supervisor: Supervisor::default(),
+        supervisor: Supervisor::for_commands(args.concurrency),
         progress: Notify::new(),
     });
 
-    let mut worker = client.worker(args.tags).concurrency(args.concurrency.into());
+    let mut worker = client.worker(args.tags.clone()).concurrency(args.concurrency.into());
     if let Some(lease) = args.lease {
         worker = worker.lease(lease);
     }
@@ -210,13 +213,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Close the session before returning an error, so that its tasks go straight back to the queue.
     close_session(&client, "claimed tasks will return to the queue when it expires").await;
     let worked = outcome?;
+    let has_crashed_task = report_crashed_tasks(context, args.tags, started).await;
 
     if result.is_none() && !is_quiet {
         output::complain(&format!("{}\n", summary(&worked)));
     }
     Ok(View {
         worked,
-        exit: crew.shutdown.exit(),
+        exit: crew.shutdown.exit().or(has_crashed_task.then_some(Exit::CheckFailed)),
         silent: result.is_none(),
     })
 }

@@ -1,10 +1,13 @@
 //! What a worker says about its tasks on stderr.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use agentcoord::core::limits;
 use agentcoord::escape::escape_line;
 use agentcoord::{Fate, Task, Worked, duration};
 
+use crate::context::Context;
+use crate::operations::tasks::lookup::list_dead_tasks;
 use crate::output;
 
 /// Prints a line about a task.
@@ -30,6 +33,24 @@ pub(super) fn tell_fate(task: &Task, fate: &Fate, is_quiet: bool) {
         Fate::Lost { reason, .. } => format!("lost ({reason})"),
     };
     tell(task, &news);
+}
+
+/// Reports the tasks that have lost their last worker since `since`, and returns whether there are any. That worker
+/// can't report them itself.
+pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, since: SystemTime) -> bool {
+    let since = duration::millis(since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
+    // The worker's own tasks are settled, so this check isn't worth failing for.
+    let mut tasks = list_dead_tasks(context, tags).await.unwrap_or_default();
+    tasks.retain(|task| task.crashes >= limits::MAX_CRASHES && task.completed_at >= Some(since));
+
+    for task in &tasks {
+        let title = escape_line(&task.title);
+        output::complain(&format!(
+            "{} {title}: dead after losing {} workers\n",
+            task.key, task.crashes
+        ));
+    }
+    !tasks.is_empty()
 }
 
 pub(super) fn summary(worked: &Worked) -> String {
