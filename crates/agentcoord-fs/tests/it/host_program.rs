@@ -293,3 +293,18 @@ pub(crate) fn read_twice(dir: &Path) {
     say("reading");
     listen();
 }
+
+#[test]
+fn our_connections_come_and_go_without_cancelling_a_stock_writers_lock() {
+    let store = Store::new();
+    let path = store.file("agentcoord.db");
+    let stock = Connection::open(&path).unwrap();
+    stock.execute_batch("BEGIN IMMEDIATE").unwrap();
+
+    for _ in 0..2 {
+        let ours = connect(&path);
+        ours.busy_timeout(Duration::ZERO).unwrap();
+        let error = ours.execute_batch("BEGIN IMMEDIATE").unwrap_err();
+        assert_eq!(error.to_string(), "database is locked");
+    }
+}

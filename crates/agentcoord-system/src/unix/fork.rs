@@ -87,7 +87,7 @@ impl Drop for LockFile {
 }
 
 /// Moves a file that has taken the place of a closed stdin, stdout or stderr, which the program may print to or reopen.
-fn above_standard_streams(file: File) -> File {
+pub(super) fn above_standard_streams(file: File) -> File {
     if file.as_raw_fd() > libc::STDERR_FILENO {
         return file;
     }

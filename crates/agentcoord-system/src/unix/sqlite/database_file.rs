@@ -105,7 +105,7 @@ impl DatabaseFile {
     pub(super) fn attach_index(&mut self) -> Result<&mut WalIndex> {
         if self.index.is_none() {
             let database = self.file.metadata().map_err(|_| SQLITE_IOERR_FSTAT)?;
-            let index = WalIndex::open(self.sibling("-shm"), &database, self.may_write_index)?;
+            let index = WalIndex::open(&self.sibling("-shm"), &database, self.may_write_index)?;
             self.mark_log()?;
             self.index = Some(index);
         }

@@ -1,22 +1,22 @@
 //! One connection's view of the write-ahead log's index: the `-shm` file that all connections map into memory and lock.
 
 use std::ffi::c_int;
-use std::fs::{File, Metadata, OpenOptions};
-use std::io;
+use std::fs::Metadata;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, MetadataExt, fchown};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::ptr::null_mut;
+use std::sync::Arc;
 
 use memmap2::{MmapOptions, MmapRaw};
 use rusqlite::ffi::{
-    SQLITE_BUSY, SQLITE_CANTOPEN, SQLITE_IOERR_SHMMAP, SQLITE_IOERR_SHMOPEN, SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_VNODE,
+    SQLITE_BUSY, SQLITE_CANTOPEN, SQLITE_IOERR_SHMMAP, SQLITE_IOERR_SHMOPEN, SQLITE_IOERR_SHMSIZE,
     SQLITE_READONLY_CANTINIT, SQLITE_SHM_SHARED, SQLITE_SHM_UNLOCK,
 };
 
 use super::byte_locks::{self, Bytes, Lock, Result};
+use super::index_descriptors::IndexDescriptors;
 use crate::locks::LockFile;
-use crate::{files, machine};
 
 /// The offset of the first of SQLite's eight locks.
 const FIRST_LOCK: i32 = 120;
@@ -27,35 +27,29 @@ const IN_USE: Bytes = 128..129;
 const BLOCK_BYTES: u64 = 4096;
 
 pub(super) struct WalIndex {
-    path: PathBuf,
-    file: LockFile,
-    is_writable: bool,
+    descriptors: Arc<IndexDescriptors>,
+    file: Arc<LockFile>,
     is_attached: bool,
     regions: Vec<MmapRaw>,
 }
 
 impl WalIndex {
-    /// Opens the index, for writing if possible. A new one gets the database's owner and permissions.
-    pub(super) fn open(path: PathBuf, database: &Metadata, may_write: bool) -> Result<Self> {
-        let writable = may_write
-            .then(|| LockFile::open(|| create(&path, database)).ok())
-            .flatten();
-        let is_writable = writable.is_some();
-        let file = match writable {
-            Some(file) => file,
-            None => LockFile::open(|| open(&path, false)).map_err(|_| SQLITE_CANTOPEN)?,
+    /// Opens the index, for writing if possible.
+    pub(super) fn open(path: &Path, database: &Metadata, may_write: bool) -> Result<Self> {
+        let descriptors = match may_write.then(|| IndexDescriptors::writable(path, database)) {
+            Some(Ok(writable)) => writable,
+            Some(Err(_)) | None => IndexDescriptors::read_only(path).map_err(|_| SQLITE_CANTOPEN)?,
         };
         Ok(Self {
-            path,
-            file,
-            is_writable,
+            file: descriptors.take_lock_file().map_err(|_| SQLITE_CANTOPEN)?,
+            descriptors,
             is_attached: false,
             regions: Vec::new(),
         })
     }
 
     pub(super) fn is_writable(&self) -> bool {
-        self.is_writable
+        self.descriptors.is_writable
     }
 
     pub(super) fn has_other_users(&self) -> Result<bool> {
@@ -71,7 +65,7 @@ impl WalIndex {
         match byte_locks::held_by_others(&self.file, IN_USE)? {
             Lock::Shared => {}
             Lock::Exclusive => return Err(SQLITE_BUSY),
-            Lock::Unlocked if !self.is_writable => return Err(SQLITE_READONLY_CANTINIT),
+            Lock::Unlocked if !self.is_writable() => return Err(SQLITE_READONLY_CANTINIT),
             Lock::Unlocked => {
                 byte_locks::set(&self.file, IN_USE, Lock::Exclusive)?;
                 // ext4 waits for the disk when it closes a file that was truncated to nothing.
@@ -106,18 +100,13 @@ impl WalIndex {
                 .map_err(|_| SQLITE_IOERR_SHMSIZE)?;
         }
 
-        // A mapping keeps its open file alive, even in a forked child, so this can't be the one that holds the locks.
-        let file = open(&self.path, self.is_writable).map_err(|_| SQLITE_IOERR_SHMMAP)?;
-        if !files::is_at(&self.file, &self.path) {
-            return Err(SQLITE_IOERR_VNODE);
-        }
         for next in self.regions.len()..=region {
             let mut options = MmapOptions::new();
             options.offset((next * size) as u64).len(size);
-            let mapped = if self.is_writable {
-                options.map_raw(&file)
+            let mapped = if self.is_writable() {
+                options.map_raw(&self.descriptors.mappable)
             } else {
-                options.map_raw_read_only(&file)
+                options.map_raw_read_only(&self.descriptors.mappable)
             };
             self.regions.push(mapped.map_err(|_| SQLITE_IOERR_SHMMAP)?);
         }
@@ -137,18 +126,10 @@ impl WalIndex {
     }
 }
 
-fn open(path: &Path, write: bool) -> io::Result<File> {
-    files::open_itself(OpenOptions::new().read(true).write(write), path)
-}
-
-fn create(path: &Path, database: &Metadata) -> io::Result<File> {
-    let file = files::open_itself(OpenOptions::new().read(true).write(true).create(true), path)?;
-    if file.metadata()?.len() == 0 {
-        // These fail on file systems without permissions, and then the file is as accessible as the database anyway.
-        drop(file.set_permissions(database.permissions()));
-        if machine::user() == 0 {
-            drop(fchown(&file, Some(database.uid()), Some(database.gid())));
+impl Drop for WalIndex {
+    fn drop(&mut self) {
+        if byte_locks::set(&self.file, FIRST_LOCK..IN_USE.end, Lock::Unlocked).is_ok() {
+            self.descriptors.give_back(Arc::clone(&self.file));
         }
     }
-    Ok(file)
 }
