@@ -295,13 +295,18 @@ fn worker_continues_after_a_task_is_pruned_under_its_command() {
     let terminal = repository.terminal();
     add(&terminal, "one");
     add(&terminal, "two");
-    let script = format!(
-        "{{ {BINARY} tasks done $AGENTCOORD_TASK_ID; sleep 0.01; {BINARY} store prune --older-than 0s; }} >&2; echo ran"
-    );
+    let script = format!("{BINARY} tasks done $AGENTCOORD_TASK_ID >&2; echo ran; until [ -e go ]; do sleep 0.01; done");
+    let mut worker = work(&terminal, &["--until-empty"], &script);
+    let mut lines = lines(&mut worker);
+    lines.next().unwrap().unwrap();
 
-    let said = work(&terminal, &["--until-empty"], &script).finish();
+    while terminal.data(&["tasks", "list"])["total"] == 2 {
+        terminal.data(&["store", "prune", "--older-than", "0s"]);
+    }
+    std::fs::write(repository.root().join("go"), "").unwrap();
 
-    assert_eq!((said.exit, said.stdout.as_str()), (0, "ran\nran\n"), "{}", said.stderr);
+    assert_eq!(lines.next().unwrap().unwrap(), "ran");
+    assert!(worker.child().wait().unwrap().success());
 }
 
 #[test]

@@ -20,7 +20,7 @@ use agentcoord_caller::session_variables;
 use agentcoord_land::Queue;
 use agentcoord_system::supervisor::Supervisor;
 use serde::Serialize;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use self::capture::ResultFormat;
 use self::exit_codes::{ExitCodes, SnoozeRule};
@@ -37,6 +37,9 @@ use crate::process::{self, Signals};
 
 /// How often the commands' output is reported as progress, at most.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long an exiting worker waits for its reader to take the last output of the commands that it has stopped.
+const LAST_OUTPUT_WAIT: Duration = Duration::from_secs(2);
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
@@ -232,20 +235,27 @@ async fn run_commands(worker: Worker, crew: &Arc<Crew>, is_quiet: bool) -> agent
         .until(crew.shutdown.reach(Stage::Finish))
         .release_when(crew.shutdown.reach(Stage::Release));
 
-    let shared = Arc::clone(crew);
+    let jobs = watch::Sender::new(());
+    let (shared, shared_jobs) = (Arc::clone(crew), jobs.clone());
     let outcome = worker
         .run_raw(Arc::new(move |task, claim_over| {
             if !is_quiet {
                 tell(&task, "started");
             }
             // The worker drops its handlers if it loses its session, but a command still needs time to exit.
-            let crew = Arc::clone(&shared);
-            let job = tokio::spawn(async move { crew.perform(&task, claim_over).await });
+            let (crew, running) = (Arc::clone(&shared), shared_jobs.subscribe());
+            let job = tokio::spawn(async move {
+                let _running = running;
+                crew.perform(&task, claim_over).await
+            });
             Box::pin(async move { job.await.map_err(Failure::retry)? })
         }))
         .await;
 
     crew.shutdown.wait_for_commands().await;
+    tokio::time::timeout(LAST_OUTPUT_WAIT, jobs.closed())
+        .await
+        .unwrap_or(());
     outcome
 }
 
