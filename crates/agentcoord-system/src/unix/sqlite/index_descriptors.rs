@@ -23,7 +23,7 @@ pub(super) struct IndexDescriptors {
 }
 
 impl IndexDescriptors {
-    /// Opens an index for writing, unless it's open already. A new one gets the database's owner and permissions.
+    /// Opens an index for writing, unless it's open already. It gets the database's owner and permissions.
     pub(super) fn writable(path: &Path, database: &Metadata) -> io::Result<Arc<Self>> {
         static ALL: PerProcess<Mutex<Vec<Weak<IndexDescriptors>>>> = PerProcess::new();
         let mut all = lock(ALL.get_or_init(Mutex::default));
@@ -35,12 +35,13 @@ impl IndexDescriptors {
         }
 
         let file = files::open_itself(OpenOptions::new().read(true).write(true).create(true), path)?;
-        if file.metadata()?.len() == 0 {
-            // These fail on file systems without permissions, where the file is as accessible as the database anyway.
+        // These fail on file systems without permissions, where the file is as accessible as the database anyway.
+        let index = file.metadata()?;
+        if index.len() == 0 {
             drop(file.set_permissions(database.permissions()));
-            if machine::user() == 0 {
-                drop(fchown(&file, Some(database.uid()), Some(database.gid())));
-            }
+        }
+        if machine::user() == 0 && (index.uid(), index.gid()) != (database.uid(), database.gid()) {
+            drop(fchown(&file, Some(database.uid()), Some(database.gid())));
         }
 
         let opened = Self::new(path, file, true);
