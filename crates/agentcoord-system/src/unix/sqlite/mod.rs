@@ -5,7 +5,8 @@
 //! follows the same protocol (<https://sqlite.org/walformat.html>) with open file description locks instead. The two
 //! kinds exclude each other, so other builds of SQLite can use the database at the same time, even in this process.
 //!
-//! Every connection has its own locks, and shares nothing with those of another process, so a forked child can open connections too.
+//! Every connection has its own locks, and inherits no state from a parent process, so a forked child can open
+//! connections too.
 //! Reading and writing are left to SQLite's `unix-none` VFS, which takes no locks.
 #![allow(unsafe_code, reason = "a VFS is a C interface")]
 
