@@ -14,7 +14,7 @@ function lock.is_waited_for(ticket, asked)
         end
     end
     for _, path in ipairs(owner.lineage(owner.lane(asked.owner))) do
-        local from, to = owner.within('held', path)
+        local from, to = owner.guards('held', path)
         local held = scan(from, to, WORK_PER_STEP)
         if #held == WORK_PER_STEP then
             return true
@@ -22,7 +22,7 @@ function lock.is_waited_for(ticket, asked)
         for _, entry in ipairs(held) do
             add(entry[3])
         end
-        from, to = owner.within('waits', path)
+        from, to = owner.guards('waits', path)
         local waits = {}
         for _, entry in ipairs(scan(from, to, lock.WAITING + 2)) do
             if entry[#entry] ~= ticket then

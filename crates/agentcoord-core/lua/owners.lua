@@ -32,6 +32,11 @@ function owner.within(index, path)
     return index .. '\0' .. path, index .. '\0' .. path .. '0'
 end
 
+-- Returns the index range for an owner and its guards, without its lanes.
+function owner.guards(index, path)
+    return index .. '\0' .. path, index .. '\0' .. path .. '.'
+end
+
 -- Returns the index range for an owner and all of its descendants.
 function owner.below(index, path)
     return index .. '\0' .. path, index .. '\0' .. string.sub(path, 1, -2) .. '0'

@@ -57,6 +57,13 @@ pub fn within(index: &str, owner: &str) -> Range {
         to: Entry::of(&[index, &format!("{owner}0")]).0,
     }
 }
+/// Range of [`held`] or [`waits`]: an owner with its guards, without its lanes or anything else below it.
+pub fn guards(index: &str, owner: &str) -> Range {
+    Range {
+        from: Entry::of(&[index, owner]).0,
+        to: Entry::of(&[index, &format!("{owner}.")]).0,
+    }
+}
 /// Range of [`held`], [`waits`] or [`tree`]: an owner with everything below it.
 pub fn below(index: &str, owner: &str) -> Range {
     // `0` is the character after the slash.

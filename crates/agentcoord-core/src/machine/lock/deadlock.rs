@@ -100,9 +100,10 @@ pub(super) fn find_cycle(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicke
 /// Returns `true` if they hold too much to tell.
 fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> Ruled<bool> {
     let mut paths = BTreeSet::new();
-    // The owners above only finish after the requester, so anything that waits for them also waits for it.
+    // The owners above only finish after the requester, so anything that waits for them also waits for it. Their other
+    // lanes don't count, or every task of a busy session would search the whole queue.
     for owner in lineage(lane_of(&asked.owner)) {
-        let held = step.scan(&index::within("held", owner), HELD)?;
+        let held = step.scan(&index::guards("held", owner), HELD)?;
         if held.len() == HELD {
             return Ok(true);
         }
@@ -110,7 +111,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord)
             paths.insert(LockPath::parse(entry.parts()[2])?);
         }
         // Scan two extra: one for the ticket itself, and one to detect that there are too many.
-        let mut waits = step.scan(&index::within("waits", owner), WAITING + 2)?;
+        let mut waits = step.scan(&index::guards("waits", owner), WAITING + 2)?;
         waits.retain(|entry| entry.key() != ticket.as_str());
         if waits.len() <= WAITING {
             for entry in &waits {
