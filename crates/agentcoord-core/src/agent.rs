@@ -25,7 +25,7 @@ pub enum SessionKind {
 }
 
 /// Identifies a process within one boot of a machine. Equal values refer to the same process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ProcessIdentity {
     /// The process ID.
     pub pid: u32,

@@ -1,10 +1,10 @@
 //! The leader's upkeep: it evicts the sessions of dead processes, processes deadlines that are due, deletes old
 //! records, and seals the audit log.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use agentcoord_core::agent::Tick;
+use agentcoord_core::agent::{ProcessIdentity, Tick};
 use agentcoord_core::engine::{Channel, LEADER};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
@@ -28,8 +28,9 @@ const PRUNE_PORTION: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
 const TICKS: usize = 16;
 
-/// A session whose process is being watched. Dropping this stops the watch.
+/// A process that is being watched, which takes a file descriptor. Dropping this stops the watch.
 struct Watched {
+    sessions: HashSet<Id>,
     task: JoinHandle<()>,
 }
 
@@ -41,8 +42,8 @@ impl Drop for Watched {
 
 struct Leader<'a> {
     link: &'a Connection,
-    watched: HashMap<Id, Watched>,
-    ended: mpsc::UnboundedSender<(Id, u32)>,
+    watched: HashMap<ProcessIdentity, Watched>,
+    ended: mpsc::UnboundedSender<ProcessIdentity>,
     /// The serial number of the opened backend on which wake-ups are subscribed.
     subscribed: Option<u64>,
     /// When to next check for outdated records.
@@ -77,9 +78,10 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
             () = notifications.changed() => leader.sessions_at = Instant::now(),
             Some(end) = ends.recv() => {
                 let mut next = Some(end);
-                while let Some((session, pid)) = next {
-                    leader.watched.remove(&session);
-                    report(link.evict(&session, pid).await);
+                while let Some(process) = next {
+                    for session in leader.watched.remove(&process).iter().flat_map(|watched| &watched.sessions) {
+                        report(link.evict(session, process.pid).await);
+                    }
                     next = ends.try_recv().ok();
                 }
             }
@@ -113,18 +115,22 @@ impl Leader<'_> {
     }
 
     async fn watch_all(&mut self, sessions: &HashMap<Id, SessionRecord>) {
-        self.watched.retain(|session, _| sessions.contains_key(session));
+        self.watched.retain(|_, watched| {
+            watched.sessions.retain(|session| sessions.contains_key(session));
+            !watched.sessions.is_empty()
+        });
         let own = own_identity();
         for (session, record) in sessions {
             // When this process exits, the next leader will notice.
             let Some(process) = record.process.as_ref().filter(|process| **process != own) else {
                 continue;
             };
-            if self.watched.contains_key(session) {
+            if let Some(watched) = self.watched.get_mut(process) {
+                watched.sessions.insert(session.clone());
                 continue;
             }
             match process::watch(process) {
-                Sight::Watched(end) => self.watch(session, process.pid, end),
+                Sight::Watched(end) => self.watch(session, process, end),
                 Sight::Ended => report(self.link.evict(session, process.pid).await),
                 // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
                 Sight::Unseen => {
@@ -136,15 +142,16 @@ impl Leader<'_> {
         }
     }
 
-    fn watch(&mut self, session: &Id, pid: u32, end: End) {
+    fn watch(&mut self, session: &Id, process: &ProcessIdentity, end: End) {
         // If the exit can't be watched for, the next check will notice it.
         let Ok(ends) = processes::ended(end) else { return };
-        let (ended, id) = (self.ended.clone(), session.clone());
+        let (ended, identity) = (self.ended.clone(), process.clone());
         let task = tokio::spawn(async move {
             ends.await;
-            drop(ended.send((id, pid)));
+            drop(ended.send(identity));
         });
-        self.watched.insert(session.clone(), Watched { task });
+        let sessions = HashSet::from([session.clone()]);
+        self.watched.insert(process.clone(), Watched { sessions, task });
     }
 
     /// Removes the lock files of processes that exited while there was no leader.
