@@ -60,6 +60,13 @@ impl Namespace {
         Ok(Self { inner: Arc::new(inner) })
     }
 
+    /// Returns whether this is the same namespace as one that has just been opened. It isn't if its files have been
+    /// deleted or replaced since.
+    #[must_use]
+    pub fn is_same_as(&self, fresh: &Self) -> bool {
+        self.directory() == fresh.directory() && self.database().still_there().is_ok()
+    }
+
     /// Returns the namespace's name, which is also the name of its directory.
     #[must_use]
     pub fn name(&self) -> &str {

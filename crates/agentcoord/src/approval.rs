@@ -1,5 +1,6 @@
 //! Requesting approvals and waiting for the decision.
 
+use std::fmt;
 use std::future::IntoFuture;
 use std::time::Duration;
 
@@ -145,10 +146,17 @@ impl<'a> IntoFuture for ApprovalBuilder<'a> {
 
 /// A handle to an approval request. The request is durable, so it outlives this handle and this process, and survives
 /// backend restarts.
-#[derive(Debug)]
 pub struct Approval {
     client: CoordinationClient,
     asked: Asked,
+}
+
+impl fmt::Debug for Approval {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Approval")
+            .field("id", &self.id())
+            .finish_non_exhaustive()
+    }
 }
 
 impl Approval {
@@ -174,12 +182,14 @@ impl Approval {
     /// # Errors
     /// - `NotFound` if the approval doesn't exist.
     /// - `Refused` if another agent requested it, or if the decision doesn't have enough valid signatures.
+    /// - `Stale` if the session has ended.
     /// - `Unavailable` if the backend is unreachable.
     ///
     /// # Cancel safety
-    /// This method is cancel safe. Call it again to keep waiting.
+    /// This method is cancel safe. Call it again on the same handle to keep waiting. If the dropped call had already
+    /// consumed the approval, the next one returns [`Decision::Approved`] in its place.
     pub async fn decision(&self) -> Result<Decision> {
-        self.decision_until(None).await
+        self.decision_within(Duration::MAX).await
     }
 
     /// Like [`Approval::decision`], but returns [`Decision::Pending`] if there's no decision within `wait`. Pass
@@ -187,18 +197,33 @@ impl Approval {
     ///
     /// # Errors
     /// The same as [`Approval::decision`].
+    ///
+    /// # Cancel safety
+    /// The same as [`Approval::decision`].
     pub async fn decision_within(&self, wait: Duration) -> Result<Decision> {
-        self.decision_until(Instant::now().checked_add(wait)).await
+        Ok(self.report(self.unreported_decision(wait).await?))
+    }
+
+    /// The first half of [`Approval::decision_within`], for callers that can be cancelled after it has returned.
+    #[doc(hidden)]
+    pub async fn unreported_decision(&self, wait: Duration) -> Result<Consumed> {
+        self.verdict(Instant::now().checked_add(wait)).await
+    }
+
+    /// The second half of [`Approval::decision_within`], which only returns [`Decision::Approved`] once.
+    #[doc(hidden)]
+    pub fn report(&self, answer: Consumed) -> Decision {
+        Decision::from(&self.asked.report(answer))
     }
 
     #[boxed]
-    async fn decision_until(&self, deadline: Option<Instant>) -> Result<Decision> {
-        let answer = self
-            .client
-            .connection()
-            .verdict(self.client.actor(), &self.asked, deadline)
-            .await?;
-        Ok(Decision::from(&answer))
+    async fn verdict(&self, deadline: Option<Instant>) -> Result<Consumed> {
+        let (connection, actor) = (self.client.connection(), self.client.actor());
+        let mut closing = self.client.closing();
+        let answer = closing
+            .or(connection.unreported_verdict(actor, &self.asked, deadline))
+            .await;
+        answer.unwrap_or_else(|| Err(closing.error()))
     }
 
     /// Cancels the request. Any calls that are waiting for it return [`Decision::Cancelled`].

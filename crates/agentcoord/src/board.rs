@@ -11,7 +11,7 @@ use agentcoord_core::{Error, Result};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
-use crate::session::{CoordinationClient, Pending};
+use crate::session::{Closing, CoordinationClient, Pending};
 use crate::updates::Updates;
 
 /// The number of messages that a stream fetches at a time.
@@ -77,6 +77,7 @@ impl CoordinationClient {
         let thread = Board::find(&self.store().await?, &id).await?;
         let feed = ThreadFeed {
             connection: self.connection().clone(),
+            closing: self.closing(),
             key: thread.key,
             after,
             ready: VecDeque::new(),
@@ -196,8 +197,11 @@ impl Mailbox {
             self.given = None;
         }
         if self.ready.is_empty() {
-            self.ready
-                .extend(self.client.connection().inbox(&self.reader, PAGE, None).await?.items);
+            let mut closing = self.client.closing();
+            let page = closing
+                .or(self.client.connection().inbox(&self.reader, PAGE, None))
+                .await;
+            self.ready.extend(page.ok_or_else(|| closing.error())??.items);
         }
         let mail = self
             .ready
@@ -211,6 +215,7 @@ impl Mailbox {
 /// The state behind a thread's message stream, which delivers each message once.
 struct ThreadFeed {
     connection: Connection,
+    closing: Closing,
     key: String,
     after: u64,
     ready: VecDeque<Message>,
@@ -223,8 +228,15 @@ impl ThreadFeed {
                 self.after = message.number;
                 return Ok(message);
             }
-            self.ready
-                .extend(self.connection.messages_after(&self.key, self.after, PAGE).await?);
+            let read = |waits| self.connection.messages_after(&self.key, self.after, PAGE, waits);
+            let messages = match self.closing.or(read(true)).await {
+                Some(messages) => messages?,
+                None => read(false).await?,
+            };
+            if messages.is_empty() {
+                return Err(self.closing.error());
+            }
+            self.ready.extend(messages);
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Connection configuration. Nothing here reads the environment, so all values have to be passed in.
 
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::limits;
 pub use agentcoord_fs::Durability;
+use agentcoord_redis::RedisUrl;
 
 use crate::approver::Approvers;
 
@@ -55,7 +57,7 @@ impl BackendChoice {
 }
 
 /// The configuration for a workspace, including where its state is stored and how to connect to it.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Config {
     /// The worktree root, which paths are relative to.
     pub root: PathBuf,
@@ -86,6 +88,21 @@ pub struct Config {
     pub detection: Duration,
     /// How long Redis must stay healthy before the workspace switches back to it.
     pub return_after: Duration,
+}
+
+impl fmt::Debug for Config {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A parsed URL hides its secrets.
+        let redis_url = self.redis_url.as_deref().map(|url| RedisUrl::parse(url).ok());
+        let redis_url = redis_url.map(|url| url.map_or_else(|| "(invalid)".to_owned(), |url| url.to_string()));
+        f.debug_struct("Config")
+            .field("root", &self.root)
+            .field("state_dir", &self.state_dir)
+            .field("namespace", &self.namespace)
+            .field("redis_url", &redis_url)
+            .field("backend", &self.backend)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Config {

@@ -2,6 +2,7 @@
 //! stream says which.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 use std::time::Instant;
 
 use agentcoord_core::engine::Follower;
@@ -11,7 +12,7 @@ use agentcoord_core::{Error, Result, boxed};
 
 use crate::connection::Connection;
 use crate::engine::Opened;
-use crate::session::CoordinationClient;
+use crate::session::{Closing, CoordinationClient};
 use crate::updates::Updates;
 
 /// The number of events to read at a time.
@@ -51,7 +52,6 @@ pub enum Live {
 }
 
 /// A stream of a workspace's events.
-#[derive(Debug)]
 pub struct EventStream {
     connection: Connection,
     /// The last event that was delivered or skipped, or `None` to start with new events.
@@ -62,6 +62,14 @@ pub struct EventStream {
     follower: Option<(u64, Box<dyn Follower>)>,
 }
 
+impl fmt::Debug for EventStream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EventStream")
+            .field("after", &self.after)
+            .finish_non_exhaustive()
+    }
+}
+
 impl CoordinationClient {
     /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
     ///
@@ -70,9 +78,10 @@ impl CoordinationClient {
     pub async fn events(&self, since: Option<Csn>) -> Result<Updates<Live>> {
         let mut events = self.connection().events(since);
         events.begin().await?;
-        Ok(Updates::of(events, |mut events| async move {
-            (events.next().await, events)
-        }))
+        Ok(Updates::of(
+            (events, self.closing()),
+            |(mut events, mut closing)| async move { (events.next_until(&mut closing).await, (events, closing)) },
+        ))
     }
 }
 
@@ -117,6 +126,18 @@ impl EventStream {
             }
             self.advance(true).await?;
         }
+    }
+
+    /// Like [`EventStream::next`], but once the session is closed, it only returns what's already in the log.
+    async fn next_until(&mut self, closing: &mut Closing) -> Result<Live> {
+        if let Some(next) = closing.or(self.next()).await {
+            return next;
+        }
+        let last = self.connection.store().await?.state().await?.csn;
+        if self.ready.is_empty() && self.after >= Some(last) {
+            return Err(closing.error());
+        }
+        self.next().await
     }
 
     /// Returns the next item if it has already been received, without waiting.

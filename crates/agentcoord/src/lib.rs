@@ -9,13 +9,12 @@
 //! results:
 //!
 //! ```
-//! use agentcoord::{CoordinationClient, NewTask};
+//! use agentcoord::{NewTask, TempWorkspace};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! // A temporary workspace. To join your repository's workspace, call `use_settings()` instead.
-//! let dir = tempfile::tempdir()?;
-//! let coord = CoordinationClient::session("planner").dir(dir.path()).state_dir(dir.path().join("state")).await?;
+//! // A temporary workspace. To join your repository's workspace, call `CoordinationClient::session` instead.
+//! let coord = TempWorkspace::new()?.session("planner").await?;
 //!
 //! let square = |n: u32| NewTask::titled("Square a number").tag("math").payload(n);
 //! let tasks = coord.create_tasks(vec![square(3)?, square(4)?]).await?;
@@ -33,13 +32,12 @@
 //! Agents that edit the same code lock their files, and tell each other what they did:
 //!
 //! ```
-//! use agentcoord::{CoordinationClient, Error};
+//! use agentcoord::{Error, TempWorkspace};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let dir = tempfile::tempdir()?;
-//! let join = |name| CoordinationClient::session(name).dir(dir.path()).state_dir(dir.path().join("state"));
-//! let (amber, heron) = (join("amber").await?, join("heron").await?);
+//! let workspace = TempWorkspace::new()?;
+//! let (amber, heron) = (workspace.session("amber").await?, workspace.session("heron").await?);
 //!
 //! let lock = amber.lock_file("src/api.rs").intent("Add /health").await?;
 //! assert!(matches!(heron.lock_file("src/api.rs").await, Err(Error::Held { .. })));
@@ -86,11 +84,13 @@ mod leader;
 mod lock;
 mod lock_paths;
 mod mode;
+mod path_like;
 mod real_path;
 mod semaphore;
 mod session;
 mod spelling;
 mod task;
+mod temporary;
 mod updates;
 mod worker;
 mod workspace;
@@ -138,14 +138,16 @@ pub use connection::{Ballot, Connection};
 pub use engine::Style;
 pub use events::{EventStream, Live};
 pub use lock::{FileLock, LockBuilder};
+pub use path_like::PathLike;
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
 pub use session::{CoordinationClient, SessionBuilder};
 #[doc(hidden)]
 pub use task::Fate;
 pub use task::{
-    ClaimBuilder, CompleteAndClaimBuilder, Failure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
+    ClaimBuilder, CompleteAndClaimBuilder, Failure, IntoFailure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
     WaitTasksBuilder,
 };
+pub use temporary::TempWorkspace;
 pub use updates::Updates;
 #[doc(hidden)]
 pub use worker::{ClaimOver, Handled};

@@ -1,7 +1,9 @@
 //! Acquiring, renewing and releasing file locks.
 
+use std::fmt;
 use std::future::IntoFuture;
 use std::panic::Location;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -15,28 +17,30 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
-use crate::connection::{Cancellation, News, SAFETY, TakenHere};
+use crate::connection::{Cancellation, News, SAFETY};
 use crate::lock_paths::lock_paths;
-use crate::session::{CoordinationClient, Pending, Standing, waits};
+use crate::path_like::{PathLike, as_text};
+use crate::session::{CoordinationClient, Pending, Standing, TakenHere, waits};
 
 impl CoordinationClient {
     /// Locks a file. Await the builder to acquire the lock. If it's already held, this fails immediately, unless you
     /// set [`LockBuilder::wait`].
     ///
-    /// The path can be absolute, relative to the session's directory, or an `@name`. Files must be inside the worktree.
-    /// A trailing `/` locks a directory and everything in it, and the wildcards `*`, `?` and `**` match existing files.
+    /// The path is a string or a `Path`. It can be absolute, relative to the session's directory, or an `@name`. Files
+    /// must be inside the worktree. A trailing `/` locks a directory and everything in it, and the wildcards `*`, `?`
+    /// and `**` match existing files.
     ///
     /// Like Tokio's `Mutex`, locks aren't reentrant, so two locks on the same file conflict even if they come from the
     /// same client. To nest locks, acquire the inner one with [`FileLock::lock_file`].
     #[track_caller]
-    pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
-        self.lock_files([path])
+    pub fn lock_file<Kind>(&self, path: impl PathLike<Kind>) -> LockBuilder {
+        LockBuilder::new(self.clone(), None, [path.into_path()])
     }
 
     /// Locks several files atomically, so you get either all of them or none. They share one lock and fencing token.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
-        LockBuilder::new(self.clone(), Lane::default(), paths)
+        LockBuilder::new(self.clone(), None, paths.into_iter().map(PathLike::into_path))
     }
 
     /// Waits until the standing of one of this session's locks differs from `known`, and returns the new standing.
@@ -83,13 +87,18 @@ impl CoordinationClient {
 }
 
 /// Builds a lock request. Await it to acquire the lock.
+///
+/// # Cancel safety
+/// Dropping the future withdraws the request, and releases the lock if it was granted in the meantime. You lose your
+/// place in line.
 #[derive(Clone, Debug)]
 #[must_use = "a lock is taken when it is awaited"]
 pub struct LockBuilder {
     client: CoordinationClient,
-    within: Lane,
+    /// The lane of the claim or guard that the lock is nested in.
+    within: Option<Lane>,
     lane: Option<String>,
-    paths: Vec<String>,
+    paths: Vec<PathBuf>,
     intent: Option<String>,
     ttl: Option<Duration>,
     wait: Duration,
@@ -100,16 +109,16 @@ pub struct LockBuilder {
 impl LockBuilder {
     /// Creates a request to lock `paths` within one of the session's lanes.
     #[track_caller]
-    pub(crate) fn new<P: Into<String>>(
+    pub(crate) fn new(
         client: CoordinationClient,
-        within: Lane,
-        paths: impl IntoIterator<Item = P>,
+        within: Option<Lane>,
+        paths: impl IntoIterator<Item = PathBuf>,
     ) -> Self {
         Self {
             client,
             within,
             lane: None,
-            paths: paths.into_iter().map(Into::into).collect(),
+            paths: paths.into_iter().collect(),
             intent: None,
             ttl: None,
             wait: Duration::ZERO,
@@ -144,8 +153,11 @@ impl LockBuilder {
         self
     }
 
-    /// Requests the lock in a named lane, which identifies one of your program's concurrent tasks. Deadlocks are
-    /// detected between agents and between lanes, but not between two tasks in the same lane.
+    /// Requests the lock in a named lane. Deadlocks are detected between lanes, on the assumption that a lane doesn't
+    /// release its locks while it waits for another.
+    ///
+    /// By default, each Tokio task is a lane. Name them yourself if one task runs independent futures that take locks,
+    /// as with `join!`, or if a job moves its locks from one task to another.
     pub fn lane(mut self, lane: impl Into<String>) -> Self {
         self.lane = Some(lane.into());
         self
@@ -178,14 +190,15 @@ impl LockBuilder {
     fn request(&self) -> Result<AcquireLock> {
         static GUARDS: AtomicU64 = AtomicU64::new(1);
         let root = &self.client.connection().config().root;
-        let mut body = AcquireLock::new(lock_paths(root, self.client.cwd(), &self.paths)?);
-        let named = self.lane.as_deref().map(Lane::named).transpose()?;
+        let mut body = AcquireLock::new(lock_paths(root, self.client.cwd(), &as_text(&self.paths)?)?);
+        let lane = match (&self.lane, &self.within) {
+            (Some(name), _) => Lane::named(name)?,
+            (None, Some(within)) => within.clone(),
+            (None, None) => current_lane()?,
+        };
         // Give each guard its own owner. An owner that asks twice gets back the lock it already holds, so two guards
         // would end up sharing one lock.
-        body.lane = named
-            .as_ref()
-            .unwrap_or(&self.within)
-            .guard(GUARDS.fetch_add(1, Ordering::Relaxed));
+        body.lane = lane.guard(GUARDS.fetch_add(1, Ordering::Relaxed));
         body.intent.clone_from(&self.intent);
         body.ttl = self.ttl.map(millis);
         body.wait = waits(self.wait);
@@ -211,7 +224,7 @@ impl LockBuilder {
             .await?
         {
             Acquire::Granted(lock) => {
-                let taken = connection.taken().add(lock.paths.clone(), self.at);
+                let taken = self.client.taken().add(lock.paths.clone(), self.mode, self.at);
                 let deadline = self.ttl.map(|ttl| sent + ttl);
                 Ok(FileLock {
                     client: self.client,
@@ -226,7 +239,7 @@ impl LockBuilder {
         }
     }
 
-    /// Waits for a reply. If that takes a while and this process holds one of the paths, logs where that lock was
+    /// Waits for a reply. If that takes a while and this session holds one of the paths, logs where that lock was
     /// acquired. A task that waits for its own lock will wait forever, but we can't tell that apart from two tasks
     /// taking turns.
     async fn warn_of_own_locks<T>(&self, paths: &[LockPath], answer: impl Future<Output = T>) -> T {
@@ -235,7 +248,7 @@ impl LockBuilder {
             answer = &mut answer => return answer,
             () = tokio::time::sleep(SAFETY) => {}
         }
-        if let Some((path, at)) = self.client.connection().taken().overlapping(paths) {
+        if let Some((path, at)) = self.client.taken().blocking(paths, self.mode) {
             tracing::warn!(
                 "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \
                  the second through the first, with lock.lock_file(..)",
@@ -260,13 +273,28 @@ impl LockBuilder {
             Acquire::Deadlock { cycle } => Error::Deadlock { cycle },
             _ if self.client.is_lost() => self.client.lost_session(),
             // The wait has timed out.
-            _ => Error::Held {
-                noun: Noun::Lock,
-                id: first,
-                holder: None,
-            },
+            _ => {
+                let own = self.client.taken().blocking(paths, self.mode);
+                Error::Held {
+                    noun: Noun::Lock,
+                    holder: own.as_ref().map(|(_, at)| format!("your own session (locked at {at})")),
+                    id: own.map_or(first, |(path, _)| path.to_string()),
+                }
+            }
         }
     }
+}
+
+/// Returns the lane of the Tokio task that's running, or of the thread if it's in `block_on`. If tasks shared a lane,
+/// one that waits for a lock would seem to hold the locks of all the others.
+fn current_lane() -> Result<Lane> {
+    static THREADS: AtomicU64 = AtomicU64::new(1);
+    thread_local!(static THREAD: u64 = THREADS.fetch_add(1, Ordering::Relaxed));
+
+    Lane::named(&match tokio::task::try_id() {
+        Some(task) => format!("tokio-task-{task}"),
+        None => THREAD.with(|thread| format!("tokio-thread-{thread}")),
+    })
 }
 
 impl IntoFuture for LockBuilder {
@@ -280,7 +308,6 @@ impl IntoFuture for LockBuilder {
 
 /// A guard for a held lock. Dropping it releases the lock in the background. To wait until the lock is released, call
 /// [`FileLock::release`].
-#[derive(Debug)]
 #[must_use = "the lock is released as soon as it is dropped"]
 pub struct FileLock {
     client: CoordinationClient,
@@ -291,18 +318,31 @@ pub struct FileLock {
     _taken: TakenHere,
 }
 
+impl fmt::Debug for FileLock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FileLock")
+            .field("paths", &self.paths())
+            .field("token", &self.token())
+            .finish_non_exhaustive()
+    }
+}
+
 impl FileLock {
     /// Requests a nested lock, which doesn't conflict with this one. Use it to lock the same file again, or another
     /// one, while you hold this lock.
     #[track_caller]
-    pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
-        self.lock_files([path])
+    pub fn lock_file<Kind>(&self, path: impl PathLike<Kind>) -> LockBuilder {
+        LockBuilder::new(self.client.clone(), Some(self.lane.clone()), [path.into_path()])
     }
 
     /// Like [`FileLock::lock_file`], but locks several files atomically.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
-        LockBuilder::new(self.client.clone(), self.lane.clone(), paths)
+        LockBuilder::new(
+            self.client.clone(),
+            Some(self.lane.clone()),
+            paths.into_iter().map(PathLike::into_path),
+        )
     }
 
     /// Makes the caller responsible for releasing the lock.
@@ -338,6 +378,9 @@ impl FileLock {
 
     /// Waits until the lock is lost, or may have been. That happens when it expires, when a person revokes it, or when
     /// its session ends or can no longer be confirmed.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe.
     pub async fn lost(&self) {
         let deadline = async {
             match self.deadline {
@@ -387,6 +430,9 @@ impl FileLock {
     ///
     /// # Errors
     /// `Stale` if the lock had already been lost, which means that another agent may have changed the files.
+    ///
+    /// # Cancel safety
+    /// If you drop the future, the lock is released in the background.
     pub async fn release(mut self) -> Result<()> {
         let body = ReleaseLock {
             number: self.lock.number,

@@ -104,7 +104,11 @@ impl Semaphore {
 
 /// Builds a permit request. Await it to acquire the permit.
 ///
-/// The request fails with `Held` if no permit becomes free in time. Dropping the future gives up your place in line.
+/// The request fails with `Held` if no permit becomes free in time.
+///
+/// # Cancel safety
+/// Dropping the future withdraws the request, and releases any permit that was granted in the meantime. You lose your
+/// place in line.
 #[derive(Clone, Debug)]
 #[must_use = "a permit is acquired when the request is awaited"]
 pub struct PermitBuilder {

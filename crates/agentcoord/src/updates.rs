@@ -9,8 +9,6 @@ use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::task::JoinSet;
 
 /// An endless [`Stream`]. You can keep polling it after an error, and it will pick up where it left off.
-///
-/// [`Updates::next`] is cancel safe, so no items are lost if you drop its future.
 pub struct Updates<T> {
     items: BoxStream<'static, Result<T>>,
 }
@@ -45,6 +43,9 @@ impl<T: Send + 'static> Updates<T> {
     /// # Errors
     /// `Unavailable` if the backend is unreachable for longer than the connection's patience, or `Stale` if the session
     /// has ended.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. No items are lost if you drop the future.
     pub async fn next(&mut self) -> Result<T> {
         self.items
             .next()

@@ -91,7 +91,7 @@ pub enum Error {
         noun: Noun,
         /// The record's ID.
         id: String,
-        /// The holder's name, if it is known.
+        /// The holder's name, if it is known. If a wait for your own lock timed out, it says so instead.
         holder: Option<String>,
     },
     /// Waiting would cause a deadlock, so the request wasn't queued.
@@ -259,6 +259,16 @@ impl Error {
             | Self::TooOld { .. }
             | Self::Corrupt { .. }
             | Self::Backend { .. } => Disposition::Permanent,
+        }
+    }
+}
+
+/// Lets you use `?` on a payload or result that doesn't have the type you expected.
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        Self::Refused {
+            policy: "invalid_json",
+            reason: format!("could not convert JSON: {error}"),
         }
     }
 }

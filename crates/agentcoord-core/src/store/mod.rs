@@ -75,9 +75,18 @@ pub trait Backend: fmt::Debug + Send + Sync {
 }
 
 /// Implements the six components on top of any [`Engine`]. Clones share the same one.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Store {
     engine: Arc<dyn Engine>,
+}
+
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store")
+            .field("kind", &self.engine.kind())
+            .field("epoch", &self.engine.epoch())
+            .finish_non_exhaustive()
+    }
 }
 
 impl Backend for Store {

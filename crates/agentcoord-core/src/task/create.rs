@@ -64,6 +64,12 @@ impl From<&str> for NewTask {
     }
 }
 
+impl From<String> for NewTask {
+    fn from(title: String) -> Self {
+        Self::titled(title)
+    }
+}
+
 impl NewTask {
     /// Creates a task with the given title, and defaults for everything else.
     #[must_use]
@@ -294,6 +300,14 @@ pub struct CreatedTask {
     pub key: String,
     /// Whether the idempotency key matched an existing task, in which case `key` refers to that task.
     pub duplicate: bool,
+}
+
+impl CreatedTask {
+    /// Returns the task's short ID, which is the `key` field.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.key
+    }
 }
 
 /// Lets you pass a created task wherever an ID is expected.

@@ -8,6 +8,7 @@ mod signature;
 mod signers;
 
 use std::borrow::Cow;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::approval::{Approval, Verdict};
@@ -37,12 +38,20 @@ pub struct Approvers {
 }
 
 /// A file that lists keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum KeyList {
     /// A file that's reread for each decision, so changes take effect immediately.
     File(PathBuf),
     /// A file and its contents, which were read earlier. Later changes to the file have no effect.
     Read(PathBuf, Vec<u8>),
+}
+
+impl fmt::Debug for KeyList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyList")
+            .field("path", &self.path())
+            .finish_non_exhaustive()
+    }
 }
 
 impl From<PathBuf> for KeyList {

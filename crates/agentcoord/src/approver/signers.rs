@@ -2,6 +2,7 @@
 //!
 //! A single invalid line makes the whole file unusable, so we never act on a partial list of approvers.
 
+use std::fmt;
 use std::path::Path;
 
 use agentcoord_core::Error;
@@ -25,10 +26,19 @@ const fn utc_offset(hours: i8) -> UtcOffset {
 }
 
 /// The people who can approve requests, and their keys.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Roll {
     signers: Vec<Signer>,
     revoked: Vec<KeyData>,
+}
+
+impl fmt::Debug for Roll {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Roll")
+            .field("signers", &self.signers.len())
+            .field("revoked", &self.revoked.len())
+            .finish_non_exhaustive()
+    }
 }
 
 /// One line of an allowed signers file.

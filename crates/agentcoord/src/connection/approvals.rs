@@ -1,5 +1,6 @@
 //! Casts and verifies people's votes. Votes that don't count are refused and recorded in the audit log.
 
+use std::fmt;
 use std::time::SystemTime;
 
 use agentcoord_core::approval::{
@@ -16,6 +17,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::Connection;
+use super::consumer::Consumer;
 use super::subscription::Subscription;
 use crate::approver::{Counting, Doubt, Roll, Terms};
 use crate::audit_entry::Entry;
@@ -62,7 +64,7 @@ impl Ballot {
 }
 
 /// A requested approval, as its requester knows it.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Asked {
     key: String,
     idempotency_key: Option<String>,
@@ -70,6 +72,13 @@ pub struct Asked {
     digest: Option<String>,
     /// The request's terms. If `None`, they're read from the backend and checked against the digest.
     terms: Option<Terms>,
+    consumer: Consumer,
+}
+
+impl fmt::Debug for Asked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Asked").field("id", &self.key).finish_non_exhaustive()
+    }
 }
 
 impl Asked {
@@ -81,6 +90,7 @@ impl Asked {
             idempotency_key: None,
             digest: None,
             terms: None,
+            consumer: Consumer::default(),
         }
     }
 
@@ -92,6 +102,7 @@ impl Asked {
             idempotency_key: request.key,
             digest: Some(request.digest),
             terms,
+            consumer: Consumer::default(),
         }
     }
 
@@ -99,6 +110,12 @@ impl Asked {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.key
+    }
+
+    /// Prepares a verdict for the caller. Only the first one that's reported counts as having consumed the approval.
+    pub(crate) fn report(&self, answer: Consumed) -> Consumed {
+        let consumed = answer.status == ApprovalStatus::Approved && self.consumer.take_credit();
+        Consumed { consumed, ..answer }
     }
 }
 
@@ -238,10 +255,19 @@ impl Connection {
     /// content was changed. Otherwise the same as for [`Connection::run`].
     ///
     /// # Cancel safety
-    /// Cancel-safe. The approval remains, so you can call this again. If the dropped call consumed it, it's returned as
-    /// already consumed.
+    /// This method is cancel safe. If a dropped call consumed the approval, the next call with the same `asked` says so.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn verdict(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
+        Ok(asked.report(self.unreported_verdict(actor, asked, deadline).await?))
+    }
+
+    /// Like [`Connection::verdict`], but `consumed` means nothing until the answer has gone through [`Asked::report`].
+    pub(crate) async fn unreported_verdict(
+        &self,
+        actor: &Actor,
+        asked: &Asked,
+        deadline: Option<Instant>,
+    ) -> Result<Consumed> {
         let connection = self.waiting_until(deadline);
         let Some(approvers) = &self.config().approvers else {
             return connection.wait_for_decision(actor, asked, deadline).await;
@@ -351,7 +377,7 @@ impl Connection {
                 approval: asked.key.clone(),
                 key: asked.idempotency_key.clone(),
             };
-            let answer = self.run(actor, body).await?;
+            let answer = asked.consumer.ask(self, actor, body, deadline).await?;
             if answer.status != ApprovalStatus::Pending || deadline.is_some_and(|at| at <= Instant::now()) {
                 // Each approval has its own channel. Without this, an agent would stay subscribed to every approval it
                 // ever requested.

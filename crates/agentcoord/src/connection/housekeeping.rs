@@ -12,7 +12,7 @@ use agentcoord_fs::sessions;
 use super::{Connection, in_doubt};
 use crate::audit_entry::Entry;
 use crate::engine::Style;
-use crate::failover::failback::timing::is_due_for_command;
+use crate::failover::failback::timing::{is_due_for_command, probe_interval, withdraw_outage_report};
 
 /// The most sessions that one waiting command evicts, since each costs it a round trip.
 const MOST: usize = 4;
@@ -40,9 +40,22 @@ impl Connection {
         }
     }
 
+    /// Does this process's share of the failover work, until it's dropped. The leader does the rest.
+    #[boxed]
+    pub(super) async fn help_failover(self) {
+        loop {
+            tokio::time::sleep(probe_interval(self.config().return_after)).await;
+            if let Err(error) = withdraw_outage_report(self.host()).await {
+                tracing::debug!(%error, "could not withdraw this process's outage report, which may delay the switch \
+                                         back to Redis");
+            }
+            self.settle_in_doubt().await;
+        }
+    }
+
     /// Resolves this process's in-doubt requests. Anything that fails is left for the next call.
     #[boxed]
-    pub(crate) async fn settle_in_doubt(&self) {
+    async fn settle_in_doubt(&self) {
         if let Err(error) = in_doubt::settle_own(self).await {
             tracing::debug!(%error, "could not resolve abandoned requests yet");
         }

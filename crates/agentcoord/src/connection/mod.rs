@@ -6,9 +6,12 @@
 
 mod acquire;
 mod approvals;
+mod background;
 mod cancellations;
+mod consumer;
 mod housekeeping;
 mod in_doubt;
+mod link;
 mod news;
 mod queued;
 mod reads;
@@ -17,10 +20,10 @@ mod retry_limit;
 mod spellings;
 mod subscription;
 mod switching;
-mod taken;
 mod task_watch;
 mod withdrawals;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -34,13 +37,13 @@ use agentcoord_fs::ModeEngine;
 pub use approvals::{Asked, Ballot};
 pub(crate) use cancellations::Cancellation;
 use cancellations::Cancellations;
+use futures_util::future::BoxFuture;
 pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::settle_all as settle_all_in_doubt;
+use link::Link;
 pub(crate) use news::News;
 use requests::{Requests, Unresolved};
 use retry_limit::RetryLimit;
-use taken::Taken;
-pub(crate) use taken::TakenHere;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
 use tokio::sync::Mutex as AsyncMutex;
@@ -57,7 +60,7 @@ pub(crate) const SAFETY: Duration = Duration::from_secs(5);
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
 
 /// This process's connection to its workspace. Clones share it.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Connection {
     inner: Arc<Inner>,
     /// The lock that its writes depend on.
@@ -66,15 +69,28 @@ pub struct Connection {
     retries_until: Option<Instant>,
 }
 
-#[derive(Debug)]
+impl fmt::Debug for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Connection")
+            .field("state_dir", &self.config().state_dir)
+            .field("namespace", &self.namespace())
+            .finish_non_exhaustive()
+    }
+}
+
+/// One client's use of a link.
 struct Inner {
-    engine: ActiveEngine,
+    link: Arc<Link>,
     shared: Arc<Shared>,
-    notifications: Notifications,
-    /// The open backend. It's replaced when the epoch or the underlying connection changes.
-    opened: AsyncMutex<Option<Arc<Opened>>>,
     subscribed: AsyncMutex<Option<u64>>,
-    task_follower: SharedFollower,
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        if self.subscribed.get_mut().is_some() {
+            self.link.departed.lock().push(self.shared.requests.client().clone());
+        }
+    }
 }
 
 /// State shared by all connections of one client, on any runtime.
@@ -83,7 +99,6 @@ struct Shared {
     requests: Requests,
     cancellations: Cancellations,
     waits: Arc<()>,
-    taken: Taken,
 }
 
 impl Shared {
@@ -94,7 +109,6 @@ impl Shared {
             requests,
             cancellations: Cancellations::new(),
             waits: Arc::default(),
-            taken: Taken::default(),
         }
     }
 }
@@ -132,29 +146,33 @@ impl Connection {
     /// `Invalid` if the state directory is unusable.
     pub fn unopened(config: Config, style: Style) -> Result<Self> {
         let engine = ActiveEngine::new(config, style)?;
-        let shared = Arc::new(Shared::new(engine.host()));
-        Ok(Self::with(engine, shared, Notifications::default()))
+        Ok(Self::new_client(Link::new(engine, Notifications::default())))
+    }
+
+    /// Opens a workspace for a session. The session is a client of its own, but shares its link with the others.
+    pub(crate) async fn for_session(config: Config) -> Result<Self> {
+        let connection = Self::new_client(Link::shared(ActiveEngine::new(config, Style::LongRunning)?));
+        connection.ready().await?;
+        Ok(connection)
+    }
+
+    fn new_client(link: Arc<Link>) -> Self {
+        let shared = Arc::new(Shared::new(link.engine.host()));
+        Self::with(link, shared)
     }
 
     /// Creates a connection for the same client on another runtime. It shares the request numbers, but has its own link
     /// to the backend.
     pub(crate) fn sibling(&self) -> Self {
-        Self::with(
-            self.inner.engine.clone(),
-            Arc::clone(&self.inner.shared),
-            self.inner.notifications.clone(),
-        )
+        Self::with(self.inner.link.sibling(), Arc::clone(&self.inner.shared))
     }
 
-    fn with(engine: ActiveEngine, shared: Arc<Shared>, notifications: Notifications) -> Self {
+    fn with(link: Arc<Link>, shared: Arc<Shared>) -> Self {
         // The retry deadline starts out in the past, so only the configured patience applies.
         let inner = Inner {
-            engine,
+            link,
             shared,
-            notifications,
-            opened: AsyncMutex::default(),
             subscribed: AsyncMutex::default(),
-            task_follower: SharedFollower::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -187,19 +205,31 @@ impl Connection {
 
     /// Creates a connection for a new client of the same workspace, with its own link to the backend.
     pub(crate) fn with_new_client(&self) -> Self {
-        Self::with(
-            self.inner.engine.clone(),
-            Arc::new(Shared::new(self.host())),
-            Notifications::default(),
-        )
+        Self::new_client(Link::new(self.engine().clone(), Notifications::default()))
+    }
+
+    /// Runs a job on the background thread that this connection's sessions share, with a connection for the same client.
+    /// The thread runs for as long as it has a job.
+    pub(crate) fn in_background(&self, job: impl FnOnce(Self) -> BoxFuture<'static, ()>) -> Result<()> {
+        let (upkeep, is_new) = self.inner.link.upkeep()?;
+        let runtime = upkeep.thread.runtime.clone();
+        if is_new {
+            runtime.spawn(Self::new_client(Arc::clone(&upkeep.link)).help_failover());
+        }
+        let job = job(Self::with(Arc::clone(&upkeep.link), Arc::clone(&self.inner.shared)));
+        runtime.spawn(async move {
+            job.await;
+            drop(upkeep);
+        });
+        Ok(())
     }
 
     pub(crate) fn engine(&self) -> &ActiveEngine {
-        &self.inner.engine
+        &self.inner.link.engine
     }
 
     pub(crate) fn host(&self) -> &Host {
-        self.inner.engine.host()
+        self.inner.link.engine.host()
     }
 
     /// Returns the configuration with which the workspace was opened.
@@ -235,11 +265,11 @@ impl Connection {
     #[boxed]
     async fn open_if_needed(&self) -> Result<Arc<Opened>> {
         // Hold the lock until the backend is open, so that tasks arriving in the meantime share it.
-        let mut opened = self.inner.opened.lock().await;
+        let mut opened = self.inner.link.opened.lock().await;
         if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
             return Ok(Arc::clone(opened));
         }
-        let fresh = Arc::new(self.inner.engine.open(&self.inner.notifications).await?);
+        let fresh = Arc::new(self.inner.link.engine.open(&self.inner.link.notifications).await?);
         *opened = Some(Arc::clone(&fresh));
         Ok(fresh)
     }
@@ -372,7 +402,7 @@ impl Connection {
             })
             .await;
         match &outcome {
-            Ok(_) => self.inner.engine.has_answered(&opened, call.verb),
+            Ok(_) => self.inner.link.engine.has_answered(&opened, call.verb),
             Err(error) => self.has_failed(&opened, error, begun).await,
         }
         outcome
@@ -386,8 +416,8 @@ impl Connection {
         if error.disposition() == Disposition::Permanent {
             return;
         }
-        self.inner.engine.has_failed(failed, error, begun);
-        let mut opened = self.inner.opened.lock().await;
+        self.inner.link.engine.has_failed(failed, error, begun);
+        let mut opened = self.inner.link.opened.lock().await;
         // Another task may have reopened the backend already, and that connection hasn't failed.
         if opened.as_ref().is_some_and(|current| Arc::ptr_eq(current, failed)) {
             *opened = None;
@@ -422,11 +452,11 @@ impl Connection {
     }
 
     pub(crate) fn task_follower(&self) -> &SharedFollower {
-        &self.inner.task_follower
+        &self.inner.link.task_follower
     }
 
     pub(crate) fn notifications(&self) -> &Notifications {
-        &self.inner.notifications
+        &self.inner.link.notifications
     }
 
     /// Returns the serial number of the opened backend on which this client's tickets are subscribed.
@@ -444,6 +474,7 @@ impl Connection {
         // wake-up.
         let mut subscribed = self.inner.subscribed.lock().await;
         if *subscribed != Some(opened.serial) {
+            self.inner.link.forget_departed(&opened).await;
             if let Err(error) = opened.wakes.subscribe(&Channel::Client(self.client().clone())).await {
                 self.has_failed(&opened, &error, begun).await;
                 return Err(error);
@@ -456,10 +487,6 @@ impl Connection {
     /// Queues a cancellation for a dropped future or guard. Never blocks.
     pub(crate) fn cancel_later(&self, cancellation: Cancellation) {
         self.inner.shared.cancellations.add(cancellation);
-    }
-
-    pub(crate) fn taken(&self) -> &Taken {
-        &self.inner.shared.taken
     }
 
     pub(crate) fn cancellations(&self) -> &Cancellations {

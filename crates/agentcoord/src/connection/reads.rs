@@ -95,17 +95,23 @@ impl Connection {
         }
     }
 
-    /// Returns a thread's messages after number `after`, waiting until there's at least one.
+    /// Returns a thread's messages after number `after`. If `waits` is set, this waits until there's at least one.
     #[boxed]
-    pub(crate) async fn messages_after(&self, key: &str, after: u64, limit: usize) -> Result<Vec<Message>> {
+    pub(crate) async fn messages_after(
+        &self,
+        key: &str,
+        after: u64,
+        limit: usize,
+        waits: bool,
+    ) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;
-        let connection = self.waiting_until(None);
+        let connection = self.waiting_until((!waits).then(Deadline::now));
         let mut subscription = Subscription::to(&connection, [Channel::Thread(key.to_owned())]);
         loop {
             let store = connection.store().await?;
             let thread = Board::find(&store, &id).await?;
             let messages = Board::messages(&store, &thread, after, limit).await?;
-            if !messages.is_empty() {
+            if !messages.is_empty() || !waits {
                 return Ok(messages);
             }
             subscription.wait(None).await?;

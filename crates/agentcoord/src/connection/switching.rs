@@ -38,7 +38,7 @@ impl Connection {
     /// workspace's state, or if the workspace is Redis-only and has a live session.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
-        *self.inner.opened.lock().await = None;
+        *self.inner.link.opened.lock().await = None;
         let (active, asker) = (self.engine().clone(), by.to_owned());
         let done = on_own_thread(move || async move { engine::switch(&active, to, &asker).await }).await?;
         self.log_failback(&done, by, "moved manually").await;

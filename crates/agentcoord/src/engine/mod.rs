@@ -6,6 +6,7 @@ mod recover;
 mod switch;
 mod witnessed;
 
+use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -66,7 +67,6 @@ pub struct Serving {
 }
 
 /// An open backend and its source of wake-ups.
-#[derive(Debug)]
 pub struct Opened {
     /// Access to the backend's six components.
     pub store: Store,
@@ -79,6 +79,14 @@ pub struct Opened {
     redis: Option<Arc<RedisEngine>>,
     /// A serial number that increases each time a backend is opened.
     pub(crate) serial: u64,
+}
+
+impl fmt::Debug for Opened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Opened")
+            .field("serving", &self.serving)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Opened {
@@ -110,12 +118,11 @@ impl Opened {
 }
 
 /// Opens a workspace's active backend. Clones share the same state.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct ActiveEngine {
     inner: Arc<Inner>,
 }
 
-#[derive(Debug)]
 struct Inner {
     host: Host,
     style: Style,

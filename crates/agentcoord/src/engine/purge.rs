@@ -2,6 +2,7 @@
 //! is interrupted, the next one completes it. This module also deletes the copy left behind by a conversion from an
 //! older format.
 
+use std::fmt;
 use std::path::PathBuf;
 
 use agentcoord_core::engine::EngineKind;
@@ -23,9 +24,16 @@ use crate::mode;
 const TRIES: usize = 16;
 
 /// A namespace that can be deleted.
-#[derive(Debug)]
 pub struct Purge {
     engine: ActiveEngine,
+}
+
+impl fmt::Debug for Purge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Purge")
+            .field("config", self.engine.host().config())
+            .finish_non_exhaustive()
+    }
 }
 
 /// The contents of a namespace, to show before deleting it.

@@ -7,6 +7,7 @@ mod detector;
 pub(crate) mod outage_report;
 mod own_thread;
 
+use std::fmt;
 use std::sync::Arc;
 
 use agentcoord_core::ids::{Id, RequestNo};
@@ -25,12 +26,19 @@ use parking_lot::Mutex;
 pub(crate) const SHARED: &str = "shared";
 
 /// Access to a workspace on this host. Clones share the same state.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Host {
     inner: Arc<Inner>,
 }
 
-#[derive(Debug)]
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Host")
+            .field("config", self.config())
+            .finish_non_exhaustive()
+    }
+}
+
 struct Inner {
     config: Config,
     state_dir: StateDir,
@@ -90,6 +98,11 @@ impl Host {
             journal: Mutex::default(),
         };
         Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// Returns whether this host can be used instead of one that has just been opened.
+    pub(crate) fn can_replace(&self, fresh: &Self) -> bool {
+        self.config() == fresh.config() && self.namespace().is_same_as(fresh.namespace())
     }
 
     pub(crate) fn config(&self) -> &Config {

@@ -1,5 +1,6 @@
 //! Opens a session.
 
+use std::fmt;
 use std::future::IntoFuture;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,20 +15,23 @@ use agentcoord_core::{Error, Result};
 use agentcoord_fs::process;
 use agentcoord_fs::sessions::SessionLock;
 use agentcoord_system::files::real;
+use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::heartbeat::HeartbeatThread;
+use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
-use super::{CoordinationClient, Pending, Session, Standing};
+use super::{CoordinationClient, Pending, Session, Standing, Taken};
 use crate::approver::Approvers;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
-use crate::engine::Style;
 use crate::environment::Environment;
 use crate::host::machine_name;
 
 /// Builds a session. Await it to open the session.
-#[derive(Clone, Debug)]
+///
+/// # Cancel safety
+/// Opening a session isn't cancel safe. If you drop the future, the agent may stay registered until its TTL expires.
+#[derive(Clone)]
 #[must_use = "a session is opened when it is awaited"]
 pub struct SessionBuilder {
     name: String,
@@ -38,6 +42,16 @@ pub struct SessionBuilder {
     options: ConnectionOptions,
     uses_settings: bool,
     connection: Option<Connection>,
+    temporary: Option<Arc<TempDir>>,
+}
+
+impl fmt::Debug for SessionBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SessionBuilder")
+            .field("name", &self.name)
+            .field("dir", &self.options.dir)
+            .finish_non_exhaustive()
+    }
 }
 
 impl SessionBuilder {
@@ -54,6 +68,7 @@ impl SessionBuilder {
             },
             uses_settings: false,
             connection: None,
+            temporary: None,
         }
     }
 
@@ -171,6 +186,12 @@ impl SessionBuilder {
         self
     }
 
+    /// Keeps a temporary directory for as long as the session.
+    pub(crate) fn keeping(mut self, dir: Arc<TempDir>) -> Self {
+        self.temporary = Some(dir);
+        self
+    }
+
     /// Opens a connection, or checks that the supplied one is compatible with the builder's options.
     async fn connect(&self) -> Result<Connection> {
         let Some(connection) = &self.connection else {
@@ -179,7 +200,7 @@ impl SessionBuilder {
             } else {
                 self.options.over_defaults()?
             };
-            return Connection::open(config, Style::LongRunning).await;
+            return Connection::for_session(config).await;
         };
 
         // In either of these cases, votes could count without the signatures that the caller expects.
@@ -234,13 +255,16 @@ impl SessionBuilder {
         let registered = connection.run(&Actor::System, register).await?;
         let actor = Actor::Session(registered.session.clone());
         let (told, standing) = watch::channel(Standing::Live);
-        let heartbeat = HeartbeatThread::start(&connection, &registered.session, told, session_lock)?;
+        let heartbeat = Heartbeats::start(&connection, &registered.session, told, session_lock)?;
         let session = Session {
             actor,
             registered,
             standing,
             heartbeat,
+            is_closing: watch::Sender::new(false),
+            taken: Taken::default(),
             cwd: cwd.into(),
+            _temporary: self.temporary,
         };
         Ok(CoordinationClient {
             connection,

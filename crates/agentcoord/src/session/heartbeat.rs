@@ -1,5 +1,5 @@
-//! A session's background thread, which sends heartbeats and cancellations. It has its own runtime and its own
-//! connection to the backend.
+//! A session's background task, which sends heartbeats and cancellations. It runs on a thread that has its own runtime
+//! and its own link to the backend, and that serves all the sessions of a workspace.
 //!
 //! Nothing here runs on the agent's executor, so an agent keeps its locks even if it blocks that executor for minutes.
 //! A heartbeat only shows that the process is alive. Progress is reported by the agent's own calls.
@@ -17,21 +17,20 @@ use tokio::time::Instant;
 
 use super::standing::Standing;
 use crate::connection::Connection;
-use crate::failover::failback::timing::{probe_interval, withdraw_outage_report};
 use crate::leader;
 
 /// A request to close the session, in the form of a channel for the result.
 type Close = oneshot::Sender<Result<()>>;
 
-/// The client's handle to the thread. Dropping it closes the channel, which closes the session in the background.
+/// The client's handle to the task. Dropping it closes the channel, which closes the session in the background.
 #[derive(Debug)]
-pub(crate) struct HeartbeatThread {
+pub(crate) struct Heartbeats {
     orders: mpsc::UnboundedSender<Close>,
 }
 
-impl HeartbeatThread {
-    /// Starts a session's thread, which publishes the session's state on `standing`. `session_lock` is the lock file
-    /// that shows other processes that this one is alive. It's released when the thread exits.
+impl Heartbeats {
+    /// Starts a session's task, which publishes the session's state on `standing`. `session_lock` is the lock file
+    /// that shows other processes that this one is alive. It's released when the task ends.
     pub(crate) fn start(
         connection: &Connection,
         session: &Id,
@@ -39,25 +38,15 @@ impl HeartbeatThread {
         session_lock: Option<SessionLock>,
     ) -> Result<Self> {
         let (orders, inbox) = mpsc::unbounded_channel();
-        let keeper = Keeper {
-            link: connection.sibling(),
-            actor: Actor::Session(session.clone()),
-            standing,
-        };
+        let actor = Actor::Session(session.clone());
         let topic = end_of(session.as_str(), connection.client());
         let candidacy = leader::join(connection);
-        std::thread::Builder::new()
-            .name("agentcoord".into())
-            .spawn(move || {
-                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-                match runtime {
-                    Ok(runtime) => runtime.block_on(keeper.run(&topic, inbox)),
-                    // Without heartbeats, the session will expire.
-                    Err(_) => keeper.set_standing(Standing::Ended),
-                }
+        connection.in_background(|link| {
+            Box::pin(async move {
+                Keeper { link, actor, standing }.run(&topic, inbox).await;
                 drop((session_lock, candidacy));
             })
-            .map_err(|e| Error::backend("could not start the heartbeat thread", e))?;
+        })?;
         Ok(Self { orders })
     }
 
@@ -65,12 +54,12 @@ impl HeartbeatThread {
         let (done, answer) = oneshot::channel();
         match self.orders.send(done) {
             Ok(()) => answer.await.unwrap_or(Ok(())),
-            Err(_) => Ok(()), // The thread has exited, so the session is already over.
+            Err(_) => Ok(()), // The task has ended, so the session is already over.
         }
     }
 }
 
-/// The thread's side of a session.
+/// The background side of a session.
 struct Keeper {
     link: Connection,
     actor: Actor,
@@ -88,8 +77,6 @@ impl Keeper {
         let mut next_heartbeat = Instant::now() + ttl / 30;
         let notifications = link.notifications().subscribe(topic);
         let mut switches = link.engine().switches();
-        let probe_interval = probe_interval(link.config().return_after);
-        let mut next_probe = Instant::now() + probe_interval;
         loop {
             tokio::select! {
                 order = orders.recv() => return self.close(order, &mut orders).await,
@@ -104,10 +91,6 @@ impl Keeper {
                 () = notifications.changed() => next_heartbeat = Instant::now(),
                 // The backend has changed. Send a heartbeat to confirm the session there and resubscribe to wake-ups.
                 _ = switches.changed() => next_heartbeat = Instant::now(),
-                () = tokio::time::sleep_until(next_probe) => {
-                    help_failover(link).await;
-                    next_probe = Instant::now() + probe_interval;
-                }
                 () = tokio::time::sleep_until(next_heartbeat) => {
                     let sent = Instant::now();
                     match self.send_heartbeat(believed_until).await {
@@ -187,15 +170,6 @@ impl Keeper {
             Err(error) => Err(error),
         }
     }
-}
-
-/// Does this process's share of the failover work. The leader does the rest.
-async fn help_failover(link: &Connection) {
-    if let Err(error) = withdraw_outage_report(link.host()).await {
-        tracing::debug!(%error, "could not withdraw this process's outage report, which may delay the switch back to \
-                                 Redis");
-    }
-    link.settle_in_doubt().await;
 }
 
 fn retry_at(ttl: Duration) -> Instant {

@@ -1,11 +1,14 @@
 //! The client, which represents an agent's session in a workspace.
 
 mod builder;
+mod closing;
 mod heartbeat;
 mod options;
 mod reads;
 mod standing;
+mod taken;
 
+use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,10 +20,14 @@ use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::owner::Owner;
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Noun, Result, Store};
+use agentcoord_core::{Error, Result, Store};
 pub use builder::SessionBuilder;
-use heartbeat::HeartbeatThread;
+pub(crate) use closing::Closing;
+use heartbeat::Heartbeats;
 pub use standing::Standing;
+use taken::Taken;
+pub(crate) use taken::TakenHere;
+use tempfile::TempDir;
 use tokio::sync::watch;
 
 use crate::audit_entry::Entry;
@@ -31,10 +38,13 @@ pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send +
 
 /// An agent's session, which gives it access to locks, tasks, the message board, approvals and the audit log.
 ///
-/// A dedicated thread keeps the session alive, so it won't expire if you block your executor. Clones share the same
+/// A background thread keeps the session alive, so it won't expire if you block your executor. Clones share the same
 /// session, as do the locks, tasks, approvals and mailboxes that they return. When the last of these is dropped, the
 /// session is closed in the background on a best-effort basis. Call [`CoordinationClient::close`] to close it and wait
 /// for confirmation.
+///
+/// Sessions that are opened on the same runtime with the same configuration share their threads and connections. Each
+/// one adds a single file descriptor.
 ///
 /// ```no_run
 /// # async fn example() -> agentcoord::Result<()> {
@@ -47,20 +57,32 @@ pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send +
 /// coord.close().await
 /// # }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct CoordinationClient {
     connection: Connection,
     session: Arc<Session>,
 }
 
-#[derive(Debug)]
+impl fmt::Debug for CoordinationClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CoordinationClient")
+            .field("name", &self.name())
+            .field("namespace", &self.connection.namespace())
+            .finish_non_exhaustive()
+    }
+}
+
 struct Session {
     actor: Actor,
     registered: Registered,
     standing: watch::Receiver<Standing>,
-    heartbeat: HeartbeatThread,
+    heartbeat: Heartbeats,
+    /// Whether `close` has been called.
+    is_closing: watch::Sender<bool>,
+    taken: Taken,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
+    _temporary: Option<Arc<TempDir>>,
 }
 
 impl CoordinationClient {
@@ -112,6 +134,10 @@ impl CoordinationClient {
     ///
     /// # Errors
     /// Any error that the request returns.
+    ///
+    /// # Cancel safety
+    /// If you drop the future, the request may or may not happen. The same goes for every call that changes something,
+    /// unless its documentation says otherwise.
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
         self.connection.run(self.actor(), body).await
     }
@@ -158,6 +184,9 @@ impl CoordinationClient {
     }
 
     /// Waits until the session is closed, or the backend reports that it has ended.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe.
     pub async fn lost(&self) {
         drop(self.standing().wait_for(|now| *now == Standing::Ended).await);
     }
@@ -172,13 +201,20 @@ impl CoordinationClient {
         self.session.standing.clone()
     }
 
-    pub(crate) fn lost_session(&self) -> Error {
-        Error::Stale {
-            noun: Noun::Session,
-            id: self.session_id().to_string(),
-            owner: None,
-            current: None,
+    pub(crate) fn closing(&self) -> Closing {
+        Closing {
+            session: self.session_id().clone(),
+            is_requested: self.session.is_closing.subscribe(),
+            standing: self.standing(),
         }
+    }
+
+    pub(crate) fn lost_session(&self) -> Error {
+        self.closing().error()
+    }
+
+    pub(crate) fn taken(&self) -> &Taken {
+        &self.session.taken
     }
 
     pub(crate) fn actor(&self) -> &Actor {
@@ -206,12 +242,16 @@ impl CoordinationClient {
     }
 
     /// Closes the session for all clones and waits for confirmation. This releases its locks and returns its tasks to
-    /// the queue.
+    /// the queue. Calls that are waiting, or would have to wait, fail with `Stale`.
     ///
     /// # Errors
     /// `Unavailable` or `OutcomeUnknown` if the backend is unreachable. In that case, the session will expire after its
     /// TTL.
+    ///
+    /// # Cancel safety
+    /// Once the future has been polled, the session is closed even if you drop it.
     pub async fn close(&self) -> Result<()> {
+        self.session.is_closing.send_replace(true);
         self.session.heartbeat.close().await
     }
 }

@@ -12,7 +12,7 @@ use crate::settings::{Overrides, Settings, keys};
 use crate::workspace::Workspace;
 
 /// The options that a program has set explicitly. They always take precedence.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct ConnectionOptions {
     pub(super) dir: PathBuf,
     pub(super) state_dir: Option<PathBuf>,

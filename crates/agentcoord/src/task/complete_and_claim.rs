@@ -99,6 +99,35 @@ impl CompleteAndClaimBuilder<'_> {
         self.claim.lease = Some(millis(lease));
         self
     }
+
+    async fn send(self) -> Result<Option<Task>> {
+        let Self { task, outcome, claim } = self;
+        let client = &task.client;
+        match task.ending(&outcome?)? {
+            Ending::PutBack(failure) => task.put_back(failure).await.map(drop)?,
+            Ending::InTurn(end) => {
+                let next = NextTasks {
+                    lease: claim.lease,
+                    ..NextTasks::new(claim.tags.clone(), 1)
+                };
+                let deadline = claim.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
+                let connection = client.connection().waiting_until(deadline);
+                let turn = TurnTasks {
+                    ends: vec![end],
+                    claim: Some(next),
+                };
+                let (ends, mut claims) = connection.turn(client.actor(), turn).await?;
+                // If the batch's only outcome was refused, it won't have claimed anything.
+                ends.into_iter().collect::<Result<Vec<_>, _>>()?;
+                match claims.pop() {
+                    Some(claimed) => return Task::read(client.clone(), claimed).await.map(Some),
+                    None if claim.wait == Some(0) => return Ok(None),
+                    None => {}
+                }
+            }
+        }
+        super::claim(client, claim).await
+    }
 }
 
 impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
@@ -107,32 +136,13 @@ impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let Self { task, outcome, claim } = self;
-            let client = &task.client;
-            match task.ending(&outcome?)? {
-                Ending::PutBack(failure) => task.put_back(failure).await.map(drop)?,
-                Ending::InTurn(end) => {
-                    let next = NextTasks {
-                        lease: claim.lease,
-                        ..NextTasks::new(claim.tags.clone(), 1)
-                    };
-                    let deadline = claim.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
-                    let connection = client.connection().waiting_until(deadline);
-                    let turn = TurnTasks {
-                        ends: vec![end],
-                        claim: Some(next),
-                    };
-                    let (ends, mut claims) = connection.turn(client.actor(), turn).await?;
-                    // If the batch's only outcome was refused, it won't have claimed anything.
-                    ends.into_iter().collect::<Result<Vec<_>, _>>()?;
-                    match claims.pop() {
-                        Some(claimed) => return Task::read(client.clone(), claimed).await.map(Some),
-                        None if claim.wait == Some(0) => return Ok(None),
-                        None => {}
-                    }
-                }
-            }
-            super::claim(client, claim).await
+            let releases_on_drop = self.task.releases_on_drop;
+            let next = self.send().await?;
+            Ok(if releases_on_drop {
+                next.map(Task::release_on_drop)
+            } else {
+                next
+            })
         })
     }
 }

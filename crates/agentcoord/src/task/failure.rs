@@ -1,7 +1,8 @@
 //! The outcome of an attempt at a task, which is either a result or a failure.
 
 use std::any::Any;
-use std::fmt::Display;
+use std::error::Error;
+use std::fmt::{self, Display};
 use std::time::Duration;
 
 use agentcoord_core::{Result, json, limits};
@@ -24,8 +25,9 @@ pub(crate) enum RetryPolicy {
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
 ///
-/// The `?` operator converts any error into a retryable failure. To make that possible, this type doesn't implement
-/// `Error` itself.
+/// The `?` operator converts an error, including an `anyhow::Error`, into a retryable failure whose reason includes the
+/// error's causes. To make that possible, this type doesn't implement `Error` itself. Rust's coherence rules leave out
+/// `Box<dyn Error + Send + Sync>`, so convert that with [`IntoFailure::into_failure`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     reason: String,
@@ -34,8 +36,9 @@ pub struct Failure {
 
 impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
+        // The alternate form is how `anyhow` and its relatives include their causes.
         Self {
-            reason: line(&reason.to_string()),
+            reason: line(&format!("{reason:#}")),
             policy,
         }
     }
@@ -66,6 +69,20 @@ impl Failure {
         Self::new(reason, RetryPolicy::Snooze(delay))
     }
 
+    fn with_causes(error: &dyn Error) -> Self {
+        let mut reason = error.to_string();
+        let mut source = error.source();
+        while let Some(cause) = source {
+            let text = cause.to_string();
+            // Many errors repeat their cause in their own text.
+            if !reason.contains(&text) {
+                reason = format!("{reason}: {text}");
+            }
+            source = cause.source();
+        }
+        Self::retry(reason)
+    }
+
     pub(crate) fn panicked(panic: &(dyn Any + Send)) -> Self {
         let said = panic
             .downcast_ref::<&str>()
@@ -85,19 +102,34 @@ impl Failure {
     }
 }
 
-impl<E: std::error::Error> From<E> for Failure {
+impl Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl<'a, E: Into<Box<dyn Error + 'a>>> From<E> for Failure {
     fn from(error: E) -> Self {
-        let mut reason = error.to_string();
-        let mut source = error.source();
-        while let Some(cause) = source {
-            let text = cause.to_string();
-            // Many errors repeat their cause in their own text.
-            if !reason.contains(&text) {
-                reason = format!("{reason}: {text}");
-            }
-            source = cause.source();
-        }
-        Self::retry(reason)
+        Self::with_causes(&*error.into())
+    }
+}
+
+/// An error that a handler can return from [`Worker::serve`](crate::Worker::serve): a [`Failure`], an `anyhow::Error`, a
+/// boxed error, or any other error that's `Send` and `Sync`.
+pub trait IntoFailure {
+    /// Converts the error. Anything but a `Failure` is retryable, and its reason includes its causes.
+    fn into_failure(self) -> Failure;
+}
+
+impl IntoFailure for Failure {
+    fn into_failure(self) -> Failure {
+        self
+    }
+}
+
+impl<E: Into<Box<dyn Error + Send + Sync>>> IntoFailure for E {
+    fn into_failure(self) -> Failure {
+        Failure::with_causes(&*self.into())
     }
 }
 

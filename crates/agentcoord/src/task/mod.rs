@@ -8,7 +8,7 @@ mod outcome;
 mod tags;
 mod wait;
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::future::IntoFuture;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -26,7 +26,7 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::Ending;
-pub use failure::Failure;
+pub use failure::{Failure, IntoFailure};
 pub(crate) use failure::{Outcome, RetryPolicy, as_json, fit_result};
 pub use fate::Fate;
 pub(crate) use fate::Standing;
@@ -40,6 +40,7 @@ use crate::audit_entry::Entry;
 use crate::connection::Claimed;
 use crate::lock::{FileLock, LockBuilder};
 use crate::lock_paths::lock_paths;
+use crate::path_like::PathLike;
 use crate::session::{CoordinationClient, Pending, waits};
 
 impl CoordinationClient {
@@ -162,6 +163,9 @@ impl CoordinationClient {
     /// - `Held` if another agent has claimed it.
     /// - `WrongState` if it isn't pending.
     /// - `Refused` if it requires a capability that this agent doesn't have.
+    ///
+    /// # Cancel safety
+    /// The same as [`ClaimBuilder`].
     pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
         let body = ClaimTask {
             id: Some(id.to_owned()),
@@ -174,6 +178,10 @@ impl CoordinationClient {
 }
 
 /// Builds a claim request. Await it to claim a task.
+///
+/// # Cancel safety
+/// Dropping the future withdraws the request. If a task was claimed in the meantime, it returns to the queue, and the
+/// attempt doesn't count.
 #[derive(Debug)]
 #[must_use = "a task is claimed when it is awaited"]
 pub struct ClaimBuilder<'a> {
@@ -219,10 +227,9 @@ pub(crate) async fn claim(client: &CoordinationClient, body: ClaimTask) -> Resul
 /// A claimed task.
 ///
 /// The claim lasts until you complete, fail or release the task, its lease expires, or the session ends. Dropping this
-/// handle has no effect on it.
+/// handle has no effect on it, unless you call [`Task::release_on_drop`].
 ///
 /// It's safe to retry a call that was refused or got no response. Once the claim is over, calls return `Stale`.
-#[derive(Debug)]
 pub struct Task {
     client: CoordinationClient,
     claim: ClaimRef,
@@ -230,6 +237,26 @@ pub struct Task {
     /// The last event after which the claim is known to have stood.
     stood_at: AtomicU64,
     is_completed: AtomicBool,
+    releases_on_drop: bool,
+}
+
+impl fmt::Debug for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Task")
+            .field("id", &self.id())
+            .field("title", &self.title())
+            .field("attempt", &self.attempt())
+            .finish_non_exhaustive()
+    }
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        // If the claim has ended in some other way, the backend ignores the request.
+        if self.releases_on_drop && !self.is_completed() {
+            self.release_later();
+        }
+    }
 }
 
 impl Task {
@@ -245,6 +272,7 @@ impl Task {
             detail,
             stood_at: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
+            releases_on_drop: false,
         })
     }
 
@@ -272,6 +300,15 @@ impl Task {
         self.claim.token
     }
 
+    /// Returns the task to the queue if this handle is dropped while the claim still stands, as happens after an early
+    /// `?`, a panic or a cancellation. The attempt doesn't count. Tasks that you claim through this one, with
+    /// [`Task::complete_and_claim`], behave the same way.
+    #[must_use]
+    pub fn release_on_drop(mut self) -> Self {
+        self.releases_on_drop = true;
+        self
+    }
+
     /// Ties this task to a lock. Once the lock is no longer held, writes through this handle fail with `Stale`.
     #[must_use]
     pub fn under(mut self, lock: &FileLock) -> Self {
@@ -282,14 +319,18 @@ impl Task {
     /// Locks a file on behalf of this task. The lock is released along with the claim, and conflicts with the locks of
     /// all other tasks. Otherwise, it works like [`CoordinationClient::lock_file`].
     #[track_caller]
-    pub fn lock_file(&self, path: impl Into<String>) -> LockBuilder {
-        self.lock_files([path])
+    pub fn lock_file<Kind>(&self, path: impl PathLike<Kind>) -> LockBuilder {
+        LockBuilder::new(self.client.clone(), Some(self.owner().lane), [path.into_path()])
     }
 
     /// Like [`Task::lock_file`], but locks several files atomically.
     #[track_caller]
     pub fn lock_files<P: Into<String>>(&self, paths: impl IntoIterator<Item = P>) -> LockBuilder {
-        LockBuilder::new(self.client.clone(), self.owner().lane, paths)
+        LockBuilder::new(
+            self.client.clone(),
+            Some(self.owner().lane),
+            paths.into_iter().map(PathLike::into_path),
+        )
     }
 
     /// Returns the owner of this task's locks. Use it as the parent of a child session, or pass it to a command in the

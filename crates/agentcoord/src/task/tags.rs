@@ -1,6 +1,8 @@
 //! Tag filters for claiming tasks.
 
 /// The tags to claim tasks by. You can pass one (`"backend"`), several (`["backend", "docs"]`) or none (`[]`).
+// A second implementation for a reference, such as `&String`, would make `claim_task(tag.as_ref())` ambiguous.
+#[diagnostic::on_unimplemented(note = "for a `&String`, pass `tag.as_str()`; for a slice, pass `tags.to_vec()`")]
 pub trait Tags {
     /// Returns the tags as a list.
     fn into_list(self) -> Vec<String>;

@@ -1,6 +1,7 @@
 //! Waiting for tasks to finish.
 
 use std::collections::{HashMap, HashSet};
+use std::fmt;
 use std::future::IntoFuture;
 use std::time::Duration;
 
@@ -15,28 +16,33 @@ use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_
 use crate::engine::Style;
 use crate::events::Live;
 use crate::leader;
-use crate::session::{CoordinationClient, Pending};
+use crate::session::{Closing, CoordinationClient, Pending};
 
 impl CoordinationClient {
     /// Waits until all the tasks have finished, and returns their outcomes in the same order.
     ///
     /// A task has finished once it's completed or cancelled, or has failed and won't be retried. This also stops
-    /// waiting for a task that can never run because of its dependencies. Dropping the future stops the wait, but not
-    /// the tasks.
+    /// waiting for a task that can never run because of its dependencies.
     ///
     /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
     /// that depends on the subtasks instead, and have it call [`dependency_results`](crate::Task::dependency_results).
     ///
     /// # Errors
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, before any waiting. `Unavailable` if the backend is down when
-    /// the timeout expires.
+    /// the timeout expires. `Stale` if the session is closed first.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. Dropping the future stops the wait, but not the tasks.
     pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
-        self.connection().wait_tasks(ids)
+        WaitTasksBuilder {
+            closing: Some(self.closing()),
+            ..self.connection().wait_tasks(ids)
+        }
     }
 
     /// Waits until one task has finished. See [`wait_tasks`](Self::wait_tasks) for the details.
     pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
-        self.connection().wait_task(id)
+        WaitTaskBuilder(self.wait_tasks([id]))
     }
 }
 
@@ -45,6 +51,7 @@ impl Connection {
     pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
         WaitTasksBuilder {
             connection: self.clone(),
+            closing: None,
             ids: ids.into_iter().map(|id| id.as_ref().to_owned()).collect(),
             any: false,
             timeout: Duration::MAX,
@@ -58,13 +65,22 @@ impl Connection {
 }
 
 /// Builds a request to wait for several tasks. Await it to get their outcomes.
-#[derive(Debug)]
 #[must_use = "the wait only starts when it's awaited"]
 pub struct WaitTasksBuilder {
     connection: Connection,
+    closing: Option<Closing>,
     ids: Vec<String>,
     any: bool,
     timeout: Duration,
+}
+
+impl fmt::Debug for WaitTasksBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WaitTasksBuilder")
+            .field("tasks", &self.ids.len())
+            .field("timeout", &self.timeout)
+            .finish_non_exhaustive()
+    }
 }
 
 impl WaitTasksBuilder {
@@ -83,14 +99,33 @@ impl WaitTasksBuilder {
     }
 
     #[boxed]
-    async fn run(self) -> Result<Vec<TaskOutcome>> {
+    async fn run(mut self) -> Result<Vec<TaskOutcome>> {
+        let Some(mut closing) = self.closing.take() else {
+            return self.wait(self.timeout).await;
+        };
+        if let Some(outcomes) = closing.or(self.wait(self.timeout)).await {
+            return outcomes;
+        }
+
+        // A closed session can't wait, but it can still read.
+        let outcomes = self.wait(Duration::ZERO).await?;
+        let finished = outcomes.iter().filter(|outcome| outcome.is_finished()).count();
+        if self.timeout.is_zero() || finished == outcomes.len() || (self.any && finished > 0) {
+            Ok(outcomes)
+        } else {
+            Err(closing.error())
+        }
+    }
+
+    #[boxed]
+    async fn wait(&self, timeout: Duration) -> Result<Vec<TaskOutcome>> {
         let ids = self.ids.iter().map(|id| IdPrefix::parse("id", id));
         let ids = ids.collect::<Result<Vec<_>>>()?;
         if ids.is_empty() {
             return Ok(Vec::new());
         }
 
-        let deadline = Instant::now().checked_add(self.timeout);
+        let deadline = Instant::now().checked_add(timeout);
         let store = self.connection.waiting_until(deadline).store().await?;
         let keys = store.keys(&ids).await?;
 
@@ -104,7 +139,7 @@ impl WaitTasksBuilder {
             progress.reread(&store).await?;
         }
 
-        if !self.timeout.is_zero() && !progress.is_done(self.any) {
+        if !timeout.is_zero() && !progress.is_done(self.any) {
             // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
             let _candidacy = leader::join(&self.connection);
             let follower = self.connection.task_follower();

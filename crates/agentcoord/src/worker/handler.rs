@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
+use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
 use crate::task::{Failure, Fate, Task};
@@ -43,7 +44,7 @@ impl Handler {
         let mut running = JoinSet::new();
         let (start, its) = (Arc::clone(&self.start), Arc::clone(task));
         let (notify_lost, claim_over) = oneshot::channel();
-        running.spawn(async move { start(its, claim_over).await });
+        running.spawn(async move { start(its, claim_over).await }.in_current_span());
 
         let mut notify_lost = Some(notify_lost);
         let mut fate = None;

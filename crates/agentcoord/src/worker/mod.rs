@@ -8,6 +8,7 @@ mod pace;
 mod phase;
 mod recorder;
 mod slot;
+mod trace;
 mod turns;
 mod worked;
 
@@ -25,10 +26,11 @@ use phase::{Phase, Phases};
 use serde::Serialize;
 use slot::{Orders, Slots, Until};
 use tokio::task::JoinSet;
+use tracing::Instrument;
 pub use worked::Worked;
 
 use crate::session::CoordinationClient;
-use crate::task::{Failure, Fate, Tags, Task, as_json};
+use crate::task::{Failure, Fate, IntoFailure, Tags, Task, as_json};
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -195,11 +197,12 @@ impl Worker {
     /// the task's result. Return `()` for no result. A result of more than 1 MiB is stored as a string that has the
     /// start of it, and ends in `[truncated]`.
     ///
-    /// Each handler is spawned as a separate task on the current Tokio runtime.
+    /// Each handler is spawned as a separate task on the current Tokio runtime. It runs in a `tracing` span called
+    /// `task`, inside the span that this future runs in. An event in that span reports the outcome.
     ///
     /// # Errors
-    /// `Stale` if the session has ended, or `Invalid` if the tags are invalid. Any running handlers are dropped, and
-    /// their tasks return to the queue.
+    /// `Stale` if the session has ended, `Invalid` if the tags are invalid, or `Backend` if a callback panics. Any
+    /// running handlers are dropped, and their tasks return to the queue.
     ///
     /// # Cancel safety
     /// Dropping the future drops all running handlers and returns their tasks to the queue.
@@ -212,6 +215,50 @@ impl Worker {
         let start: RawHandler = Arc::new(move |task, _| {
             let running = handler(task);
             Box::pin(async move { as_json(&running.await?).map_err(Failure::fatal) })
+        });
+        self.run_traced(start).await
+    }
+
+    /// Like [`Worker::run`], but the handler is cloned for each task, and can return any error.
+    ///
+    /// That suits an `async move` closure that captures shared state. It has to name its error type somewhere:
+    ///
+    /// ```no_run
+    /// # async fn example(coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
+    /// let prefix = std::sync::Arc::new(String::from("Hello, "));
+    /// let worker = coord.worker("greet").serve(async move |task| {
+    ///     let name: String = task.payload()?;
+    ///     anyhow::Ok(format!("{prefix}{name}"))
+    /// });
+    /// # worker.await.map(drop) }
+    /// ```
+    ///
+    /// # Errors
+    /// The same as [`Worker::run`].
+    ///
+    /// # Cancel safety
+    /// The same as [`Worker::run`].
+    pub async fn serve<H, F, T, E>(self, handler: H) -> Result<Worked>
+    where
+        H: FnOnce(Arc<Task>) -> F + Clone + Send + Sync + 'static,
+        F: Future<Output = Result<T, E>> + Send + 'static,
+        T: Serialize + 'static,
+        E: IntoFailure,
+    {
+        let run = move |task| {
+            let running = handler.clone()(task);
+            async move { running.await.map_err(E::into_failure) }
+        };
+        self.run(run).await
+    }
+
+    /// Runs a Rust handler. The callers of `run_raw` report outcomes in their own way.
+    #[boxed]
+    async fn run_traced(mut self, start: RawHandler) -> Result<Worked> {
+        let tell = self.orders.on_fate;
+        self.orders.on_fate = Box::new(move |task, fate| {
+            trace::outcome(fate);
+            tell(task, fate);
         });
         let stops_itself = false;
         self.run_slots(Handler { start, stops_itself }).await
@@ -238,7 +285,7 @@ impl Worker {
         let slots = Arc::new(Slots::new(client.clone(), orders, phases.clone(), handler));
         let mut working = JoinSet::new();
         for _ in 0..concurrency {
-            working.spawn(Arc::clone(&slots).work());
+            working.spawn(Arc::clone(&slots).work().in_current_span());
         }
 
         let conduct = conduct(&client, &phases, until, release);
@@ -259,18 +306,16 @@ impl Worker {
         }
         // When the session ends, the slots may stop without an error, which would look like a clean shutdown.
         if client.is_lost() {
-            failure = Some(client.lost_session());
-        }
-        if let Some(error) = failure {
-            return Err(error);
+            return Err(client.lost_session());
         }
 
         let worked = slots.worked();
-        if worked.released > 0 {
-            // A released task may have been handed to an idle slot whose claim is still being withdrawn.
+        if worked.released > 0 || failure.is_some() {
+            // A slot that failed releases its task in the background, and a released task may have been handed to an
+            // idle slot whose claim is still being withdrawn.
             slots.wait_for_withdrawals().await;
         }
-        Ok(worked)
+        failure.map_or(Ok(worked), Err)
     }
 }
 

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use tracing::Instrument;
 
 use super::backoff::Patience;
 use super::handler::{Handler, Ran};
@@ -17,6 +18,7 @@ use super::held::Held;
 use super::pace::{Pace, Seat};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
+use super::trace;
 use super::worked::Worked;
 use crate::session::CoordinationClient;
 use crate::task::{self, Fate, Task};
@@ -96,7 +98,9 @@ impl Slots {
         while let Some((mut seat, first)) = self.next().await? {
             let mut next = Some(first);
             while let Some(held) = next {
-                next = match self.perform(Arc::new(held), &mut seat, &mut delegated).await {
+                let span = trace::span(&held.task);
+                let performed = self.perform(Arc::new(held), &mut seat, &mut delegated);
+                next = match performed.instrument(span).await {
                     Ok(next) => next,
                     // The request will finish in the background once the backend is back.
                     Err(Error::Unavailable { .. }) => None,
@@ -254,7 +258,7 @@ impl Slots {
         held.settle();
 
         if fate == Fate::Delegated {
-            delegated.spawn(self.follow(Arc::clone(task)));
+            delegated.spawn(self.follow(Arc::clone(task)).in_current_span());
         } else {
             self.report(task, &fate);
         }

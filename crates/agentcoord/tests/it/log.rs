@@ -3,12 +3,15 @@
 use std::io::Write;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tracing::subscriber::DefaultGuard;
+use tracing::Dispatch;
+use tracing::subscriber::{DefaultGuard, NoSubscriber};
 
 /// The lines that are logged on the thread that has opened this.
 pub(crate) struct Log {
     lines: UnboundedReceiver<String>,
     _logging: DefaultGuard,
+    /// With only one subscriber, `tracing` disables any call site that another test's thread reaches first.
+    _second: Dispatch,
 }
 
 impl Log {
@@ -19,6 +22,7 @@ impl Log {
             .finish();
         Self {
             lines,
+            _second: Dispatch::new(NoSubscriber::new()),
             _logging: tracing::subscriber::set_default(subscriber),
         }
     }

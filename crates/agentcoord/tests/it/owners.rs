@@ -7,6 +7,9 @@ use std::time::Duration;
 use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::random::Random;
+use tokio::sync::Barrier;
+use tokio::task::JoinSet;
 
 use crate::log::Log;
 use crate::place::Place;
@@ -18,6 +21,9 @@ on_both_engines!(
     locks_of_a_task_end_with_it,
     two_tasks_that_wait_for_another_agent_in_a_cycle_are_told,
     task_that_waits_for_its_own_lock_is_told_where_it_took_it,
+    tasks_that_hold_one_lock_at_a_time_never_deadlock,
+    tasks_of_one_session_that_wait_for_each_other_are_told,
+    timeout_says_whether_the_lock_is_your_own,
 );
 
 /// Adds one to a number, with time for a lost update in between.
@@ -127,4 +133,64 @@ async fn task_that_waits_for_its_own_lock_is_told_where_it_took_it(place: &Place
         outcome = client.lock_file("src/a.rs").wait(PATIENCE) => panic!("it waits: {outcome:?}"),
         told = log.line("which this program locked at") => assert!(told.contains(&format!("owners.rs:{line}:")), "{told}"),
     }
+}
+
+async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(place: &Place) {
+    let sessions = [place.session("one").await.unwrap(), place.session("two").await.unwrap()];
+    let take_turns = async |client: CoordinationClient, seed| {
+        let mut random = Random::new(seed);
+        for _ in 0..15 {
+            let path = *random.pick(&["f", "f", "g"]).unwrap();
+            let lock = client.lock_file(path).wait(PATIENCE).await.unwrap();
+            lock.release().await.unwrap();
+        }
+    };
+
+    let mut tasks = JoinSet::new();
+    for (seed, client) in (1..=8).zip(sessions.iter().cycle()) {
+        tasks.spawn(take_turns(client.clone(), seed));
+    }
+    // The future in `block_on` isn't a task, but takes part all the same.
+    take_turns(sessions[0].clone(), 9).await;
+    tasks.join_all().await;
+}
+
+async fn tasks_of_one_session_that_wait_for_each_other_are_told(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    let both_hold = Arc::new(Barrier::new(2));
+
+    let mut tasks = JoinSet::new();
+    for (first, second) in [("a", "b"), ("b", "a")] {
+        let (client, both_hold) = (client.clone(), Arc::clone(&both_hold));
+        tasks.spawn(async move {
+            let _first = client.lock_file(first).await?;
+            both_hold.wait().await;
+            client.lock_file(second).wait(PATIENCE).await.map(drop)
+        });
+    }
+
+    let outcomes = tasks.join_all().await;
+    assert!(
+        matches!(outcomes[..], [Err(Error::Deadlock { .. }), Ok(())]),
+        "{outcomes:?}"
+    );
+}
+
+async fn timeout_says_whether_the_lock_is_your_own(place: &Place) {
+    let (own, other) = (
+        place.session("own").await.unwrap(),
+        place.session("other").await.unwrap(),
+    );
+    let refusal = async |client: &CoordinationClient| {
+        let request = client.lock_file("src/a.rs").wait(Duration::from_millis(1));
+        request.await.unwrap_err().to_string()
+    };
+
+    let line = line!() + 1;
+    let _held = own.lock_file("src/").await.unwrap();
+
+    let told = refusal(&own).await;
+    assert!(told.contains("held by your own session"), "{told}");
+    assert!(told.contains(&format!("owners.rs:{line}:")), "{told}");
+    assert!(!refusal(&other).await.contains("your own"));
 }

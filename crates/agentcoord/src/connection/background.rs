@@ -1,0 +1,34 @@
+//! A thread with its own runtime, for work that must go on while the caller's executor is blocked.
+
+use std::sync::mpsc;
+
+use agentcoord_core::{Error, Result};
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::oneshot;
+
+/// A handle to the thread. Dropping it stops the thread, along with any tasks that are still running there.
+pub(super) struct Background {
+    pub(super) runtime: Handle,
+    _stop: oneshot::Sender<()>,
+}
+
+impl Background {
+    pub(super) fn start() -> Result<Self> {
+        let failed = |error| Error::backend("could not start the heartbeat thread", error);
+        let (stop, stopped) = oneshot::channel();
+
+        // The thread comes first, because dropping a runtime here would panic.
+        let (give, take) = mpsc::channel::<Runtime>();
+        let run = move || drop(take.recv().map(|runtime| runtime.block_on(stopped)));
+        let thread = std::thread::Builder::new().name("agentcoord".into());
+        drop(thread.spawn(run).map_err(failed)?);
+
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let handle = runtime.handle().clone();
+        drop(give.send(runtime));
+        Ok(Self {
+            runtime: handle,
+            _stop: stop,
+        })
+    }
+}

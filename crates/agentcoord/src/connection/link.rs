@@ -1,0 +1,108 @@
+//! A link to the active backend, which all the sessions that use one workspace from one runtime share.
+
+use std::sync::{Arc, Weak};
+
+use agentcoord_core::engine::Channel;
+use agentcoord_core::ids::Id;
+use agentcoord_core::{Result, boxed};
+use agentcoord_system::fork::PerProcess;
+use parking_lot::Mutex;
+use tokio::runtime::{self, Handle};
+use tokio::sync::Mutex as AsyncMutex;
+
+use super::background::Background;
+use super::task_watch::SharedFollower;
+use crate::engine::notifications::Notifications;
+use crate::engine::{ActiveEngine, Opened};
+
+/// The threads, files and sockets behind a connection. Its sockets only work while the runtime that opened them runs.
+pub(super) struct Link {
+    pub(super) engine: ActiveEngine,
+    pub(super) notifications: Notifications,
+    /// The open backend. It's replaced when the epoch or the underlying connection changes.
+    pub(super) opened: AsyncMutex<Option<Arc<Opened>>>,
+    pub(super) task_follower: SharedFollower,
+    /// The clients that are gone, but whose tickets are still subscribed.
+    pub(super) departed: Mutex<Vec<Id>>,
+    /// `None` until the first session has opened.
+    upkeep: Mutex<Option<Weak<Upkeep>>>,
+}
+
+/// The thread that keeps a link's sessions alive, and that thread's own link.
+pub(super) struct Upkeep {
+    pub(super) thread: Background,
+    pub(super) link: Arc<Link>,
+}
+
+impl Link {
+    pub(super) fn new(engine: ActiveEngine, notifications: Notifications) -> Arc<Self> {
+        Arc::new(Self {
+            engine,
+            notifications,
+            opened: AsyncMutex::default(),
+            task_follower: SharedFollower::default(),
+            departed: Mutex::default(),
+            upkeep: Mutex::default(),
+        })
+    }
+
+    /// Returns the current runtime's link to the same workspace with the same configuration, creating it if needed.
+    pub(super) fn shared(engine: ActiveEngine) -> Arc<Self> {
+        type Entry = (runtime::Id, Weak<Link>);
+        static ALL: PerProcess<Mutex<Vec<Entry>>> = PerProcess::new();
+
+        let runtime = Handle::current().id();
+        let mut all = ALL.get_or_init(Mutex::default).lock();
+        all.retain(|(_, link)| link.strong_count() > 0);
+
+        let found = all
+            .iter()
+            .filter(|(owner, _)| *owner == runtime)
+            .filter_map(|(_, link)| link.upgrade())
+            .find(|link| !link.is_retired() && link.engine.host().can_replace(engine.host()));
+        found.unwrap_or_else(|| {
+            let link = Self::new(engine, Notifications::default());
+            all.push((runtime, Arc::downgrade(&link)));
+            link
+        })
+    }
+
+    /// Returns whether all its sessions have ended. The workspace's files may have been replaced since.
+    fn is_retired(&self) -> bool {
+        self.upkeep
+            .lock()
+            .as_ref()
+            .is_some_and(|upkeep| upkeep.strong_count() == 0)
+    }
+
+    /// Creates a link to the same workspace, for use on another runtime.
+    pub(super) fn sibling(&self) -> Arc<Self> {
+        Self::new(self.engine.clone(), self.notifications.clone())
+    }
+
+    /// Returns the thread that keeps this link's sessions alive, and whether this call started it.
+    pub(super) fn upkeep(&self) -> Result<(Arc<Upkeep>, bool)> {
+        let mut known = self.upkeep.lock();
+        if let Some(upkeep) = known.as_ref().and_then(Weak::upgrade) {
+            return Ok((upkeep, false));
+        }
+        let upkeep = Arc::new(Upkeep {
+            thread: Background::start()?,
+            link: self.sibling(),
+        });
+        *known = Some(Arc::downgrade(&upkeep));
+        Ok((upkeep, true))
+    }
+
+    /// Unsubscribes from the tickets of the clients that are gone, so that subscriptions don't pile up.
+    #[boxed]
+    pub(super) async fn forget_departed<'a>(&'a self, opened: &'a Opened) {
+        let departed = std::mem::take(&mut *self.departed.lock());
+        for client in departed {
+            // A failure means that the backend will be reopened, which ends every subscription.
+            if opened.wakes.unsubscribe(&Channel::Client(client)).await.is_err() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Ends a session's waits when it's closed.
+
+use agentcoord_core::ids::Id;
+use agentcoord_core::{Error, Noun};
+use tokio::sync::watch;
+
+use super::standing::Standing;
+
+/// Tells when a session has been closed by a call to `close`. It doesn't keep the session open.
+///
+/// Waits that only read don't need the session, so they go on if it expires or is dropped.
+pub(crate) struct Closing {
+    pub(super) session: Id,
+    pub(super) is_requested: watch::Receiver<bool>,
+    pub(super) standing: watch::Receiver<Standing>,
+}
+
+impl Closing {
+    /// Runs `wait` until it finishes. Returns `None` as soon as the session is closed.
+    pub(crate) async fn or<T>(&mut self, wait: impl Future<Output = T>) -> Option<T> {
+        let closed = async {
+            self.is_requested.wait_for(|requested| *requested).await.ok()?;
+            drop(self.standing.wait_for(|now| *now == Standing::Ended).await);
+            Some(())
+        };
+        tokio::select! {
+            biased;
+            Some(()) = closed => None,
+            outcome = wait => Some(outcome),
+        }
+    }
+
+    /// Returns the error for a wait that the session's end has cut short.
+    pub(crate) fn error(&self) -> Error {
+        Error::Stale {
+            noun: Noun::Session,
+            id: self.session.to_string(),
+            owner: None,
+            current: None,
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Nothing is left waiting or claimed when a session closes, a handle is dropped or a callback panics.
+
+use std::time::Duration;
+
+use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
+use agentcoord_testkit::PATIENCE;
+
+use crate::place::Place;
+
+on_both_engines!(
+    closing_a_session_ends_its_waits,
+    closed_session_still_reads_what_is_there,
+    dropped_task_is_only_released_on_request,
+    panic_in_a_callback_leaves_no_task_claimed,
+);
+
+fn is_closed<T>(outcome: &Result<T>) -> bool {
+    matches!(
+        outcome,
+        Err(Error::Stale {
+            noun: Noun::Session,
+            ..
+        })
+    )
+}
+
+async fn status(client: &CoordinationClient, id: &str) -> TaskStatus {
+    client.task(id).await.unwrap().task.status
+}
+
+async fn closing_a_session_ends_its_waits(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    let task = client.create_task("Never runs").await.unwrap();
+    let approval = client.request_approval("deploy", "Ship it").await.unwrap();
+    let thread = client.post_thread("Quiet", "Nobody replies").await.unwrap().thread;
+    let (mut mailbox, mut feed) = (client.mailbox(), client.follow_thread(&thread, 1).await.unwrap());
+    let mut events = client.events(None).await.unwrap();
+
+    // The first round is waiting as the session closes, and the second starts afterwards.
+    for _ in 0..2 {
+        let last_event = async {
+            loop {
+                events.next().await?;
+            }
+        };
+        let waits = async {
+            tokio::join!(
+                async { client.wait_task(&task).await.map(drop) },
+                async { approval.decision().await.map(drop) },
+                async { mailbox.next().await.map(drop) },
+                async { feed.next().await.map(drop) },
+                last_event,
+            )
+        };
+        let (waits, closed) = tokio::join!(tokio::time::timeout(PATIENCE, waits), client.close());
+        closed.unwrap();
+        let outcomes: [Result<()>; 5] = waits.unwrap().into();
+        assert!(outcomes.iter().all(is_closed), "{outcomes:?}");
+    }
+}
+
+async fn closed_session_still_reads_what_is_there(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    let mut events = client.events(None).await.unwrap();
+    let ids = client
+        .create_tasks(["Work"; 2].map(NewTask::titled).into())
+        .await
+        .unwrap();
+    client.claim_task([]).await.unwrap().unwrap().complete(7).await.unwrap();
+    let thread = client.post_thread("News", "Hello").await.unwrap().thread;
+    client.close().await.unwrap();
+
+    assert_eq!(client.wait_task(&ids[0]).await.unwrap().result::<u8>().unwrap(), 7);
+    assert_eq!(client.wait_tasks(&ids).any().await.unwrap().len(), 2);
+    assert!(
+        !client
+            .wait_task(&ids[1])
+            .timeout(Duration::ZERO)
+            .await
+            .unwrap()
+            .is_finished()
+    );
+    let mut feed = client.follow_thread(&thread, 0).await.unwrap();
+    assert_eq!(feed.next().await.unwrap().content, "Hello");
+    events.next().await.unwrap();
+}
+
+async fn dropped_task_is_only_released_on_request(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    let ids = client
+        .create_tasks(["Work"; 3].map(NewTask::titled).into())
+        .await
+        .unwrap();
+    let claim = async || client.claim_task([]).wait(PATIENCE).await.unwrap().unwrap();
+
+    drop(claim().await);
+    let first = claim().await.release_on_drop();
+    drop(first.complete_and_claim((), []).await.unwrap());
+    drop(first);
+
+    let again = claim().await;
+    assert_eq!((again.id(), again.attempt()), (ids[2].id(), 1));
+    assert_eq!(status(&client, ids[0].id()).await, TaskStatus::Claimed);
+    assert_eq!(status(&client, ids[1].id()).await, TaskStatus::Completed);
+    client.close().await.unwrap();
+}
+
+async fn panic_in_a_callback_leaves_no_task_claimed(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    for slots in [1, 3] {
+        let ids = client
+            .create_tasks(["Work"; 5].map(NewTask::titled).into())
+            .await
+            .unwrap();
+
+        let worker = client
+            .worker([])
+            .concurrency(slots)
+            .on_failure(|_, _, _| panic!("in the callback"));
+        let stopped = worker.run(async |_| Err::<(), _>(Failure::fatal("broken"))).await;
+        assert!(matches!(stopped, Err(Error::Backend { .. })), "{stopped:?}");
+
+        let counts = client.store().await.unwrap().now().await.unwrap().0;
+        assert_eq!(counts.claimed, 0, "{ids:?}");
+    }
+}

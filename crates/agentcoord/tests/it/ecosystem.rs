@@ -1,0 +1,117 @@
+//! The library works with other crates' errors, with `tracing`, and with the types that programs have at hand.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use agentcoord::{CoordinationClient, Failure, IntoFailure, NewTask, Task, TempWorkspace};
+use anyhow::Context;
+use tracing::Instrument;
+
+use crate::log::Log;
+
+async fn session() -> CoordinationClient {
+    TempWorkspace::new().unwrap().session("agent").await.unwrap()
+}
+
+fn read_config() -> anyhow::Result<()> {
+    Err(std::io::Error::other("disk on fire")).context("could not read the config")
+}
+
+async fn with_boxed_error(_: Arc<Task>) -> Result<(), Box<dyn Error + Send + Sync>> {
+    Ok(read_config()?)
+}
+
+#[tokio::test]
+async fn reason_keeps_the_causes_of_any_error() {
+    let client = session().await;
+    let tasks = ["Work"; 6].map(|title| NewTask::titled(title).max_attempts(1));
+    let ids = client.create_tasks(tasks.into()).await.unwrap();
+    let once = || client.worker([]).limit(1);
+    let captured = Arc::new(read_config);
+
+    once().run(async |_| Ok(read_config()?)).await.unwrap();
+    once()
+        .run(async |_| read_config().map_err(Failure::fatal))
+        .await
+        .unwrap();
+    once()
+        .run(async |task| with_boxed_error(task).await.map_err(IntoFailure::into_failure))
+        .await
+        .unwrap();
+    once().serve(with_boxed_error).await.unwrap();
+    once().serve(async move |_| captured()).await.unwrap();
+    once()
+        .serve(async |_| read_config().map_err(Failure::fatal))
+        .await
+        .unwrap();
+
+    for id in ids {
+        let error = client.task(id.id()).await.unwrap().task.error.clone();
+        assert_eq!(error.as_deref(), Some("could not read the config: disk on fire"));
+    }
+}
+
+#[tokio::test]
+async fn each_task_runs_in_a_span_inside_the_callers() {
+    let mut log = Log::open();
+    let client = session().await;
+    let tasks = ["works", "fails", "panics"].map(|title| NewTask::titled(title).max_attempts(1));
+    let ids = client.create_tasks(tasks.into()).await.unwrap();
+
+    let worker = client.worker([]).until_empty().run(async |task| {
+        tracing::info!("in the handler");
+        match task.title() {
+            "works" => Ok(()),
+            "fails" => Err(Failure::fatal("broken")),
+            _ => panic!("on purpose"),
+        }
+    });
+    worker.instrument(tracing::info_span!("service")).await.unwrap();
+
+    for (id, outcome) in ids.iter().zip(["task completed", "broken", "panicked: on purpose"]) {
+        for text in ["in the handler", outcome] {
+            let line = log.line(text).await;
+            assert!(line.contains("service") && line.contains(id.id()), "{line}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
+    let client = session().await;
+
+    let created = client.create_task(format!("Task {}", 1)).await?;
+    let task = client.claim_task_by_id(created.id()).await?;
+    assert_eq!(task.payload::<Option<u8>>()?, None);
+    let mismatch = || -> agentcoord::Result<u8> { Ok(task.payload()?) };
+    assert!(mismatch().unwrap_err().to_string().contains("expected u8"));
+    assert_eq!(format!("{}", Failure::retry("broken")), "broken");
+
+    let outer = client.lock_file(Path::new("src/")).await?;
+    let path = PathBuf::from("src/a.rs");
+    let inner = outer.lock_file(&path).await?;
+    let other = task.lock_file(path.with_file_name("../b.rs")).await?;
+    assert_eq!(
+        [&outer, &inner, &other].map(|lock| lock.paths()[0].to_string()),
+        ["src/", "src/a.rs", "b.rs"]
+    );
+
+    // These compiled before, and wouldn't if the conversions were any more general.
+    let tag = String::from("none");
+    assert!(client.claim_task(tag.as_ref()).await?.is_none());
+    assert!(client.lock_files::<&str>([]).await.is_err());
+    let not_send = |mutex: &Mutex<u8>| -> Result<u8, Failure> { Ok(*mutex.lock()?) };
+    assert_eq!(not_send(&Mutex::new(1)), Ok(1));
+    Ok(())
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn path_that_is_not_text_is_refused() {
+    use std::os::unix::ffi::OsStrExt;
+
+    let path = Path::new(std::ffi::OsStr::from_bytes(b"caf\xe9.rs"));
+    let refused = session().await.lock_file(path).await.unwrap_err();
+    assert!(refused.to_string().contains("valid UTF-8"), "{refused}");
+}

@@ -1,0 +1,120 @@
+//! The sessions of one process share their threads and connections, but nothing that would tie their fates together.
+
+use std::process::Command;
+
+use agentcoord::TempWorkspace;
+use agentcoord_testkit::PATIENCE;
+use futures_util::future::try_join_all;
+use rustix::process::{Resource, Rlimit, setrlimit};
+
+use crate::place::Place;
+
+const IS_ALONE: &str = "AGENTCOORD_TEST_ALONE";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_hundred_sessions_fit_under_the_usual_limit() {
+    // The limit applies to the whole process, so this test needs its own.
+    if std::env::var_os(IS_ALONE).is_none() {
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args(["sharing::five_hundred_sessions_fit_under_the_usual_limit", "--exact"]);
+        let output = command.env(IS_ALONE, "1").output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(printed.contains("ok. 1 passed"), "{printed}");
+        return;
+    }
+    let limit = Some(1024);
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: limit,
+            maximum: limit,
+        },
+    )
+    .unwrap();
+
+    for place in [Place::files(), Place::redis()] {
+        let mut sessions = Vec::new();
+        for number in 0..500 {
+            sessions.push(place.session(&format!("agent-{number}")).await.unwrap());
+        }
+
+        // Each session waits, is woken up, and has its lock released in the background.
+        let turns = sessions
+            .iter()
+            .map(async |session| session.lock_file("a").wait(PATIENCE).await.map(drop));
+        try_join_all(turns).await.unwrap();
+
+        #[cfg(target_os = "linux")]
+        assert!(std::fs::read_dir("/proc/self/task").unwrap().count() < 100);
+        try_join_all(sessions.iter().map(|session| session.close()))
+            .await
+            .unwrap();
+    }
+}
+
+#[test]
+fn session_does_not_depend_on_the_runtime_of_another() {
+    let place = Place::shared();
+    let runtime = || {
+        tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap()
+    };
+
+    // The first runtime stays idle, so its sockets don't work.
+    let idle = runtime();
+    let _first = idle.block_on(place.session("first").into_future()).unwrap();
+    runtime().block_on(async {
+        let second = place.session("second").await.unwrap();
+        second.create_task("Work").await.unwrap();
+        second.close().await.unwrap();
+    });
+}
+
+#[tokio::test]
+async fn workspace_that_was_deleted_is_opened_afresh() {
+    let place = Place::files();
+    let before = place.session("before").namespace("same").await.unwrap();
+    before.create_task("Work").await.unwrap();
+    std::fs::rename(place.dir.path().join("state"), place.dir.path().join("gone")).unwrap();
+
+    let after = place.session("after").namespace("same").await.unwrap();
+    assert!(after.claim_task([]).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn subscriptions_of_closed_sessions_do_not_pile_up() {
+    let place = Place::redis();
+    let _stays = place.session("stays").await.unwrap();
+    for _ in 0..30 {
+        let session = place.session("passes").await.unwrap();
+        session.worker([]).until_empty().run(async |_| Ok(())).await.unwrap();
+        session.close().await.unwrap();
+    }
+
+    let mut redis = redis::Client::open(place.redis_url.as_deref().unwrap()).unwrap();
+    let channels: Vec<String> = redis::cmd("PUBSUB").arg("CHANNELS").query(&mut redis).unwrap();
+    assert!((1..15).contains(&channels.len()), "{channels:?}");
+}
+
+#[tokio::test]
+async fn temporary_workspace_lasts_as_long_as_its_sessions() {
+    let workspace = TempWorkspace::new().unwrap();
+    let path = workspace.path().to_owned();
+    let (one, two) = (
+        workspace.session("one").await.unwrap(),
+        workspace.session("two").await.unwrap(),
+    );
+    drop(workspace);
+
+    one.create_task("Work").await.unwrap();
+    let elsewhere = TempWorkspace::new().unwrap().session("one").await.unwrap();
+    assert!(elsewhere.claim_task([]).await.unwrap().is_none());
+    assert!(two.claim_task([]).await.unwrap().is_some());
+
+    for session in [one, two] {
+        session.close().await.unwrap();
+    }
+    assert!(!path.exists());
+}
