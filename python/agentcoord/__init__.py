@@ -25,6 +25,7 @@ from .blocking import (
     Semaphore,
     Task,
     TaskQueue,
+    TempWorkspace,
 )
 from .errors import (
     AgentCoordError,
@@ -104,6 +105,7 @@ __all__ = [
     "TaskInfo",
     "TaskOutcome",
     "TaskQueue",
+    "TempWorkspace",
     "ThreadInfo",
     "ThreadMessage",
     "Unavailable",

@@ -28,6 +28,32 @@ def state_home() -> str | None:
     return next((place for place in places if os.path.isabs(place)), None)
 
 
+# The temporary workspaces that still exist, and the processes that created them.
+_temporary: dict[str, int] = {}
+
+
+def create_temporary() -> str:
+    """Creates a directory that's deleted at exit, after the sessions have been closed."""
+    import tempfile  # Importing it up front would slow down startup.
+
+    path = os.path.realpath(tempfile.mkdtemp(prefix="agentcoord-"))
+    _temporary[path] = os.getpid()
+    return path
+
+
+def delete_temporary(*paths: str) -> None:
+    """Deletes temporary directories, except for those that this process has inherited."""
+    for path in paths:
+        if _temporary.pop(path, None) == os.getpid():
+            import shutil
+
+            shutil.rmtree(path, ignore_errors=True)
+
+
+# Exit handlers run in reverse order.
+atexit.register(lambda: delete_temporary(*_temporary))
+
+
 @atexit.register
 def _end() -> None:
     call = _native.close_sessions()

@@ -21,7 +21,7 @@ from ._endings import after_block
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._parse import Duration, Path, Paths, Priority, Timeout, Words
-from ._session import absolute, no_variable, state_home, variable
+from ._session import absolute, create_temporary, delete_temporary, no_variable, state_home, variable
 from ._task_pool import Handler, Pool, StopEvent, check_arguments
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
@@ -47,6 +47,7 @@ __all__ = [
     "TaskFailed",
     "TaskOutcome",
     "TaskQueue",
+    "TempWorkspace",
 ]
 
 P = ParamSpec("P")
@@ -439,6 +440,33 @@ class CoordinationClient:
         return EventStream(await run(call))
 
 
+class TempWorkspace:
+    """An empty workspace in a temporary directory, for tests. It always uses SQLite.
+
+    The directory is deleted when the process exits, or at the end of the block if you use it as a context manager.
+    """
+
+    def __init__(self) -> None:
+        self.path = create_temporary()
+        """The directory, which relative lock paths start from."""
+
+    @pending
+    async def session(self, name: str, role: str = "agent", *, capabilities: Words = ()) -> CoordinationClient:
+        """Opens a session in this workspace."""
+        state_dir = f"{self.path}/.state"
+        return await CoordinationClient.session(
+            name, role, backend="sqlite", directory=self.path, state_dir=state_dir, capabilities=capabilities
+        )
+
+    def __enter__(self) -> TempWorkspace:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        delete_temporary(self.path)
+
+
 class Lock(WarnsIfUnused):
     """A lock on one or more files. It's released when the `async with` block exits, or when you call `release`."""
 
@@ -599,7 +627,8 @@ class Approval:
         """Waits for a decision, and returns normally if the action is approved.
 
         `timeout` is the maximum wait. Raises `Denied` if the action isn't approved, or if the wait times
-        out. An approval can only be used once, so a second call also raises `Denied`.
+        out. An approval can only be used once, so a second call also raises `Denied`. An interrupted call
+        doesn't count, so you can call this again to keep waiting.
         """
         status, by, note = await run(self._approval.decision(parse.timeout("timeout", timeout)))
         if status != "approved":

@@ -1,6 +1,7 @@
 """Cancellations and Ctrl-C that arrive at the worst moment: nothing stays held, and no unfinished task completes."""
 
 import asyncio
+import itertools
 import subprocess
 import sys
 import threading
@@ -8,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
-from agentcoord import LockHeld, aio
+from agentcoord import Denied, LockHeld, aio
 from clients import PATIENCE, async_test
 
 # Some of these are races with the native threads, which a single round could win by luck.
@@ -44,6 +45,25 @@ async def test_a_request_that_is_cancelled_as_it_succeeds_holds_nothing(workspac
         assert request.cancelled()
         async with await ACQUIRE[what](coord, PATIENCE):
             pass
+
+
+@async_test
+async def test_an_approval_survives_cancelled_waits(workspace, agentcoord):
+    async with aio.CoordinationClient.session("amber") as coord:
+        approval = await coord.request_approval("deploy", "Ship it")
+        agentcoord("approve", approval.id)
+
+        # Each wait gets a little further, until one of them finishes.
+        for turns in itertools.count():
+            wait = asyncio.ensure_future(approval.wait())
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            if not wait.cancel():
+                break
+
+        await wait
+        with pytest.raises(Denied, match="used"):
+            await approval.wait()
 
 
 @pytest.mark.parametrize("what", ACQUIRE)

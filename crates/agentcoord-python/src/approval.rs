@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use agentcoord::{Approvers, Decision, Error};
+use agentcoord::{ApprovalStatus, Approvers, Decision, Error};
+use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 
 use crate::call::Call;
@@ -56,21 +57,28 @@ impl Approval {
     /// Waits for the decision, and returns its status, the person who cast the deciding vote, and their note.
     fn decision(&self, py: Python<'_>, wait: f64) -> PyResult<Call> {
         let approval = Arc::clone(self.approval.get(py)?);
-        Ok(Call::new(async move {
-            let word = match approval.decision_within(patience(wait)?).await? {
-                Decision::Approved => return Ok(("approved", None, None)),
+        let wait = async move {
+            let answer = approval.unreported_decision(patience(wait)?).await?;
+            let vote = if answer.consumed || answer.status == ApprovalStatus::Pending {
+                None
+            } else {
+                approval.look().await?.deciding_vote().cloned()
+            };
+            Ok((approval, answer, vote))
+        };
+
+        // A finished call can still be cancelled, so the approval only counts as used once Python takes the result.
+        Ok(Call::with_conversion(wait, |py, (approval, answer, vote)| {
+            let word = match approval.report(answer) {
+                Decision::Approved => "approved",
                 Decision::ConsumedBefore => "used",
                 Decision::Rejected => "rejected",
                 Decision::Expired => "expired",
                 Decision::Cancelled => "cancelled",
-                Decision::Pending => return Ok(("pending", None, None)),
+                Decision::Pending => "pending",
             };
-            let vote = approval.look().await?.deciding_vote().cloned();
-            Ok((
-                word,
-                vote.as_ref().map(|vote| vote.by.clone()),
-                vote.and_then(|vote| vote.note),
-            ))
+            let (by, note) = vote.map(|vote| (vote.by, vote.note)).unzip();
+            (word, by, note.flatten()).into_py_any(py)
         }))
     }
 }

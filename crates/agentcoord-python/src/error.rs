@@ -16,11 +16,17 @@ use crate::interpreter::{instantiate, without_collector};
 pub(crate) struct Failure {
     error: Error,
     holder: Option<Lock>,
+    /// Whether the caller's own session holds that lock.
+    is_own: bool,
 }
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        Self { error, holder: None }
+        Self {
+            error,
+            holder: None,
+            is_own: false,
+        }
     }
 }
 
@@ -33,16 +39,17 @@ impl Failure {
             } => holder(client, id).await.ok().flatten(),
             _ => None,
         };
-        Self { error, holder }
+        let is_own = holder.as_ref().is_some_and(|lock| lock.session == *client.session_id());
+        Self { error, holder, is_own }
     }
 
     pub(crate) fn raise(self, py: Python<'_>) -> PyErr {
-        let Self { error, holder } = self;
+        let Self { error, holder, is_own } = self;
         let text = sentence(&error);
         match &error {
             Error::Held {
                 noun: Noun::Lock, id, ..
-            } => held(py, id, holder.as_ref()),
+            } => held(py, id, holder.as_ref(), is_own),
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, &[]),
             Error::Stale {
                 noun: Noun::Session, ..
@@ -110,17 +117,19 @@ pub(crate) fn daemonized(py: Python<'_>) -> PyErr {
     exception(py, "Unavailable", text, &[])
 }
 
-/// Returns the exception for a lock that someone else holds.
-fn held(py: Python<'_>, path: &str, holder: Option<&Lock>) -> PyErr {
+/// Returns the exception for a lock that is already held.
+fn held(py: Python<'_>, path: &str, holder: Option<&Lock>, is_own: bool) -> PyErr {
     let (name, intent) = (
         holder.map(|lock| lock.name.as_str()),
         holder.and_then(|lock| lock.intent.as_deref()),
     );
     let why = intent.map(|why| format!(" (\"{why}\")")).unwrap_or_default();
-    let text = format!(
-        "{path} is locked by {}{why}; work on something else and try again later, or pass wait=SECONDS to wait for it",
-        name.unwrap_or("another agent")
-    );
+    let advice = if is_own {
+        ", which is your own session; release that lock first, or call `lock_file` on it to nest the two"
+    } else {
+        "; work on something else and try again later, or pass wait=SECONDS to wait for it"
+    };
+    let text = format!("{path} is locked by {}{why}{advice}", name.unwrap_or("another agent"));
     let error = exception(
         py,
         "LockHeld",
