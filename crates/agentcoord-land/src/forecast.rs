@@ -2,13 +2,18 @@
 
 use agentcoord_git::{Attributes, Checkout, CommitId, RepoPath, UnmergedFile};
 
-use crate::auto_merge;
+use crate::auto_merge::{self, AutoMergeScope};
 use crate::error::{LandError, Result};
 use crate::history::LandedCommits;
 use crate::target::{Delivery, Target};
 
 /// Returns whether `land` would resolve a conflict between two commits by itself, whichever of them lands first.
-pub fn would_auto_merge(checkout: &Checkout, [ours, theirs]: [&CommitId; 2], file: &UnmergedFile) -> Result<bool> {
+pub fn would_auto_merge(
+    checkout: &Checkout,
+    scope: AutoMergeScope,
+    [ours, theirs]: [&CommitId; 2],
+    file: &UnmergedFile,
+) -> Result<bool> {
     let attributes = [Attributes::load(checkout, ours)?, Attributes::load(checkout, theirs)?];
     let attributes = attributes.each_ref().map(Attributes::git);
     let reversed = UnmergedFile {
@@ -17,8 +22,8 @@ pub fn would_auto_merge(checkout: &Checkout, [ours, theirs]: [&CommitId; 2], fil
         ..file.clone()
     };
 
-    Ok(auto_merge::resolve(checkout, &attributes, ours, file)?.is_some()
-        && auto_merge::resolve(checkout, &attributes, theirs, &reversed)?.is_some())
+    Ok(auto_merge::resolve(checkout, scope, &attributes, ours, file)?.is_some()
+        && auto_merge::resolve(checkout, scope, &attributes, theirs, &reversed)?.is_some())
 }
 
 /// Lists the files among `paths` whose changes in a checkout, committed or not, have yet to reach the target branch.

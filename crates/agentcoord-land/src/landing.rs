@@ -204,7 +204,8 @@ impl<'a> Landing<'a> {
                 target.upstream(git)?.as_ref(),
             )?;
             ensure_own_commits(queue, self.entry, &series)?;
-            if let Replay::Conflict(paths) = replay(checkout, &series, branch, options.is_squashed)? {
+            if let Replay::Conflict(paths) = replay(checkout, &series, branch, options.is_squashed, options.auto_merge)?
+            {
                 return Ok(Some(Outcome::Conflict(paths)));
             }
         }

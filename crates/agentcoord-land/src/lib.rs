@@ -38,7 +38,7 @@ mod reinstall;
 mod scratch;
 mod target;
 
-pub use auto_merge::AutoMerge;
+pub use auto_merge::{AutoMerge, AutoMergeScope};
 pub use background::{Custody, Foundation, Listener, Reports, find_free_branch, list_steps};
 pub use batch::{Environment, Project};
 pub use check::{CheckOutput, CheckRunner, Failure, Recipe, Step, Verdict};

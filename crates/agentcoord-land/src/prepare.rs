@@ -127,7 +127,13 @@ pub fn prepare(
         )?;
         ensure_fresh_start(git, &current, &target.branch, &series)?;
 
-        let tree = match replay(checkout, &series, &branch, request.options.is_squashed)? {
+        let tree = match replay(
+            checkout,
+            &series,
+            &branch,
+            request.options.is_squashed,
+            request.options.auto_merge,
+        )? {
             Replay::Done(replayed) if replayed.commit == base => {
                 Record::remove(checkout)?;
                 return conclude_empty(git, queue, branch, &series);

@@ -21,7 +21,7 @@ use agentcoord::{cache_file, notes};
 use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_git::RepoPath;
 use agentcoord_git::trial_merge::find_conflicts;
-use agentcoord_land::would_auto_merge;
+use agentcoord_land::{AutoMergeScope, would_auto_merge};
 use agentcoord_system::signals;
 use serde::{Deserialize, Serialize};
 
@@ -139,6 +139,7 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
         .map(|file| LockPath::parse(file))
         .collect::<Result<_, _>>()?;
     let onto = settings.value(LAND_ONTO).map(str::to_owned);
+    let scope = AutoMergeScope::of(&settings);
 
     // Editors are read before locks, so that one without a lock can't be one that's only just starting.
     let editors = Editors::read(&state_dir, &paths);
@@ -161,7 +162,7 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
 
     // If we can't tell what `land` would do, a needless warning is the safer mistake.
     let conflicts = find_conflicts([&roots[0], &roots[1]], &paths, |checkout, commits, file| {
-        would_auto_merge(checkout, commits, file).unwrap_or(false)
+        would_auto_merge(checkout, scope, commits, file).unwrap_or(false)
     })?;
 
     for conflict in conflicts {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::additions::{find_moved_entry, is_prose, keep_both};
 use super::placement::usual_placement;
+use super::scope::AutoMergeScope;
 use crate::error::{LandError, Result};
 
 /// The agent reads these lines, and pays for each one.
@@ -51,6 +52,7 @@ impl AutoMerge {
 /// The file's `ours` side must be the one from `target`. Each of `attributes` is asked whether the file may be merged.
 pub(crate) fn resolve(
     checkout: &Checkout,
+    scope: AutoMergeScope,
     attributes: &[&Git],
     target: &CommitId,
     file: &UnmergedFile,
@@ -64,7 +66,7 @@ pub(crate) fn resolve(
     else {
         return Ok(None);
     };
-    if ![base, ours, theirs].iter().all(|side| side.mode.is_file()) {
+    if !scope.includes(&path.to_string()) || ![base, ours, theirs].iter().all(|side| side.mode.is_file()) {
         return Ok(None);
     }
 

@@ -3,6 +3,8 @@
 mod additions;
 mod file;
 mod placement;
+mod scope;
 
 pub use file::AutoMerge;
 pub(crate) use file::{resolve, warn_of_moved_entries};
+pub use scope::AutoMergeScope;

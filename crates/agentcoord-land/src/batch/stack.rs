@@ -80,7 +80,13 @@ fn stack_one(
     let series = Series::find(git, records, &entry.tip, onto, upstream)?;
     ensure_own_commits(environment.queue, &entry, &series)?;
 
-    let replayed = match replay(environment.checkout, &series, &entry.branch, entry.options.is_squashed)? {
+    let replayed = match replay(
+        environment.checkout,
+        &series,
+        &entry.branch,
+        entry.options.is_squashed,
+        entry.options.auto_merge,
+    )? {
         Replay::Conflict(paths) => return Ok(Err(Outcome::Conflict(paths))),
         Replay::Done(replayed) if replayed.commit == *onto => return Ok(Err(Outcome::NothingToLand)),
         Replay::Done(replayed) => replayed,

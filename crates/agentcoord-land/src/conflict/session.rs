@@ -214,7 +214,9 @@ fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoor
             },
             None => file,
         };
-        if let Some((entry, auto_merge)) = auto_merge::resolve(checkout, &[&git], &record.onto, &file)? {
+        if let Some((entry, auto_merge)) =
+            auto_merge::resolve(checkout, record.options.auto_merge, &[&git], &record.onto, &file)?
+        {
             // Going through the index applies the user's filters, such as line-ending conversion.
             git.set_index_entries(&[entry])?;
             let path = [file.path.as_bytes(), b"\0"].concat();

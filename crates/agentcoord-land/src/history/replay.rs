@@ -6,7 +6,7 @@
 use agentcoord_git::{Attributes, Checkout, CommitId, MergedTree, RepoPath, TreeId};
 
 use super::series::Series;
-use crate::auto_merge::{self, AutoMerge};
+use crate::auto_merge::{self, AutoMerge, AutoMergeScope};
 use crate::error::{LandError, Result};
 
 #[derive(Debug)]
@@ -24,7 +24,13 @@ pub(crate) struct Replayed {
     pub(crate) auto_merged: Vec<AutoMerge>,
 }
 
-pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squashed: bool) -> Result<Replay> {
+pub(crate) fn replay(
+    checkout: &Checkout,
+    series: &Series,
+    branch: &str,
+    is_squashed: bool,
+    scope: AutoMergeScope,
+) -> Result<Replay> {
     let git = &checkout.git;
     let unchanged = |commit: &CommitId| -> Result<Replay> {
         Ok(Replay::Done(Replayed {
@@ -48,6 +54,7 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, is_squa
     let replayer = Replayer {
         checkout,
         series,
+        scope,
         attributes,
         auto_merged: Vec::new(),
     };
@@ -89,6 +96,7 @@ fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
 struct Replayer<'a> {
     checkout: &'a Checkout,
     series: &'a Series,
+    scope: AutoMergeScope,
     attributes: Attributes,
     auto_merged: Vec<AutoMerge>,
 }
@@ -197,7 +205,7 @@ impl Replayer<'_> {
         let mut entries = Vec::new();
         let mut unresolved = Vec::new();
         for file in &merged.conflicts {
-            match auto_merge::resolve(self.checkout, &attributes, head, file)? {
+            match auto_merge::resolve(self.checkout, self.scope, &attributes, head, file)? {
                 Some((entry, auto_merge)) => {
                     entries.push(entry);
                     auto_merge.add_to(&mut self.auto_merged);

@@ -7,7 +7,7 @@ use agentcoord::core::ids::{Id, Token};
 use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
 use serde::{Deserialize, Serialize};
 
-use crate::auto_merge::AutoMerge;
+use crate::auto_merge::{AutoMerge, AutoMergeScope};
 use crate::error::Result;
 use crate::history::{LandedCommits, was_rewritten};
 use crate::target::{Delivery, Target};
@@ -21,6 +21,9 @@ pub struct Options {
     pub uses_pull_request: bool,
     /// The task to complete afterwards.
     pub task: Option<String>,
+    /// Which files may be auto-merged.
+    #[serde(default)]
+    pub auto_merge: AutoMergeScope,
 }
 
 impl Options {

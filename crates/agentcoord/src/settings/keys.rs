@@ -120,6 +120,8 @@ keys! {
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
         "how long a coding agent's permission prompt waits in your inbox for `approve` or `reject`; 0 keeps prompts \
          out of the inbox";
+    LAND_AUTO_MERGE = "land.auto_merge", AnyFile, Choice(&["all", "prose", "off"]),
+        "the files in which `land` keeps both of two independent additions, instead of reporting a conflict";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),

@@ -24,7 +24,7 @@ use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::TASK_ID;
 use agentcoord_git::Checkout;
-use agentcoord_land::{Entry, LandError, Options, Outcome, Queue};
+use agentcoord_land::{AutoMergeScope, Entry, LandError, Options, Outcome, Queue};
 use tokio::time::Instant;
 
 use self::background::{catch_up, describe, resume_interrupted, should_queue_again, wait_for_rest};
@@ -111,6 +111,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         is_squashed: args.squash,
         uses_pull_request: args.pr,
         task: args.task,
+        auto_merge: AutoMergeScope::of(context.settings()),
     };
 
     let mode = if args.no_wait {

@@ -107,7 +107,7 @@ fn key_stays_in_its_table_when_main_adds_another_table() {
 }
 
 #[test]
-fn sorted_list_stays_sorted_and_the_merged_lines_are_shown() {
+fn nothing_is_sorted_and_the_merged_lines_are_shown() {
     let project = create_additions(
         "",
         &[(
@@ -122,7 +122,7 @@ fn sorted_list_stays_sorted_and_the_merged_lines_are_shown() {
 
     assert_eq!(
         project.show("list.md"),
-        "- apple\n- banana\n- cherry\n- fig\n- pear\n- zucchini"
+        "- apple\n- banana\n- cherry\n- pear\n- fig\n- zucchini"
     );
 }
 
@@ -196,6 +196,21 @@ fn additions_that_could_change_meaning_are_conflicts() {
             ),
         ],
     );
+}
+
+#[test]
+fn setting_limits_auto_merging_to_prose_or_turns_it_off() {
+    let cases = [
+        ("a.md", "- a\n@", "- main\n", "- branch\n"),
+        ("a.toml", "a = 1\n@", "b = 2\n", "c = 3\n"),
+    ];
+
+    for (scope, conflicts) in [("prose", &["a.toml"][..]), ("off", &["a.md", "a.toml"])] {
+        let script = format!("put .agentcoord/config.toml '[land]' 'auto_merge = \"{scope}\"'");
+        let project = create_additions(&script, &cases);
+
+        assert_eq!(project.expect("ann", 12, "land --json").conflicts(), conflicts);
+    }
 }
 
 #[test]

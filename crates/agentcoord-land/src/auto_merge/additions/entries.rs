@@ -46,7 +46,7 @@ pub(super) struct Entry<'a> {
     /// Where the entry starts and ends in its side's file, without the blank lines around it.
     pub(super) start: usize,
     pub(super) end: usize,
-    /// The line to sort by, below any comments.
+    /// Its first line, below any comments.
     pub(super) head: usize,
     pub(super) lines: Vec<&'a str>,
     /// Entries from different sides conflict if they share a name.

@@ -3,12 +3,11 @@
 use std::collections::HashSet;
 use std::ptr;
 
+use super::claims;
 use super::entries::{Addition, Entry, Side, is_blank, measure_indent};
 
 /// How many lines above and below a hunk are examined to learn the style of a list.
 const CONTEXT_LINES: usize = 40;
-/// Fewer neighbours than this could be in order by chance.
-const MIN_SORTED_NEIGHBOURS: usize = 3;
 
 /// Where a file takes new entries: above the previous one, or below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,8 +24,8 @@ pub(super) type Usual<'u> = &'u dyn Fn() -> Option<Placement>;
 pub(super) struct ListStyle {
     /// Recognizes the first line of an existing item.
     pub(super) is_item: fn(&str) -> bool,
-    /// Whether an item may depend on its neighbours, like an option and its value. If so, each side's items stay
-    /// together and none is dropped as a duplicate.
+    /// Whether an item may depend on its neighbours, like an option and its value. If so, main's items come
+    /// first, so that they keep their positions and parallel lists stay aligned. None is dropped as a duplicate.
     pub(super) is_positional: bool,
     /// In prose, blank lines space out a list. Elsewhere they separate groups of items.
     pub(super) is_prose: bool,
@@ -35,7 +34,8 @@ pub(super) struct ListStyle {
 /// An entry, and the addition that it came from.
 type Placed<'p, 's, 'a> = (&'p Addition<'s, 'a>, &'p Entry<'a>);
 
-/// Joins the additions of main and the branch, unless they share a name. All items go above all blocks.
+/// Joins the additions of main and the branch, unless they share a name or claim the same value.
+/// All items go above all blocks.
 pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let [main, mut branch] = additions;
     let is_identical = main
@@ -46,7 +46,7 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
     if is_identical || !style.is_positional {
         remove_equal_items(&main, &mut branch);
     }
-    if branch.clashes_with(&main.names().cloned().collect()) {
+    if branch.clashes_with(&main.names().cloned().collect()) || claims::clash(&main, &branch, style.is_prose) {
         return None;
     }
 
@@ -103,7 +103,7 @@ fn order_items<'p, 's, 'a>(
             .flat_map(|addition| addition.items.iter().map(move |item| (addition, item)))
             .collect::<Vec<_>>()
     };
-    if main.items.is_empty() || branch.items.is_empty() {
+    if style.is_positional || main.items.is_empty() || branch.items.is_empty() {
         return list_items(Placement::End);
     }
 
@@ -118,16 +118,6 @@ fn order_items<'p, 's, 'a>(
         } else {
             Placement::Top
         });
-    }
-
-    if neighbours.stay_sorted_with(main) && neighbours.stay_sorted_with(branch) {
-        let mut items = list_items(Placement::End);
-        items.sort_by_cached_key(|(addition, item)| make_sort_key(addition.side.lines[item.head]));
-
-        let is_interleaved = items.chunk_by(|one, other| ptr::eq(one.0, other.0)).count() > 2;
-        if !(is_interleaved && style.is_positional) {
-            return items;
-        }
     }
     list_items(usual().unwrap_or(neighbours.placement))
 }
@@ -189,18 +179,8 @@ fn make_blank_line(beside: &Entry<'_>) -> Vec<&'static str> {
     }]
 }
 
-fn make_sort_key(line: &str) -> String {
-    let letters = line
-        .chars()
-        .filter(|letter| letter.is_alphanumeric() || "_/:. -".contains(*letter));
-    letters.collect::<String>().trim().to_lowercase()
-}
-
 /// What the existing items around a hunk say about their list.
 struct Neighbours {
-    /// The sort keys of the items above and below, up to the nearest blank line.
-    above: Vec<String>,
-    below: Vec<String>,
     /// Whether most items have a blank line between them.
     is_spaced: bool,
     /// A list that both sides extended at its top has its newest entry first.
@@ -237,31 +217,9 @@ impl Neighbours {
         let gaps: Vec<_> = heads.skip(1).map(|at| is_blank(lines[at - 1])).collect();
         let is_at_top = !above.iter().any(is_sibling) && below.iter().any(is_sibling);
 
-        let list_keys = |nearest_first: &[usize]| -> Vec<String> {
-            let group = nearest_first.iter().copied().take_while(|at| !is_blank(lines[*at]));
-            group.filter(is_sibling).map(|at| make_sort_key(lines[at])).collect()
-        };
         Self {
-            above: list_keys(&above).into_iter().rev().collect(),
-            below: list_keys(&below),
             is_spaced: gaps.iter().filter(|has_gap| **has_gap).count() * 2 > gaps.len(),
             placement: if is_at_top { Placement::Top } else { Placement::End },
         }
-    }
-
-    fn stay_sorted_with(&self, addition: &Addition<'_, '_>) -> bool {
-        let added: Vec<_> = addition
-            .items
-            .iter()
-            .map(|item| make_sort_key(addition.side.lines[item.head]))
-            .collect();
-        let is_one_group = addition
-            .items
-            .iter()
-            .all(|item| addition.added_blanks_above(item.start).is_empty());
-
-        is_one_group
-            && self.above.len() + self.below.len() >= MIN_SORTED_NEIGHBOURS
-            && self.above.iter().chain(&added).chain(&self.below).is_sorted()
     }
 }

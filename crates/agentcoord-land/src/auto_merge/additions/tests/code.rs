@@ -270,14 +270,8 @@ fn imports_merge_unless_they_bind_the_same_name() {
 }
 
 #[test]
-fn imports_stay_sorted_grouped_and_unique() {
-    assert_merges(
-        "a.rs",
-        "use a;\nuse b;\n§use z;\n",
-        "use m;\n",
-        "use f;\n",
-        "use f;\nuse m;\n",
-    );
+fn imports_stay_grouped_and_unique() {
+    assert_appends("a.rs", "use a;\nuse b;\n§use z;\n", "use m;\n", "use f;\n");
     assert_merges(
         "a.py",
         "import a\n§",
@@ -304,13 +298,7 @@ fn imports_stay_sorted_grouped_and_unique() {
 #[test]
 fn elements_of_literals_merge() {
     let sorted = "__all__ = [\n  'a',\n  'b',\n  'c',\n§  'z',\n]\n";
-    assert_merges(
-        "a.py",
-        sorted,
-        "  'd',\n  'x',\n",
-        "  'm',\n",
-        "  'd',\n  'm',\n  'x',\n",
-    );
+    assert_appends("a.py", sorted, "  'd',\n  'x',\n", "  'm',\n");
     assert_appends(
         "a.js",
         "const a = {\n  a: 1,\n§};\n",
@@ -358,13 +346,7 @@ fn elements_whose_position_or_key_matters_conflict() {
 fn an_option_keeps_its_value() {
     let base = "cmd = [\n  '--all',\n  '--debug',\n  '--force',\n§]\n";
     assert_appends("a.py", base, "  '--input',\n  'src',\n", "  '--output',\n  'out',\n");
-    assert_merges(
-        "a.py",
-        base,
-        "  '--quiet',\n",
-        "  '--jobs',\n",
-        "  '--jobs',\n  '--quiet',\n",
-    );
+    assert_appends("a.py", base, "  '--quiet',\n", "  '--jobs',\n");
     assert_conflicts("a.py", base, "  '--retries',\n  '3',\n", "  '--workers',\n  '3',\n");
 }
 

@@ -11,7 +11,7 @@ fn json_needs_different_keys() {
 
     let [main, branch] = ["m", "b"].map(|id| format!("  {{\n    \"id\": \"{id}\"\n  }},\n"));
     let list = "[\n§  {\n    \"id\": \"z\"\n  }\n]\n";
-    assert_merges("a.json", list, &main, &branch, &format!("{branch}{main}"));
+    assert_appends("a.json", list, &main, &branch);
 }
 
 #[test]

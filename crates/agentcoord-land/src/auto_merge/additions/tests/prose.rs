@@ -32,7 +32,7 @@ fn list_items_go_where_the_file_takes_new_ones() {
 
 #[test]
 fn lists_keep_their_order_and_spacing() {
-    assert_merges("a.md", "- a\n- b\n§- z\n", "- m\n", "- c\n- x\n", "- c\n- m\n- x\n");
+    assert_appends("a.md", "- a\n- b\n§- z\n", "- m\n", "- c\n- x\n");
     assert_merges(
         "NEWS.md",
         "- a\n\n- b\n\n§",
