@@ -1,6 +1,7 @@
 //! The sessions of one process share their threads and connections, but nothing that would tie their fates together.
 
 use std::process::Command;
+use std::sync::Arc;
 
 use agentcoord::TempWorkspace;
 use agentcoord_testkit::PATIENCE;
@@ -64,10 +65,12 @@ fn session_does_not_depend_on_the_runtime_of_another() {
 
     // The first runtime stays idle, so its sockets don't work.
     let idle = runtime();
-    let _first = idle.block_on(place.session("first").into_future()).unwrap();
+    let first = idle.block_on(place.session("first").into_future()).unwrap();
     runtime().block_on(async {
         let second = place.session("second").await.unwrap();
         second.create_task("Work").await.unwrap();
+        let backends = tokio::try_join!(first.connection().opened(), second.connection().opened()).unwrap();
+        assert!(!Arc::ptr_eq(&backends.0, &backends.1));
         second.close().await.unwrap();
     });
 }
