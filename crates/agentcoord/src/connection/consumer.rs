@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::approval::{ApprovalStatus, ConsumeApproval, Consumed};
-use agentcoord_core::op::Actor;
-use agentcoord_core::{Error, Result, boxed};
+use agentcoord_core::op::{Actor, answer};
+use agentcoord_core::{Disposition, Error, Result, boxed};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -52,19 +52,41 @@ impl Consumer {
             _ => {}
         }
 
-        let (connection, actor) = (connection.clone(), actor.clone());
-        let has_credit = Arc::clone(&self.has_credit);
-        request.spawn(async move {
-            let answer = connection.run(&actor, body).await?;
-            has_credit.fetch_or(answer.consumed, Ordering::SeqCst);
-            Ok(answer)
-        });
-        let answer = request.join_next().await.and_then(Result::ok);
-        answer.unwrap_or_else(|| Err(Error::unavailable("the runtime is shutting down")))
+        // Outages are waited out here, so that an approval isn't consumed long after its caller has gone.
+        let mut retries = connection.retry_limit();
+        loop {
+            let has_credit = Arc::clone(&self.has_credit);
+            request.spawn(consume(connection.clone(), actor.clone(), body.clone(), has_credit));
+            match request.join_next().await.and_then(Result::ok) {
+                Some(Err(error)) if error.disposition() == Disposition::Unavailable => {
+                    retries.wait_or_fail(error).await?
+                }
+                Some(answer) => return answer,
+                None => return Err(Error::unavailable("the runtime is shutting down")),
+            }
+        }
     }
 
     /// Returns true once, after a request has consumed the approval.
     pub(super) fn take_credit(&self) -> bool {
         self.has_credit.swap(false, Ordering::SeqCst)
     }
+}
+
+/// Sends the request, and only repeats it if it may have run.
+async fn consume(
+    connection: Connection,
+    actor: Actor,
+    body: ConsumeApproval,
+    has_credit: Arc<AtomicBool>,
+) -> Result<Consumed> {
+    let request = connection.next_number().await;
+    let call = connection.call(request.number, &actor, body.clone())?;
+    let consumed = match connection.send_once(&call).await {
+        Ok(reply) => answer::<ConsumeApproval>(&reply)?,
+        Err(Error::OutcomeUnknown { .. }) => connection.send_again(request.number, &actor, body).await?,
+        Err(error) => return Err(error),
+    };
+    has_credit.fetch_or(consumed.consumed, Ordering::SeqCst);
+    Ok(consumed)
 }

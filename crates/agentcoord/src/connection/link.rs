@@ -1,6 +1,7 @@
 //! A link to the active backend, which all the sessions that use one workspace from one runtime share.
 
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use agentcoord_core::engine::Channel;
 use agentcoord_core::ids::Id;
@@ -21,6 +22,8 @@ pub(super) struct Link {
     pub(super) notifications: Notifications,
     /// The open backend. It's replaced when the epoch or the underlying connection changes.
     pub(super) opened: AsyncMutex<Option<Arc<Opened>>>,
+    /// When the backend last turned out to be unreachable as it was being opened, and why.
+    pub(super) last_outage: Mutex<Option<(Instant, String)>>,
     pub(super) task_follower: SharedFollower,
     /// The clients that are gone, but whose tickets are still subscribed.
     pub(super) departed: Mutex<Vec<Id>>,
@@ -40,6 +43,7 @@ impl Link {
             engine,
             notifications,
             opened: AsyncMutex::default(),
+            last_outage: Mutex::default(),
             task_follower: SharedFollower::default(),
             departed: Mutex::default(),
             upkeep: Mutex::default(),

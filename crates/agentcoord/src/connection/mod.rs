@@ -264,14 +264,23 @@ impl Connection {
 
     #[boxed]
     async fn open_if_needed(&self) -> Result<Arc<Opened>> {
+        let (link, arrived) = (&self.inner.link, Instant::now());
         // Hold the lock until the backend is open, so that tasks arriving in the meantime share it.
-        let mut opened = self.inner.link.opened.lock().await;
+        let mut opened = link.opened.lock().await;
         if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
             return Ok(Arc::clone(opened));
         }
-        let fresh = Arc::new(self.inner.link.engine.open(&self.inner.link.notifications).await?);
-        *opened = Some(Arc::clone(&fresh));
-        Ok(fresh)
+
+        // They share a failure too, or each would wait for the timeouts of all those ahead of it.
+        if let Some((_, reason)) = link.last_outage.lock().as_ref().filter(|(at, _)| *at > arrived) {
+            return Err(Error::unavailable(reason));
+        }
+        let fresh = link.engine.open(&link.notifications).await.inspect_err(|error| {
+            if let Error::Unavailable { reason, .. } = error {
+                *link.last_outage.lock() = Some((Instant::now(), reason.clone()));
+            }
+        })?;
+        Ok(Arc::clone(opened.insert(Arc::new(fresh))))
     }
 
     /// If this state directory turned out to be a copy when it was opened, returns the path of the original. The copy

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use agentcoord_core::engine::{Wake, WakeSink};
-use agentcoord_core::ids::Epoch;
+use agentcoord_core::engine::{Channel, Wake, WakeSink};
+use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_fs::FsWakes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -68,6 +68,14 @@ impl Notifications {
             notify: Arc::clone(&waiting.notify),
             notifications: self.clone(),
         }
+    }
+
+    /// Wakes the tasks that are waiting for one client's tickets.
+    pub(crate) fn wake_client(&self, client: &Id) {
+        let channel = Some(Channel::Client(client.clone()));
+        let topics = self.topics.lock();
+        let own = topics.iter().filter(|(topic, _)| Channel::of(topic) == channel);
+        own.for_each(|(_, waiting)| waiting.notify());
     }
 
     fn deliver(&self, wake: &Wake) {

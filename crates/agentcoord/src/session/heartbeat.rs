@@ -142,6 +142,10 @@ impl Keeper {
     /// stop all its timers until something outside wakes it, and a worker needs them to give up on such a handler.
     fn set_standing(&self, now: Standing) {
         self.standing.send_replace(now);
+        if now == Standing::Ended {
+            // The backend drops the session's queued requests without a wake-up.
+            self.link.notifications().wake_client(self.link.client());
+        }
     }
 
     /// Closes the session. If that fails, the next call to

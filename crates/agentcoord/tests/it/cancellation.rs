@@ -3,10 +3,15 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
+use std::time::Duration;
 
-use agentcoord::{Backend, Ballot, CoordinationClient, Decision, Error, Live, NewTask, Task, TaskStatus};
+use agentcoord::{
+    Backend, BackendChoice, Ballot, CoordinationClient, Decision, Error, Live, NewTask, Task, TaskStatus,
+};
 use agentcoord_testkit::PATIENCE;
 use agentcoord_testkit::random::Random;
+use agentcoord_testkit::redis_server::RedisServer;
+use futures_util::FutureExt;
 
 use crate::place::Place;
 
@@ -224,4 +229,29 @@ async fn waits_that_only_read_can_be_repeated(place: &Place) {
         assert!(store.locks().list().await.unwrap().is_empty());
         assert_eq!(observer.task(id.id()).await.unwrap().task.status, TaskStatus::Cancelled);
     }
+}
+
+#[tokio::test]
+async fn wait_that_is_cancelled_during_an_outage_leaves_the_approval_alone() {
+    let mut server = RedisServer::start();
+    let mut place = Place::on(&server.url());
+    place.backend = BackendChoice::Redis;
+    let client = place
+        .session("agent")
+        .patience(Duration::from_millis(500))
+        .await
+        .unwrap();
+    let approval = client.request_approval("deploy", "Ship it").await.unwrap();
+
+    server.kill9();
+    client.create_task("Notices the outage").await.unwrap_err();
+    assert!(approval.decision().now_or_never().is_none());
+
+    // Nothing may go on trying to consume the approval.
+    let nothing_runs = async {
+        while tokio::runtime::Handle::current().metrics().num_alive_tasks() > 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, nothing_runs).await.unwrap();
 }

@@ -29,6 +29,8 @@ async fn status(client: &CoordinationClient, id: &str) -> TaskStatus {
 }
 
 async fn closing_a_session_ends_its_waits(place: &Place) {
+    let sibling = place.session("sibling").await.unwrap();
+    let _held = sibling.lock_file("a").await.unwrap();
     let client = place.session("agent").await.unwrap();
     let task = client.create_task("Never runs").await.unwrap();
     let approval = client.request_approval("deploy", "Ship it").await.unwrap();
@@ -49,12 +51,20 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
                 async { approval.decision().await.map(drop) },
                 async { mailbox.next().await.map(drop) },
                 async { feed.next().await.map(drop) },
+                async { client.lock_file("a").wait(PATIENCE).await.map(drop) },
+                async { client.claim_task("none").wait(PATIENCE).await.map(drop) },
                 last_event,
             )
         };
-        let (waits, closed) = tokio::join!(tokio::time::timeout(PATIENCE, waits), client.close());
+        let close = async {
+            while !client.is_lost() && sibling.store().await?.now().await?.0.lock_waiters == 0 {
+                tokio::task::yield_now().await;
+            }
+            client.close().await
+        };
+        let (waits, closed) = tokio::join!(tokio::time::timeout(PATIENCE, waits), close);
         closed.unwrap();
-        let outcomes: [Result<()>; 5] = waits.unwrap().into();
+        let outcomes: [Result<()>; 7] = waits.unwrap().into();
         assert!(outcomes.iter().all(is_closed), "{outcomes:?}");
     }
 }

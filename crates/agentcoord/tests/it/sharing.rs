@@ -3,9 +3,10 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use agentcoord::TempWorkspace;
+use agentcoord::{BackendChoice, Connection, Error, Style, TempWorkspace};
 use agentcoord_testkit::PATIENCE;
-use futures_util::future::try_join_all;
+use agentcoord_testkit::redis_server::RedisServer;
+use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use crate::place::Place;
@@ -99,6 +100,26 @@ async fn subscriptions_of_closed_sessions_do_not_pile_up() {
     let mut redis = redis::Client::open(place.redis_url.as_deref().unwrap()).unwrap();
     let channels: Vec<String> = redis::cmd("PUBSUB").arg("CHANNELS").query(&mut redis).unwrap();
     assert!((1..15).contains(&channels.len()), "{channels:?}");
+}
+
+#[tokio::test]
+async fn callers_share_one_attempt_to_reach_a_server_that_hangs() {
+    const CALLERS: usize = 20;
+    let server = RedisServer::start();
+    let mut place = Place::on(&server.url());
+    place.backend = BackendChoice::Redis;
+    drop(Connection::open(place.config(), Style::OneShot).await.unwrap());
+    let connection = Connection::unopened(place.config(), Style::LongRunning).unwrap();
+
+    server.pause();
+    let outcomes = join_all((0..CALLERS).map(|_| connection.opened())).await;
+    server.resume();
+
+    // Only a caller that made its own attempt has the error's cause.
+    let shared = outcomes
+        .iter()
+        .filter(|outcome| matches!(outcome, Err(Error::Unavailable { source: None, .. })));
+    assert_eq!(shared.count(), CALLERS - 1, "{outcomes:?}");
 }
 
 #[tokio::test]
