@@ -277,7 +277,9 @@ impl LockBuilder {
                 let own = self.client.taken().blocking(paths, self.mode);
                 Error::Held {
                     noun: Noun::Lock,
-                    holder: own.as_ref().map(|(_, at)| format!("your own session (locked at {at})")),
+                    holder: own
+                        .as_ref()
+                        .map(|_| format!("{} (your own session)", self.client.name())),
                     id: own.map_or(first, |(path, _)| path.to_string()),
                 }
             }

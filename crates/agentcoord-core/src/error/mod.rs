@@ -91,7 +91,7 @@ pub enum Error {
         noun: Noun,
         /// The record's ID.
         id: String,
-        /// The holder's name, if it is known. If a wait for your own lock timed out, it says so instead.
+        /// The holder's name, if it is known. If a wait for your own lock timed out, a remark that says so follows it.
         holder: Option<String>,
     },
     /// Waiting would cause a deadlock, so the request wasn't queued.

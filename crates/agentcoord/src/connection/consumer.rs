@@ -59,7 +59,7 @@ impl Consumer {
             request.spawn(consume(connection.clone(), actor.clone(), body.clone(), has_credit));
             match request.join_next().await.and_then(Result::ok) {
                 Some(Err(error)) if error.disposition() == Disposition::Unavailable => {
-                    retries.wait_or_fail(error).await?
+                    retries.wait_or_fail(error).await?;
                 }
                 Some(answer) => return answer,
                 None => return Err(Error::unavailable("the runtime is shutting down")),

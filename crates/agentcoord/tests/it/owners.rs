@@ -186,11 +186,9 @@ async fn timeout_says_whether_the_lock_is_your_own(place: &Place) {
         request.await.unwrap_err().to_string()
     };
 
-    let line = line!() + 1;
     let _held = own.lock_file("src/").await.unwrap();
 
     let told = refusal(&own).await;
-    assert!(told.contains("held by your own session"), "{told}");
-    assert!(told.contains(&format!("owners.rs:{line}:")), "{told}");
+    assert!(told.contains("held by own (your own session)"), "{told}");
     assert!(!refusal(&other).await.contains("your own"));
 }
