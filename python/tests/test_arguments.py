@@ -82,6 +82,8 @@ class Api:
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
         elif cls == "EventStream":
             held.append(coord.events(since=0))
+        elif cls == "TempWorkspace":
+            held.append(agentcoord.TempWorkspace())
         else:
             views = [coord, coord.agents, coord.tasks, coord.board, coord.approvals, coord.audit]
             others = [*views, self.approval, coord.semaphore("model", 1)]
