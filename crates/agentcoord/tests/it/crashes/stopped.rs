@@ -220,7 +220,12 @@ async fn a_leader_ends_the_sessions_of_the_dead_while_it_copies_a_state() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_text_that_is_deleted_and_written_again_during_a_failback_arrives() {
-    let mut scene = stopped_in_a_failback("failback/copied").await;
+    // Stopping the whole process could catch another of its threads in a commit, which would block these writes.
+    let mut scene = in_a_failback(End {
+        fall: Fall::HeldUp,
+        ..stop_at("failback/copied")
+    })
+    .await;
     let person = Actor::Human("eve".into());
     let task = NewTask {
         requires: vec!["rare".into()],
