@@ -1,4 +1,4 @@
-//! A thread with its own runtime, for work that must go on while the caller's executor is blocked.
+//! A thread with its own runtime, for work that must keep running while the caller's executor is blocked.
 
 use std::sync::mpsc;
 

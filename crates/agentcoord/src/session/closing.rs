@@ -6,9 +6,9 @@ use tokio::sync::watch;
 
 use super::standing::Standing;
 
-/// Tells when a session has been closed by a call to `close`. It doesn't keep the session open.
+/// Signals when a session has been closed by a call to `close`. It doesn't keep the session open.
 ///
-/// Waits that only read don't need the session, so they go on if it expires or is dropped.
+/// Read-only waits don't need the session, so they continue if it expires or is dropped.
 pub(crate) struct Closing {
     pub(super) session: Id,
     pub(super) is_requested: watch::Receiver<bool>,

@@ -252,7 +252,7 @@ impl fmt::Debug for Task {
 
 impl Drop for Task {
     fn drop(&mut self) {
-        // If the claim has ended in some other way, the backend ignores the request.
+        // If the task was already failed or released, the backend refuses this as stale, which is harmless.
         if self.releases_on_drop && !self.is_completed() {
             self.release_later();
         }

@@ -247,7 +247,7 @@ async fn wait_that_is_cancelled_during_an_outage_leaves_the_approval_alone() {
     client.create_task("Notices the outage").await.unwrap_err();
     assert!(approval.decision().now_or_never().is_none());
 
-    // Nothing may go on trying to consume the approval.
+    // No task should still be trying to consume the approval.
     let nothing_runs = async {
         while tokio::runtime::Handle::current().metrics().num_alive_tasks() > 0 {
             tokio::task::yield_now().await;

@@ -1,8 +1,8 @@
 //! Resolves conflicts in which both sides only added something, and keeping both can't change what either means.
 //!
 //! Each format splits the two additions into named entries, or gives up if they aren't whole entries. [`order`] then
-//! checks that their names and numbers differ, and puts one side after the other. Whatever isn't recognized
-//! stays a conflict.
+//! checks that their names and numbers differ, and puts one side after the other. Whatever isn't recognized stays a
+//! conflict.
 
 mod claims;
 mod code;
