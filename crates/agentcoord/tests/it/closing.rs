@@ -11,6 +11,7 @@ on_both_engines!(
     closing_a_session_ends_its_waits,
     closed_session_still_reads_what_is_there,
     dropped_task_is_only_released_on_request,
+    dropping_a_failed_task_leaves_its_next_attempt_alone,
     panic_in_a_callback_leaves_no_task_claimed,
 );
 
@@ -112,6 +113,25 @@ async fn dropped_task_is_only_released_on_request(place: &Place) {
     assert_eq!((again.id(), again.attempt()), (ids[2].id(), 1));
     assert_eq!(status(&client, ids[0].id()).await, TaskStatus::Claimed);
     assert_eq!(status(&client, ids[1].id()).await, TaskStatus::Completed);
+    client.close().await.unwrap();
+}
+
+async fn dropping_a_failed_task_leaves_its_next_attempt_alone(place: &Place) {
+    let client = place.session("agent").await.unwrap();
+    client
+        .create_task(NewTask::titled("Work").backoff(Duration::from_millis(1)))
+        .await
+        .unwrap();
+    let claim = async || client.claim_task([]).wait(PATIENCE).await.unwrap().unwrap();
+
+    let first = claim().await.release_on_drop();
+    first.fail(Failure::retry("broken")).await.unwrap();
+    let second = claim().await;
+    drop(first);
+
+    // A lock request waits until the release has been sent.
+    let _lock = client.lock_file("a").wait(PATIENCE).await.unwrap();
+    second.complete(()).await.unwrap();
     client.close().await.unwrap();
 }
 
