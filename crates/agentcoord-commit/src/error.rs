@@ -3,8 +3,8 @@
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord_caller::CallerError;
+use agentcoord_check::CheckError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
-use agentcoord_land::LandError;
 
 const MAX_LISTED_CONFLICTS: usize = 5;
 
@@ -19,7 +19,7 @@ pub enum CommitError {
 
     /// A scratch worktree couldn't be prepared, or a command couldn't be started in it.
     #[error(transparent)]
-    Scratch(#[from] LandError),
+    Scratch(#[from] CheckError),
 
     #[error(transparent)]
     Caller(#[from] CallerError),

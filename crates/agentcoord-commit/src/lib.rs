@@ -19,6 +19,7 @@
 mod branch;
 mod check;
 mod commit;
+mod credits;
 mod error;
 mod files;
 pub mod message;
@@ -28,6 +29,7 @@ mod tests;
 
 pub use self::check::{Candidate, CheckResult, OutputMode, RunOptions, TreeCheck};
 pub use self::commit::{CommitRequest, GitExit, NewCommit, Outcome, create_commit};
+pub use self::credits::CommitCredits;
 pub use self::error::{CommitError, Conflict, NoChanges};
 pub use self::files::{AgentLocks, Selection, lock_conflicts, to_repo_paths};
 pub use self::notice::{Notice, Reporter};

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord::settings::keys::LAND_TIMEOUT;
+use agentcoord_check::Failure;
 use agentcoord_git::{GitError, RepoPath};
-use agentcoord_land::Failure;
 
 use crate::error::list_paths;
 

@@ -27,6 +27,7 @@ mod path_list;
 mod refs;
 mod scratch;
 mod stash;
+pub mod state_file;
 mod tree;
 pub mod trial_merge;
 
@@ -43,7 +44,7 @@ pub use log::{LogEntry, LogQuery, RecentCommit};
 pub use merge::{Attributes, MERGE_SETTINGS, MergedTree};
 pub use notes::NotesRef;
 pub use operation::Operation;
-pub use path::{RepoPath, raw_path};
+pub use path::{RepoPath, raw_path, summarize_paths};
 pub use path_list::{list_in_batches, pathspec_file};
 pub use refs::{branch_name, branch_ref};
 pub use scratch::ScratchWorktree;

@@ -39,4 +39,3 @@ pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};
 pub use self::state::cleanup::prune_hook_state;
-pub use self::state::commit_credits::CommitCredits;

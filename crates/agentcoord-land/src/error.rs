@@ -1,14 +1,15 @@
-//! Why a landing or a check couldn't go ahead.
+//! Why a landing couldn't go ahead.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
+use agentcoord_check::CheckError;
+use agentcoord_git::{CommitId, GitError, Operation, RepoPath, summarize_paths};
 
 /// The result of a step of a landing.
 pub type Result<T, E = LandError> = std::result::Result<T, E>;
 
-/// Why a landing or a check couldn't go ahead. Conflicts and failed checks are outcomes, not errors.
+/// Why a landing couldn't go ahead. Conflicts and failed checks are outcomes, not errors.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum LandError {
@@ -18,15 +19,8 @@ pub enum LandError {
     #[error(transparent)]
     Coordination(#[from] agentcoord::Error),
 
-    #[error("could not {action} {}: {source}", path.display())]
-    Io {
-        action: &'static str,
-        path: PathBuf,
-        source: io::Error,
-    },
-
-    #[error("{} is damaged: {source}", path.display())]
-    DamagedState { path: PathBuf, source: serde_json::Error },
+    #[error(transparent)]
+    Check(#[from] CheckError),
 
     #[error("the landing was cancelled")]
     Cancelled,
@@ -49,16 +43,16 @@ pub enum LandError {
     #[error("you're on {0}, so there's no branch to land")]
     OnTarget(String),
 
-    #[error("you have uncommitted changes in {}", list(.0))]
+    #[error("you have uncommitted changes in {}", summarize_paths(.0))]
     Uncommitted(Vec<RepoPath>),
 
-    #[error("the conflicts are resolved, but these other changes aren't staged: {}", list(.0))]
+    #[error("the conflicts are resolved, but these other changes aren't staged: {}", summarize_paths(.0))]
     Unstaged(Vec<RepoPath>),
 
-    #[error("the branch has conflicts, and resolving them would overwrite these ignored files or submodules: {}", list(.0))]
+    #[error("the branch has conflicts, and resolving them would overwrite these ignored files or submodules: {}", summarize_paths(.0))]
     IgnoredFilesInTheWay(Vec<RepoPath>),
 
-    #[error("a merge on the branch brings back changes that landed and were later undone, in {}", list(.0))]
+    #[error("a merge on the branch brings back changes that landed and were later undone, in {}", summarize_paths(.0))]
     UndoneChangeReturns(Vec<RepoPath>),
 
     #[error("the commit that had conflicts has been reset, so none of its changes are left")]
@@ -72,7 +66,7 @@ pub enum LandError {
 
     #[error(
         "this branch was created just as {target} moved, so it got outdated files and would undo someone's changes to {}",
-        list(paths)
+        summarize_paths(paths)
     )]
     UndoesLanding {
         target: String,
@@ -135,46 +129,19 @@ pub enum LandError {
 
     #[error("pull request #{number} was accepted but hasn't been merged, probably because GitHub has queued it")]
     PullRequestNotMerged { number: u64, repository: String },
-
-    #[error("submodule {path} is at {commit}, which isn't on its remote; push that commit first")]
-    UnpublishedSubmodule { path: RepoPath, commit: String },
-
-    #[error("{path} can't be copied for the check, because {reason}")]
-    NeedsSetup {
-        path: RepoPath,
-        reason: &'static str,
-        suggestion: String,
-    },
 }
 
 impl LandError {
     /// Returns whether this only means that the caller cancelled.
     pub fn is_cancellation(&self) -> bool {
-        matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. }))
+        match self {
+            Self::Check(error) => error.is_cancellation(),
+            _ => matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. })),
+        }
     }
 
     /// Returns a function for `map_err` that says what was being done to which file.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::Io {
-            action,
-            path: path.to_owned(),
-            source,
-        }
-    }
-}
-
-/// Lists the first few paths, for a message.
-pub(crate) fn list(paths: &[RepoPath]) -> String {
-    const MAX_SHOWN: usize = 10;
-
-    let shown = paths
-        .iter()
-        .take(MAX_SHOWN)
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(", ");
-    match paths.len().saturating_sub(MAX_SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
+        move |source| GitError::io(action, path)(source).into()
     }
 }

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{Checkout, CommitId, Interrupt, Mode, RepoPath, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Interrupt, Mode, RepoPath, branch_ref, summarize_paths};
 
 use crate::auto_merge::warn_of_moved_entries;
 use crate::background::stacking::{ensure_own_commits, find_bases};
 use crate::batch::{Environment, Head};
 use crate::deliver::{INQUIRY_LIMIT, follow};
-use crate::error::{LandError, Result, list};
+use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Replay, Series, replay};
 use crate::queue::{Entry, Outcome};
 
@@ -299,7 +299,7 @@ impl<'a> Landing<'a> {
             if !moved.is_empty() {
                 notes.push(format!(
                     "these submodules have moved, so run `git submodule update`: {}",
-                    list(&moved)
+                    summarize_paths(&moved)
                 ));
             }
         }

@@ -7,7 +7,7 @@
 //! 1. [`prepare`] makes sure it can land, or hands its conflicts to the agent.
 //! 2. [`Queue::submit`] stores it as an [`Entry`].
 //! 3. Its [`Landing`] waits for the lock on the target. The holder of that lock replays a batch of waiting branches
-//!    without touching any checkout, checks the result in a [`PreparedWorktree`], and moves the target.
+//!    without touching any checkout, checks the result in a scratch worktree, and moves the target.
 //! 4. The entry keeps the [`Outcome`] until the agent has seen it.
 //!
 //! A branch that the agent doesn't wait for also has a [`Handoff`].
@@ -21,29 +21,24 @@
 mod auto_merge;
 mod background;
 mod batch;
-mod check;
 mod checkout_updates;
 mod configured;
 mod conflict;
 mod deliver;
-mod digest;
 mod error;
 mod forecast;
 mod history;
-mod json_file;
 mod landing;
 mod prepare;
 mod queue;
 mod reinstall;
-mod scratch;
 mod target;
 
 pub use auto_merge::{AutoMerge, AutoMergeScope};
 pub use background::{Custody, Foundation, Listener, Reports, find_free_branch, list_steps};
 pub use batch::{Environment, Project};
-pub use check::{CheckOutput, CheckRunner, Failure, Recipe, Step, Verdict};
 pub use checkout_updates::was_changed_by_landing;
-pub use configured::{find_shell, read_settings_in_tree, read_settings_on_branch};
+pub use configured::{read_settings_in_tree, read_settings_on_branch};
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use error::{LandError, Result};
 pub use forecast::{list_unlanded_files, would_auto_merge};
@@ -53,5 +48,4 @@ pub use queue::{
     CheckRun, Entry, FailedCheck, Handoff, HeldTask, Options, Outcome, Position, Queue, WorkerError, WorkerLock,
 };
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
-pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_suggested_setup, suggest_setup};
 pub use target::{Delivery, Target};

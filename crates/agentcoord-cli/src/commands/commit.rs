@@ -9,12 +9,12 @@ use agentcoord::outcome::{self, Refusal};
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{
-    AgentLocks, Candidate, CommitError, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter, Selection,
-    create_commit, lock_conflicts, message,
+    AgentLocks, Candidate, CommitCredits, CommitError, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter,
+    Selection, create_commit, lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, TreeId};
+use agentcoord_hooks::PendingCommit;
 use agentcoord_hooks::install::is_our_git_hook;
-use agentcoord_hooks::{CommitCredits, PendingCommit};
 use serde::Serialize;
 use serde_json::json;
 

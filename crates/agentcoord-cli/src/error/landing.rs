@@ -1,5 +1,6 @@
-//! The exit codes and next steps for errors from git and from the merge queue.
+//! The exit codes and next steps for errors from git, checks and the merge queue.
 
+use agentcoord_check::CheckError;
 use agentcoord_git::GitError;
 use agentcoord_land::LandError;
 use agentcoord_system::quote::shell_quote;
@@ -35,7 +36,33 @@ impl From<GitError> for CliError {
                 code: "FAILED",
                 ..failure
             },
+            GitError::DamagedState { path, .. } => Self {
+                code: "FAILED",
+                ..failure
+            }
+            .next(
+                "your branches are safe; move the file aside to start over",
+                format!("mv {0} {0}.bad", path.display()),
+            ),
             _ => failure,
+        }
+    }
+}
+
+impl From<CheckError> for CliError {
+    fn from(error: CheckError) -> Self {
+        let message = error.to_string();
+
+        match error {
+            CheckError::Git(error) => error.into(),
+            CheckError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
+            CheckError::UnpublishedSubmodule { .. } => Self::new(Exit::Refused, "REFUSED", message),
+            CheckError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
+                .next(
+                    "add a line like this to .agentcoord/config.toml",
+                    format!("setup = \"{suggestion}\""),
+                )
+                .next("have a person approve the settings", "agentcoord trust"),
         }
     }
 }
@@ -51,11 +78,8 @@ impl From<LandError> for CliError {
         match error {
             LandError::Git(error) => error.into(),
             LandError::Coordination(error) => error.into(),
-            LandError::Io { .. } | LandError::NotQueued(_) => failed,
-            LandError::DamagedState { path, .. } => failed.next(
-                "your branches are safe; move the file aside to start over",
-                format!("mv {0} {0}.bad", path.display()),
-            ),
+            LandError::Check(error) => error.into(),
+            LandError::NotQueued(_) => failed,
             LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
                 .next("list the affected files (run this there)", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
@@ -145,17 +169,8 @@ impl From<LandError> for CliError {
             }
             LandError::PullRequestNotMerged { number, repository } => Self::new(Exit::Refused, "REFUSED", message)
                 .next("show the status", format!("gh pr view {number} --repo {repository}")),
-            LandError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
-                .next(
-                    "add a line like this to .agentcoord/config.toml",
-                    format!("setup = \"{suggestion}\""),
-                )
-                .next("have a person approve the settings", "agentcoord trust"),
 
-            LandError::UnrelatedHistory
-            | LandError::PushRejected { .. }
-            | LandError::PullRequest(_)
-            | LandError::UnpublishedSubmodule { .. } => refused,
+            LandError::UnrelatedHistory | LandError::PushRejected { .. } | LandError::PullRequest(_) => refused,
         }
     }
 }

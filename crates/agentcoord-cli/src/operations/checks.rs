@@ -2,9 +2,6 @@
 //! output.
 
 use std::convert::Infallible;
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::redact;
@@ -12,11 +9,10 @@ use agentcoord::duration;
 use agentcoord::outcome::Outcome;
 use agentcoord::settings::{CommittedSettings, Settings};
 use agentcoord_build_queue::{BuildQueue, Slot};
+use agentcoord_check::{Failure, Recipe, Step, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::detect_check;
-use agentcoord_land::{Failure, Recipe, Step};
-use anstream::adapter::strip_str;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -28,10 +24,6 @@ use crate::process::Signals;
 
 /// The agents in one checkout run their checks one at a time, because tests that run together disturb each other.
 const CHECK_LOCK: &str = "@check";
-
-/// How much of a failed check's output is shown. A test suite can print megabytes, and a coding agent pays to read them.
-const MAX_SHOWN_LINES: usize = 20;
-const MAX_SHOWN_BYTES: u64 = 4_000;
 
 /// The result of a check, as far as a command is concerned.
 pub(crate) enum Checked {
@@ -188,23 +180,4 @@ impl Reporter for Context {
             self.note(&notice.to_string());
         }
     }
-}
-
-/// Returns the last lines of a log with colors stripped, or nothing if the log is gone.
-pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    let end = read_end(log).unwrap_or_default();
-    let text = strip_str(&String::from_utf8_lossy(&end)).to_string();
-
-    let lines: Vec<&str> = text.trim_end().lines().collect();
-    let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
-    lines[first_shown..].iter().map(ToString::to_string).collect()
-}
-
-fn read_end(log: &Path) -> io::Result<Vec<u8>> {
-    let mut file = File::open(log)?;
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_SHOWN_BYTES)))?;
-
-    let mut end = Vec::new();
-    file.take(MAX_SHOWN_BYTES).read_to_end(&mut end)?;
-    Ok(end)
 }

@@ -5,8 +5,8 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
+use agentcoord_check::Recipe;
 use agentcoord_git::TreeId;
-use agentcoord_land::Recipe;
 
 const MAX_PASSES: usize = 100;
 

@@ -2,11 +2,11 @@
 
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::LAND_TIMEOUT;
-use agentcoord_git::{Checkout, Interrupt, RepoPath, TreeId};
-use agentcoord_land::{
+use agentcoord_check::{
     CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, ScratchSettings, Step, Verdict,
     find_shell,
 };
+use agentcoord_git::{Checkout, Interrupt, RepoPath, TreeId};
 
 use super::pass_cache::PassCache;
 use crate::branch::require_branch;

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use agentcoord_check::PreparedWorktree;
 use agentcoord_git::{GitError, RepoPath, pathspec_file};
-use agentcoord_land::PreparedWorktree;
 use agentcoord_system::programs;
 
 use super::request::CommitRequest;

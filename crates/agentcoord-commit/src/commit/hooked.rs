@@ -6,8 +6,8 @@
 use std::process::Command;
 
 use agentcoord::settings::keys::LAND_TIMEOUT;
+use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings};
 use agentcoord_git::{CommitId, Git, GitError, Interrupt, RepoPath};
-use agentcoord_land::{Contents, PreparedWorktree, Purpose, ScratchSettings};
 
 use super::git_command;
 use super::hook_changes::Baseline;

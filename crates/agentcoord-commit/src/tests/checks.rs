@@ -2,8 +2,8 @@
 
 use std::future::{pending, ready};
 
+use agentcoord_check::{Failure, Recipe, Step};
 use agentcoord_git::RepoPath;
-use agentcoord_land::{Failure, Recipe, Step};
 
 use super::repository::Repository;
 use crate::error::Result;

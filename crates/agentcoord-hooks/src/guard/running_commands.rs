@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
+use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
 
 use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::state::commands::{FinishedCall, MAX_COMMAND_TIME_MS};
-use crate::state::commit_credits::CommitCredits;
 use crate::state::file_times::file_clock_now;
 
 /// How many of a command's new commits we look at.

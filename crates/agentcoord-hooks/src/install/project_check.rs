@@ -4,7 +4,7 @@ use std::path::Path;
 
 use agentcoord::settings::keys::{CHECK, SETUP};
 use agentcoord::settings::{Key, Origin, REPOSITORY_FILE, Settings};
-use agentcoord_land::{is_suggested_setup, suggest_setup};
+use agentcoord_check::{is_suggested_setup, suggest_setup};
 
 /// Every check that can be detected. Any other value in the settings was written by a person, and is never removed.
 const KNOWN_CHECKS: [&str; 10] = [

@@ -7,7 +7,6 @@ pub(crate) mod call_log;
 pub(crate) mod cleanup;
 mod command_record;
 pub(crate) mod commands;
-pub(crate) mod commit_credits;
 pub(crate) mod conversation;
 pub(crate) mod editors;
 pub(crate) mod file_times;

@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 
+use agentcoord_git::summarize_paths;
+
 use super::steps::list_steps;
-use crate::error::{Result, list};
+use crate::error::Result;
 use crate::queue::{Entry, Handoff, HeldTask, Outcome, Queue};
 
 /// A worker settles the task just before it stores the outcome. An agent that may have noticed the one should hear the
@@ -177,7 +179,7 @@ pub(super) fn describe_failure(entry: &Entry, outcome: Option<&Outcome>) -> Stri
     let why = match outcome {
         None => return format!("the landing of {branch} was interrupted, because its worker was killed or crashed"),
         Some(Outcome::Landed { .. } | Outcome::NothingToLand) => format!("{onto} already has the same changes"),
-        Some(Outcome::Conflict(paths)) => format!("it conflicts with {onto} in {}", list(paths)),
+        Some(Outcome::Conflict(paths)) => format!("it conflicts with {onto} in {}", summarize_paths(paths)),
         Some(Outcome::CheckFailed(failure)) => format!("the check failed ({})", failure.why),
         Some(Outcome::Rewritten) => "it was amended or rebased while it waited".to_owned(),
         Some(Outcome::Cancelled) => "it was cancelled".to_owned(),

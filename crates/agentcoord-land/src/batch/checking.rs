@@ -4,14 +4,13 @@ use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::FileLock;
 use agentcoord_build_queue::Slot;
+use agentcoord_check::{CheckError, CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Step, Verdict};
 use agentcoord_git::{CommitId, Interrupt};
 
 use super::environment::Environment;
 use super::stack::Stacked;
-use crate::check::{CheckOutput, CheckRunner, Step, Verdict};
 use crate::error::{LandError, Result};
 use crate::queue::{CheckRun, FailedCheck, RunningCheck};
-use crate::scratch::{Contents, PreparedWorktree, Purpose};
 
 const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -129,7 +128,7 @@ impl Checker<'_> {
         };
         let purpose = Purpose::Landing(self.base.clone());
         let mut worktree = match PreparedWorktree::new(&source, &purpose, contents, scratch, self.interrupt) {
-            Err(error @ LandError::UnpublishedSubmodule { .. }) => {
+            Err(error @ CheckError::UnpublishedSubmodule { .. }) => {
                 std::fs::write(&log, format!("{error}\n")).map_err(LandError::io("write", &log))?;
                 return Ok(Err(failure(
                     "",

@@ -1,12 +1,12 @@
 //! Lands a stack that has passed the check.
 
-use agentcoord_git::{CommitId, Interrupt};
+use agentcoord_git::{CommitId, Interrupt, summarize_paths};
 
 use super::checking::Pass;
 use super::environment::Environment;
 use super::stack::Stacked;
 use crate::deliver::{Detached, FastForward, PullRequest, ensure_movable, push};
-use crate::error::{Result, list};
+use crate::error::Result;
 use crate::history::{LandedCommits, sign, was_rewritten};
 use crate::queue::{Entry, Notice};
 use crate::reinstall::record_dependency_changes;
@@ -264,7 +264,7 @@ impl Deliverer<'_> {
             [] => format!("it has been moved, or {branch} is checked out elsewhere too"),
             paths => format!(
                 "updating it would overwrite uncommitted or ignored files: {}",
-                list(paths)
+                summarize_paths(paths)
             ),
         };
         format!(

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_build_queue::BuildSlots;
+use agentcoord_check::{Recipe, ScratchSettings};
 use agentcoord_git::{Checkout, TreeId};
 
-use crate::check::Recipe;
 use crate::queue::Queue;
-use crate::scratch::ScratchSettings;
 
 /// The decisions that depend on the user's settings and approvals.
 pub trait Project {

@@ -1,10 +1,10 @@
 //! Replays waiting branches on top of each other.
 
+use agentcoord_check::Recipe;
 use agentcoord_git::CommitId;
 
 use super::environment::Environment;
 use crate::background::stacking::ensure_own_commits;
-use crate::check::Recipe;
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Replay, Replayed, Series, replay, was_rewritten};
 use crate::queue::{Entry, MAX_BATCH, Outcome};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agentcoord_git::{Checkout, CommitId, Operation, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Operation, branch_ref, state_file};
 use agentcoord_system::files;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,6 @@ use super::stop::Stop;
 use crate::auto_merge::AutoMerge;
 use crate::error::{LandError, Result};
 use crate::history::LandedCommits;
-use crate::json_file;
 use crate::queue::Options;
 
 /// Git deletes this file along with the rest of its state, so it can't outlive our rebase and mark someone else's.
@@ -51,7 +50,7 @@ impl Record {
     /// Loads the record if its operation is still open, or the agent has finished it by hand.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
         adopt_legacy(checkout)?;
-        let Some(mut record) = json_file::read::<Self>(&path(checkout))? else {
+        let Some(mut record) = state_file::read::<Self>(&path(checkout))? else {
             return Ok(None);
         };
 
@@ -106,12 +105,12 @@ impl Record {
     }
 
     pub(crate) fn remove(checkout: &Checkout) -> Result<()> {
-        json_file::remove(&path(checkout))
+        Ok(state_file::remove(&path(checkout))?)
     }
 
     pub(super) fn save(&self, checkout: &Checkout) -> Result<()> {
         checkout.private_dir("")?;
-        json_file::write(&path(checkout), self)
+        Ok(state_file::write(&path(checkout), self)?)
     }
 
     /// Claims the operation that's in progress as ours.
@@ -169,5 +168,5 @@ fn adopt_legacy(checkout: &Checkout) -> Result<()> {
         let branch = rebased.or(checkout.git.current_branch()?).unwrap_or_default();
         Record::new(&branch, Options::default(), Vec::new(), CommitId::parse(onto)?).claim_operation(checkout)?;
     }
-    json_file::remove(&checkout.git_dir.join(LEGACY_FILE))
+    Ok(state_file::remove(&checkout.git_dir.join(LEGACY_FILE))?)
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use agentcoord_check::digest;
 use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile, list_in_batches};
 use agentcoord_system::files::path_of;
 use serde::{Deserialize, Serialize};
 
 use crate::auto_merge::AutoMerge;
-use crate::digest::digest;
 use crate::error::Result;
 
 const DEFAULT_MARKER_SIZE: usize = 7;

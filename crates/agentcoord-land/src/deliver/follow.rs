@@ -1,10 +1,10 @@
 //! Moves a branch, and the worktree that has it, to the commit that it landed as.
 
-use agentcoord_git::{Checkout, CommitId, branch_ref};
+use agentcoord_git::{Checkout, CommitId, branch_ref, summarize_paths};
 
 use super::obstacles::{find_ignored_in_the_way, find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::checkout_updates::CheckoutUpdate;
-use crate::error::{Result, list};
+use crate::error::Result;
 
 const REASON: &str = "land: follow";
 
@@ -44,7 +44,7 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
     if !at_risk.is_empty() {
         return Ok(Some(format!(
             "that would overwrite these ignored files or submodules: {}",
-            list(&at_risk)
+            summarize_paths(&at_risk)
         )));
     }
 
@@ -61,7 +61,10 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
         if uncommitted.is_empty() {
             return Err(error.into());
         }
-        return Ok(Some(format!("you have uncommitted changes in {}", list(&uncommitted))));
+        return Ok(Some(format!(
+            "you have uncommitted changes in {}",
+            summarize_paths(&uncommitted)
+        )));
     }
 
     let swapped = git.compare_and_swap(&name, old, new, REASON);

@@ -8,13 +8,12 @@ use std::path::Path;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::task::Task;
 use agentcoord::escape::quote_excerpt;
-use agentcoord_git::{CommitId, common_dir_of};
+use agentcoord_git::{CommitId, common_dir_of, state_file};
 use serde::{Deserialize, Serialize};
 
 use super::entry::Entry;
 use super::store::{Queue, STATE_LOCK_WAIT, lock_file};
 use crate::error::Result;
-use crate::json_file;
 
 /// Commits that an agent has queued without waiting for the outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,7 +139,7 @@ impl Queue {
 
     /// Lists all handoffs, oldest first.
     pub(crate) fn handoffs(&self) -> Result<Vec<Handoff>> {
-        Ok(json_file::read(&self.dir.join("handoffs.json"))?.unwrap_or_default())
+        Ok(state_file::read(&self.dir.join("handoffs.json"))?.unwrap_or_default())
     }
 
     pub(crate) fn update_handoffs<T>(&self, change: impl FnOnce(&mut Vec<Handoff>) -> T) -> Result<T> {
@@ -150,7 +149,7 @@ impl Queue {
         let mut handoffs = before.clone();
         let result = change(&mut handoffs);
         if handoffs != before {
-            json_file::write(&self.dir.join("handoffs.json"), &handoffs)?;
+            state_file::write(&self.dir.join("handoffs.json"), &handoffs)?;
         }
         Ok(result)
     }

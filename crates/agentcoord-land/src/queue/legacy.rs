@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Checkout, CommitId};
+use agentcoord_git::{Checkout, CommitId, GitError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -71,8 +71,11 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
         return Ok(None);
     }
     let json = std::fs::read(path).map_err(LandError::io("read", path))?;
-    serde_json::from_slice(&json).map_err(|source| LandError::DamagedState {
-        path: path.to_owned(),
-        source,
+    serde_json::from_slice(&json).map_err(|source| {
+        GitError::DamagedState {
+            path: path.to_owned(),
+            source,
+        }
+        .into()
     })
 }

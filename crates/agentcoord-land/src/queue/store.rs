@@ -11,16 +11,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord::core::ids::Id;
-use agentcoord_git::raw_path;
+use agentcoord_check::digest;
+use agentcoord_git::{raw_path, state_file};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
 use serde::{Deserialize, Serialize};
 
 use super::entry::{Entry, Outcome};
 use super::estimate::{estimate_wait, record_duration, typical_duration};
-use crate::digest::digest;
 use crate::error::{LandError, Result};
-use crate::json_file;
 
 const MAX_PASSES: usize = 100;
 const MAX_FINISHED_ENTRIES: usize = 50;
@@ -245,7 +244,7 @@ impl Queue {
             }
 
             state.clear_running(branch);
-            json_file::remove(&self.cancel_marker(branch))?;
+            state_file::remove(&self.cancel_marker(branch))?;
             // Logs that can't be removed now are overwritten later.
             drop(std::fs::remove_dir_all(self.branch_dir(branch)));
             Ok(())
@@ -261,7 +260,7 @@ impl Queue {
     }
 
     pub(crate) fn read(&self) -> Result<State> {
-        Ok(json_file::read(&self.dir.join("queue.json"))?.unwrap_or_default())
+        Ok(state_file::read(&self.dir.join("queue.json"))?.unwrap_or_default())
     }
 
     /// Changes the state. Every other landing waits in the meantime, so `change` must be quick.
@@ -272,7 +271,7 @@ impl Queue {
         let mut state = before.clone();
         let result = change(&mut state);
         if state != before {
-            json_file::write(&self.dir.join("queue.json"), &state)?;
+            state_file::write(&self.dir.join("queue.json"), &state)?;
         }
         Ok(result)
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::notes;
-use agentcoord_git::{Checkout, RepoPath, checkout_roots};
+use agentcoord_git::{Checkout, RepoPath, checkout_roots, state_file};
 use agentcoord_system::locks::LockFile;
 
 use super::entry::{Entry, FailedCheck, Options, Outcome};
@@ -13,7 +13,6 @@ use super::store::{Queue, lock_file};
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::history::LandedCommits;
-use crate::json_file;
 use crate::target::{Delivery, Target};
 
 /// Preparing a branch includes a fetch.
@@ -89,14 +88,14 @@ impl Queue {
                 {
                     self.submit(&entry)?;
                 }
-                json_file::remove(&outcome_file)?;
+                state_file::remove(&outcome_file)?;
             }
         }
 
         if has_old_worker {
             Ok(())
         } else {
-            json_file::remove(state_file)
+            Ok(state_file::remove(state_file)?)
         }
     }
 }

@@ -2,10 +2,9 @@
 //!
 //! Cargo, Go, Gradle and the like are absent, because they fetch what a build needs by themselves.
 
+use agentcoord_check::is_requirements_file;
 use agentcoord_git::RepoPath;
 use serde_json::Value;
-
-use crate::scratch::is_requirements_file;
 
 /// Manifests in these directories belong to someone else's package, or to a test.
 const FOREIGN_DIRS: [&str; 5] = ["node_modules", "vendor", "fixtures", "__fixtures__", "testdata"];

@@ -4,6 +4,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 use std::time::Duration;
 
+use agentcoord_check::last_lines;
 use agentcoord_git::Checkout;
 use agentcoord_land::{Entry, Outcome, Queue};
 use agentcoord_system::signals::Signal;
@@ -15,7 +16,6 @@ use super::view::{View, describe_position};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::checks::last_lines;
 use crate::output::{self, Render};
 use crate::process::Signals;
 

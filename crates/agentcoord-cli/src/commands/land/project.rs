@@ -6,8 +6,9 @@ use agentcoord::settings::keys::{
 };
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_caller::lock_variables;
+use agentcoord_check::Recipe;
 use agentcoord_git::{Checkout, TreeId};
-use agentcoord_land::{Project, Recipe, read_settings_in_tree};
+use agentcoord_land::{Project, read_settings_in_tree};
 
 use crate::error::CliError;
 

@@ -14,12 +14,12 @@ use agentcoord::core::store::Backend;
 use agentcoord::duration::millis;
 use agentcoord::outcome::{self, Landing, LandingResult};
 use agentcoord_caller::{IfUnknown, person_name};
+use agentcoord_check::last_lines;
 use agentcoord_history::{History, SpanKind};
 use agentcoord_land::{Conflicts, Entry, FailedCheck, Outcome};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::checks::last_lines;
 use crate::operations::tasks::lookup::find_task;
 
 /// How long a landing waits for an unavailable backend before it gives up on a record.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use agentcoord::duration;
 use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_check::last_lines;
 use agentcoord_git::Checkout;
 use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, HeldTask, Options, Outcome, Position};
 use agentcoord_system::quote::shell_quote;
@@ -12,7 +13,6 @@ use serde::Serialize;
 use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::checks::last_lines;
 use crate::output::text::{count, task_label};
 use crate::output::{Page, Render, Taken};
 

@@ -8,12 +8,10 @@ use agentcoord::core::task::CompleteTask;
 use agentcoord::settings::keys::{LAND_ONTO, LAND_TIMEOUT};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::{CallerError, IfUnknown};
-use agentcoord_commit::AgentLocks;
+use agentcoord_check::{ScratchSettings, find_shell};
+use agentcoord_commit::{AgentLocks, CommitCredits};
 use agentcoord_git::{Checkout, CommitId, GitError};
-use agentcoord_hooks::CommitCredits;
-use agentcoord_land::{
-    Custody, Entry, Environment, Handoff, LandError, Landing, Outcome, Queue, ScratchSettings, WorkerError, find_shell,
-};
+use agentcoord_land::{Custody, Entry, Environment, Handoff, LandError, Landing, Outcome, Queue, WorkerError};
 use agentcoord_system::signals::leave_terminal;
 use serde_json::json;
 

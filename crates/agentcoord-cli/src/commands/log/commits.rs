@@ -2,9 +2,9 @@
 
 use agentcoord::duration;
 use agentcoord::settings::keys::COMMIT_TRAILER;
+use agentcoord_commit::CommitCredits;
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, LogEntry, LogQuery};
-use agentcoord_hooks::CommitCredits;
 
 use super::entry::Entry;
 use super::query::Query;

@@ -82,7 +82,7 @@ pub(super) fn is_manifest(path: &RepoPath) -> bool {
 }
 
 /// Returns whether a file is named like one of pip's requirements files.
-pub(crate) fn is_requirements_file(path: &RepoPath) -> bool {
+pub fn is_requirements_file(path: &RepoPath) -> bool {
     let name = path.file_name();
     name.ends_with(".txt")
         && (name.contains("requirements") || name.contains("constraints") || is_in(path, "requirements"))

@@ -1,4 +1,4 @@
-//! State files, which are replaced atomically so that a kill never leaves half of one.
+//! JSON files that AgentCoord keeps in a git directory. They're replaced atomically, so a kill never leaves half of one.
 
 use std::io::{ErrorKind, Write};
 use std::path::Path;
@@ -7,22 +7,22 @@ use agentcoord_system::files;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::error::{LandError, Result};
+use crate::error::{GitError, Result};
 
 /// Reads a state file. Only a missing file is `None`; one that can't be read or parsed is an error.
-pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
+pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     match std::fs::read(path) {
-        Ok(json) => serde_json::from_slice(&json).map_err(|source| LandError::DamagedState {
+        Ok(json) => serde_json::from_slice(&json).map_err(|source| GitError::DamagedState {
             path: path.into(),
             source,
         }),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(LandError::io("read", path)(error)),
+        Err(error) => Err(GitError::io("read", path)(error)),
     }
 }
 
 /// Replaces a state file. The caller makes sure that there's only one writer.
-pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
+pub fn write(path: &Path, value: &impl Serialize) -> Result<()> {
     let replace = || {
         let draft = path.with_extension("new");
         let mut file = std::fs::File::create(&draft)?;
@@ -32,13 +32,13 @@ pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
         drop(file);
         files::replace(&draft, path)
     };
-    replace().map_err(LandError::io("write", path))
+    replace().map_err(GitError::io("write", path))
 }
 
 /// Removes a file if it exists.
-pub(crate) fn remove(path: &Path) -> Result<()> {
+pub fn remove(path: &Path) -> Result<()> {
     match std::fs::remove_file(path) {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(LandError::io("remove", path)(error)),
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(GitError::io("remove", path)(error)),
         _ => Ok(()),
     }
 }

@@ -3,7 +3,7 @@
 use sha2::{Digest, Sha256};
 
 /// Hashes a list of parts. Their lengths are included, so two different lists never run together into the same input.
-pub(crate) fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
+pub fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update((part.as_ref().len() as u64).to_le_bytes());

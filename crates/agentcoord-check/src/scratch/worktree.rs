@@ -7,7 +7,7 @@ use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 
 use super::filling::Filling;
 use super::settings::{Contents, Purpose, ScratchSettings};
-use crate::error::{LandError, Result};
+use crate::error::{CheckError, Result};
 
 /// A scratch worktree that holds exactly one tree, along with its dependencies and build caches.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl PreparedWorktree {
 
             match Filling::new(checkout, &worktree, purpose, contents, settings, interrupt) {
                 Ok(filling) => return Ok(Self { worktree, filling }),
-                Err(error @ (LandError::NeedsSetup { .. } | LandError::UnpublishedSubmodule { .. })) => {
+                Err(error @ (CheckError::NeedsSetup { .. } | CheckError::UnpublishedSubmodule { .. })) => {
                     worktree.release();
                     return Err(error);
                 }
@@ -87,7 +87,8 @@ impl PreparedWorktree {
         self.worktree.release();
     }
 
-    pub(crate) fn needs_setup(&self) -> bool {
+    /// Returns whether the setup command has to run before the check.
+    pub fn needs_setup(&self) -> bool {
         self.filling.pending_setup.is_some()
     }
 

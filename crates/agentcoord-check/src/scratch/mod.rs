@@ -15,6 +15,5 @@ mod tracked;
 mod worktree;
 
 pub use settings::{Contents, Purpose, ScratchSettings};
-pub(crate) use setup::is_requirements_file;
-pub use setup::{is_suggested_setup, suggest_setup};
+pub use setup::{is_requirements_file, is_suggested_setup, suggest_setup};
 pub use worktree::PreparedWorktree;

@@ -15,7 +15,7 @@ pub struct Recipe {
 
 impl Recipe {
     /// Identifies the result of running these commands on a tree.
-    pub(crate) fn key_for(&self, tree: &TreeId) -> String {
+    pub fn key_for(&self, tree: &TreeId) -> String {
         digest([tree.as_str(), &self.check, self.setup.as_deref().unwrap_or_default()])
     }
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 use agentcoord_system::signals::{self, GroupGuard, Signal};
 use tokio::process::{Child, Command};
 
-use super::recipe::Recipe;
-use crate::error::{LandError, Result};
+use crate::error::{CheckError, Result};
+use crate::recipe::Recipe;
 use crate::scratch::PreparedWorktree;
 
 /// How long a command gets to exit after it's asked to.
@@ -90,7 +90,7 @@ impl CheckRunner<'_> {
     ) -> Result<Verdict> {
         let mut stop = pin!(stop);
         let log = match self.output {
-            CheckOutput::Log(path) => Some(create_log(path).map_err(LandError::io("create", path))?),
+            CheckOutput::Log(path) => Some(create_log(path).map_err(CheckError::io("create", path))?),
             CheckOutput::Terminal => None,
         };
 
@@ -118,7 +118,7 @@ impl CheckRunner<'_> {
         tracing::info!("running `{script}`");
         let mut child = self
             .spawn(worktree, script, log)
-            .map_err(LandError::io("run", self.shell))?;
+            .map_err(CheckError::io("run", self.shell))?;
         let _group = log.and(child.id()).map(GroupGuard::new);
 
         let verdict = tokio::select! {
@@ -127,7 +127,7 @@ impl CheckRunner<'_> {
             () = stop => Verdict::Stopped,
             () = tokio::time::sleep(self.time_limit) => Verdict::Failed(step, Failure::TimedOut(self.time_limit)),
             status = child.wait() => {
-                let status = status.map_err(LandError::io("wait for", self.shell))?;
+                let status = status.map_err(CheckError::io("wait for", self.shell))?;
                 return Ok(match (signals::that_ended(status), status.code()) {
                     (None, Some(0)) => Verdict::Passed,
                     (Some(signal), _) => Verdict::Failed(step, Failure::Signal(signal)),

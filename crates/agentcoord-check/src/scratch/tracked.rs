@@ -10,7 +10,7 @@ use super::mirror;
 use super::settings::{Contents, DEFAULT_CACHES, Purpose, ScratchSettings};
 use super::submodules::{Submodules, Superproject};
 use crate::digest::digest;
-use crate::error::{LandError, Result};
+use crate::error::{CheckError, Result};
 
 /// The settings that each worktree has for itself, such as which part of the repository it contains.
 const WORKTREE_SETTINGS: [&str; 2] = ["config.worktree", "info/sparse-checkout"];
@@ -77,7 +77,7 @@ impl<'a> TrackedFiles<'a> {
     /// Makes git write every file again, which it doesn't do by itself when their filters change.
     pub(super) fn forget_index(&self) -> Result<()> {
         let index = self.worktree.git_dir.join("index");
-        mirror::remove(&index).map_err(LandError::io("remove", &index))
+        mirror::remove(&index).map_err(CheckError::io("remove", &index))
     }
 
     /// Removes the repositories of former submodules, which git would leave behind.
@@ -89,8 +89,8 @@ impl<'a> TrackedFiles<'a> {
             .filter(|path| !is_submodule(path) && !path.parents().any(|dir| is_submodule(&dir)))
         {
             let dir = path.under(&self.worktree.root);
-            if mirror::create_parents(&self.worktree.root, path).map_err(LandError::io("remove", &dir))? {
-                mirror::remove(&dir).map_err(LandError::io("remove", &dir))?;
+            if mirror::create_parents(&self.worktree.root, path).map_err(CheckError::io("remove", &dir))? {
+                mirror::remove(&dir).map_err(CheckError::io("remove", &dir))?;
             }
         }
         Ok(())
@@ -220,9 +220,9 @@ impl<'a> TrackedFiles<'a> {
         for name in WORKTREE_SETTINGS {
             let original = self.checkout.git_dir.join(name);
             let copy = self.worktree.git_dir.join(name);
-            mirror::remove(&copy).map_err(LandError::io("remove", &copy))?;
+            mirror::remove(&copy).map_err(CheckError::io("remove", &copy))?;
             if original.exists() {
-                std::fs::copy(&original, &copy).map_err(LandError::io("copy", &original))?;
+                std::fs::copy(&original, &copy).map_err(CheckError::io("copy", &original))?;
             }
         }
 

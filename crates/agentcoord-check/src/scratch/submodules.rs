@@ -9,7 +9,7 @@ use agentcoord_git::{Git, GitError, Interrupt, Mode, RepoPath, TreeEntry, split_
 
 use super::mirror;
 use super::settings::{ScratchSettings, matches};
-use crate::error::{LandError, Result};
+use crate::error::{CheckError, Result};
 
 /// A repository in the scratch worktree whose submodules are being checked out.
 pub(super) struct Superproject {
@@ -98,13 +98,13 @@ impl Submodules<'_> {
             };
             match self.download(&git, &dir, declaration, commit) {
                 Ok(()) => {}
-                Err(LandError::Git(GitError::Failed { .. })) if is_new => {
-                    return Err(LandError::UnpublishedSubmodule {
+                Err(CheckError::Git(GitError::Failed { .. })) if is_new => {
+                    return Err(CheckError::UnpublishedSubmodule {
                         path: path.clone(),
                         commit: commit.to_owned(),
                     });
                 }
-                Err(LandError::Git(GitError::Failed { message, .. })) => {
+                Err(CheckError::Git(GitError::Failed { message, .. })) => {
                     self.notes.push(format!(
                         "submodule {path} was left empty, because fetching it failed: {message}"
                     ));
@@ -289,7 +289,7 @@ fn copy_tags(git: &Git, clones: &[PathBuf]) {
 fn empty_directory(dir: &Path) -> Result<()> {
     mirror::remove(dir)
         .and_then(|()| std::fs::create_dir(dir))
-        .map_err(LandError::io("empty", dir))
+        .map_err(CheckError::io("empty", dir))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
+use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree, state_file, summarize_paths};
 use agentcoord_system::files;
 use serde::{Deserialize, Serialize};
 
@@ -17,8 +17,7 @@ use super::settings::{Contents, Purpose, ScratchSettings};
 use super::setup::{self, Installation, suggest_setup};
 use super::tracked::TrackedFiles;
 use crate::digest::digest;
-use crate::error::{LandError, Result, list};
-use crate::json_file;
+use crate::error::{CheckError, Result};
 
 const INVENTORY_FILE: &str = "inventory.json";
 /// Smaller files are simply copied again each time.
@@ -61,7 +60,7 @@ impl Filling {
         interrupt: &Interrupt,
     ) -> Result<Self> {
         let inventory_file = worktree.git_dir.join(INVENTORY_FILE);
-        let previous: Inventory = json_file::read(&inventory_file)?.unwrap_or_default();
+        let previous: Inventory = state_file::read(&inventory_file)?.unwrap_or_default();
         let tracked = TrackedFiles::new(
             checkout,
             worktree,
@@ -124,7 +123,7 @@ impl Filling {
             filling.warn_of_outdated_dependencies(checkout, contents)?;
         }
 
-        json_file::write(&inventory_file, &filling.inventory)?;
+        state_file::write(&inventory_file, &filling.inventory)?;
         Ok(filling)
     }
 
@@ -135,14 +134,14 @@ impl Filling {
         if !linked.is_empty() {
             notes.push(format!(
                 "the check shares these ignored paths with the worktree, through links: {}",
-                list(&linked)
+                summarize_paths(&linked)
             ));
         }
         let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
         if !copied.is_empty() {
             notes.push(format!(
                 "the check used copies of these ignored directories: {}",
-                list(&copied)
+                summarize_paths(&copied)
             ));
         }
         notes
@@ -164,7 +163,7 @@ impl Filling {
         (!skipped.is_empty()).then(|| {
             format!(
                 "the scratch worktree doesn't have these ignored paths: {}. {advice}",
-                list(&skipped)
+                summarize_paths(&skipped)
             )
         })
     }
@@ -207,7 +206,10 @@ impl Filling {
         }
 
         self.inventory.installation = Some(Installation::record(root, inputs, paths));
-        json_file::write(&worktree.git_dir.join(INVENTORY_FILE), &self.inventory)
+        Ok(state_file::write(
+            &worktree.git_dir.join(INVENTORY_FILE),
+            &self.inventory,
+        )?)
     }
 
     fn choose_ignored(&mut self, checkout: &Checkout, tracked: &TrackedFiles<'_>, purpose: &Purpose) -> Result<()> {
@@ -274,7 +276,7 @@ impl Filling {
                 let path = entry.path.clone();
                 let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
                 let suggestion = suggest_setup(&checkout.root).unwrap_or_else(with_pip);
-                return Err(LandError::NeedsSetup {
+                return Err(CheckError::NeedsSetup {
                     path,
                     reason,
                     suggestion,
@@ -317,7 +319,7 @@ impl Filling {
             .update()
             {
                 Ok(()) => {}
-                Err(error) if error.kind() == ErrorKind::Interrupted => return Err(LandError::Cancelled),
+                Err(error) if error.kind() == ErrorKind::Interrupted => return Err(CheckError::Cancelled),
                 // Such as files that a container has written as another user.
                 Err(error)
                     if error.kind() == ErrorKind::PermissionDenied && entry.treatment != Treatment::Dependency =>
@@ -325,7 +327,7 @@ impl Filling {
                     self.notes
                         .push(format!("the check ran without all of {}: {error}", entry.path));
                 }
-                Err(error) => return Err(LandError::io("copy", &entry.source)(error)),
+                Err(error) => return Err(CheckError::io("copy", &entry.source)(error)),
             }
             if is_worth_keeping(entry) {
                 self.inventory.sources.push(source);
@@ -346,7 +348,7 @@ impl Filling {
             self.notes.push(format!(
                 "the check used the worktree's dependencies, which may not match {}. To install them for each check, add \
                  `setup = \"{example}\"` to .agentcoord/config.toml",
-                list(&manifests)
+                summarize_paths(&manifests)
             ));
         }
         Ok(())

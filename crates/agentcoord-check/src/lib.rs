@@ -1,0 +1,27 @@
+//! Runs a project's check in a scratch worktree, for `land`, `try` and `commit`. `docs/guides/checks.md` describes it for
+//! users.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! A [`PreparedWorktree`] holds exactly one tree and its dependencies. A [`CheckRunner`] runs a [`Recipe`] there, and
+//! returns a [`Verdict`].
+//!
+//! Calls to git block, even inside async functions.
+
+mod configured;
+mod digest;
+mod error;
+mod log;
+mod recipe;
+mod runner;
+mod scratch;
+
+pub use configured::find_shell;
+pub use digest::digest;
+pub use error::{CheckError, Result};
+pub use log::last_lines;
+pub use recipe::Recipe;
+pub use runner::{CheckOutput, CheckRunner, Failure, Step, Verdict};
+pub use scratch::{
+    Contents, PreparedWorktree, Purpose, ScratchSettings, is_requirements_file, is_suggested_setup, suggest_setup,
+};

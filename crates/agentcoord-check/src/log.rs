@@ -1,0 +1,30 @@
+//! Reads the end of a check's log.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+
+use anstream::adapter::strip_str;
+
+/// How much of a failed check's output is shown. A test suite can print megabytes, and a coding agent pays to read them.
+const MAX_SHOWN_LINES: usize = 20;
+const MAX_SHOWN_BYTES: u64 = 4_000;
+
+/// Returns the last lines of a log with colors stripped, or nothing if the log is gone.
+pub fn last_lines(log: &Path) -> Vec<String> {
+    let end = read_end(log).unwrap_or_default();
+    let text = strip_str(&String::from_utf8_lossy(&end)).to_string();
+
+    let lines: Vec<&str> = text.trim_end().lines().collect();
+    let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
+    lines[first_shown..].iter().map(ToString::to_string).collect()
+}
+
+fn read_end(log: &Path) -> io::Result<Vec<u8>> {
+    let mut file = File::open(log)?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_SHOWN_BYTES)))?;
+
+    let mut end = Vec::new();
+    file.take(MAX_SHOWN_BYTES).read_to_end(&mut end)?;
+    Ok(end)
+}
