@@ -3,8 +3,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use agentcoord::core::task::Task;
+use agentcoord::settings::SettingsError;
+use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
+use agentcoord_commit::CommitError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath, summarize_paths};
+
+use crate::submission::Submission;
 
 /// The result of a step of a landing.
 pub type Result<T, E = LandError> = std::result::Result<T, E>;
@@ -22,6 +28,15 @@ pub enum LandError {
     #[error(transparent)]
     Check(#[from] CheckError),
 
+    #[error(transparent)]
+    Caller(#[from] CallerError),
+
+    #[error(transparent)]
+    Locks(#[from] CommitError),
+
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+
     #[error("the landing was cancelled")]
     Cancelled,
 
@@ -31,8 +46,43 @@ pub enum LandError {
     #[error("the target branch `{0}` doesn't exist")]
     NoTarget(String),
 
-    #[error("{0} is no longer in the merge queue")]
+    #[error("the merge queue has no submission {0}")]
     NotQueued(String),
+
+    #[error("an earlier landing of {0} was interrupted while it was moving the target")]
+    DeliveryInDoubt(String),
+
+    #[error("there's no task {0}")]
+    UnknownTask(String),
+
+    #[error("you have no claim on task {}", .0.key)]
+    NotClaimed(Box<Task>),
+
+    #[error("this work is for task {0}, which has been cancelled")]
+    TaskCancelled(String),
+
+    #[error("task {task} was started on {branch}, and only that branch completes it")]
+    BoundElsewhere { task: String, branch: String },
+
+    #[error(
+        "{branch} was reset after it was submitted, and its new commits change the same files, so they could be a new version or other work"
+    )]
+    AmbiguousReset { branch: String, task: Option<String> },
+
+    #[error("`{0}` isn't a valid name for a branch")]
+    InvalidBranchName(String),
+
+    #[error("there's no branch or commit called {0}")]
+    UnknownRevision(String),
+
+    #[error("this worktree has work that isn't on a branch of its own, so it can't be set aside")]
+    WorkWithoutBranch,
+
+    #[error("{0} has uncommitted work that was set aside")]
+    WorkSetAside(String),
+
+    #[error("the work that was set aside on this branch couldn't be restored, and is kept in {name}: {source}")]
+    NotRestored { name: String, source: GitError },
 
     #[error("a {0} is in progress in this worktree")]
     OperationInProgress(Operation),
@@ -43,8 +93,8 @@ pub enum LandError {
     #[error("you're on {0}, so there's no branch to land")]
     OnTarget(String),
 
-    #[error("you have uncommitted changes in {}", summarize_paths(.0))]
-    Uncommitted(Vec<RepoPath>),
+    #[error("you have uncommitted changes in {}", summarize_paths(paths))]
+    Uncommitted { paths: Vec<RepoPath>, has_untracked: bool },
 
     #[error("the conflicts are resolved, but these other changes aren't staged: {}", summarize_paths(.0))]
     Unstaged(Vec<RepoPath>),
@@ -61,15 +111,12 @@ pub enum LandError {
     #[error("git stopped at a conflict that isn't in any one file\n{0}")]
     ConflictWithoutFiles(String),
 
-    #[error("this branch undoes {0}, which is still in the merge queue")]
-    UndoesQueuedBranch(String),
-
     #[error(
-        "this branch was created just as {target} moved, so it got outdated files and would undo someone's changes to {}",
+        "this branch undoes {commit}, which landed after the branch started, in {}",
         summarize_paths(paths)
     )]
     UndoesLanding {
-        target: String,
+        commit: String,
         before: CommitId,
         paths: Vec<RepoPath>,
     },
@@ -98,7 +145,7 @@ pub enum LandError {
     #[error("{0} keeps moving, so no check has stayed valid long enough to land")]
     TargetKeepsMoving(String),
 
-    #[error("gave up waiting for the lock on the merge queue for {0}")]
+    #[error("gave up waiting for the merge queue for {0}")]
     QueueStalled(String),
 
     #[error("{branch} and {remote}/{branch} have diverged")]
@@ -137,6 +184,16 @@ impl LandError {
         match self {
             Self::Check(error) => error.is_cancellation(),
             _ => matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. })),
+        }
+    }
+
+    /// Creates the error for a branch that has the commits of `base`, which hasn't landed.
+    pub(crate) fn stacked_on(base: &Submission) -> Self {
+        Self::StackedOnUnlanded {
+            branch: base.branch.clone(),
+            tip: base.tip.clone(),
+            task: base.options.task.clone(),
+            onto: base.target.branch.clone(),
         }
     }
 

@@ -4,48 +4,52 @@
 //!
 //! A branch goes through these steps:
 //!
-//! 1. [`prepare`] makes sure it can land, or hands its conflicts to the agent.
-//! 2. [`Queue::submit`] stores it as an [`Entry`].
-//! 3. Its [`Landing`] waits for the lock on the target. The holder of that lock replays a batch of waiting branches
-//!    without touching any checkout, checks the result in a scratch worktree, and moves the target.
-//! 4. The entry keeps the [`Outcome`] until the agent has seen it.
+//! 1. [`LandContext::plan`] works out what there is to land and for which task, or hands its conflicts to the agent.
+//! 2. [`Draft::submit`] stores a [`Submission`], which pins the commits and holds the task.
+//! 3. A [`Worker`] takes it from [`State`] to state. The worker that holds the lock on the target replays a batch of
+//!    submissions without touching any checkout, checks the result in a scratch worktree, and moves the target.
+//! 4. The worker completes the task or gives it back, and exits. Whoever wants the outcome waits for that.
 //!
-//! A branch that the agent doesn't wait for also has a [`Handoff`].
-//!
-//! The lock only keeps landings from wasting each other's checks. Safety comes from git: the target moves by
+//! The lock only keeps workers from wasting each other's checks. Safety comes from git: the target moves by
 //! fast-forward or compare-and-swap from the commit that was checked, and what has landed is recorded in refs before it
-//! does. A landing can therefore be killed at any point.
+//! does. A worker can therefore be killed at any point, and another one takes over.
 //!
-//! Calls to git block, even inside async functions, so give a landing a thread or a process of its own.
+//! Calls to git block, even inside async functions, so give each worker a thread or a process of its own.
 
 mod auto_merge;
-mod background;
 mod batch;
+mod branch;
 mod checkout_updates;
-mod configured;
 mod conflict;
+mod context;
+mod custody;
 mod deliver;
 mod error;
 mod forecast;
 mod history;
-mod landing;
-mod prepare;
+mod outstanding;
 mod queue;
 mod reinstall;
+mod report;
+mod submission;
+mod submit;
 mod target;
+mod worker;
 
 pub use auto_merge::{AutoMerge, AutoMergeScope};
-pub use background::{Custody, Foundation, Listener, Reports, find_free_branch, list_steps};
-pub use batch::{Environment, Project};
+pub use branch::{Switched, Work};
 pub use checkout_updates::was_changed_by_landing;
-pub use configured::{read_settings_in_tree, read_settings_on_branch};
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
+pub use context::LandContext;
+pub use custody::is_holder_name;
 pub use error::{LandError, Result};
 pub use forecast::{list_unlanded_files, would_auto_merge};
-pub use landing::{Landing, catch_up_branch};
-pub use prepare::{Prepared, Request, prepare};
-pub use queue::{
-    CheckRun, Entry, FailedCheck, Handoff, HeldTask, Options, Outcome, Position, Queue, WorkerError, WorkerLock,
-};
+pub use queue::{OlderWorker, Position, Queue};
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
+pub use report::{Listener, Reports, describe_outcome, list_steps};
+pub use submission::{
+    CheckRun, Claim, FailedCheck, Failure, Options, Seen, State, Submission, Withdrawal, WorkerError,
+};
+pub use submit::{Draft, Plan, Request, TaskChoice};
 pub use target::{Delivery, Target};
+pub use worker::{Worker, to_landing_result};

@@ -128,6 +128,17 @@ impl Target {
         }
     }
 
+    /// Like [`fetch`](Self::fetch), but continues with what we last fetched if the remote takes longer than `limit`.
+    pub(crate) fn fetch_briefly(&self, git: &Git, limit: Duration, interrupt: &Interrupt) -> Result<()> {
+        if self.delivery == Delivery::Local || self.tips(git)?.len() < 2 {
+            return self.fetch(git, interrupt);
+        }
+        match self.fetch(git, &interrupt.at_most(limit)) {
+            Err(LandError::Git(GitError::TimedOut { .. })) => Ok(()),
+            fetched => fetched,
+        }
+    }
+
     /// Reads where the target is, as of the last fetch.
     pub(crate) fn state(&self, git: &Git) -> Result<TargetState> {
         let local = git.resolve(&branch_ref(&self.branch))?;

@@ -89,16 +89,25 @@ const LIMITS: &str = "
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
 /// Maximum time a landing waits for the merge queue's lock.
--land/src/landing.rs MAX_QUEUE_WAIT; // ms
+-land/src/worker/turn.rs MAX_QUEUE_WAIT; // ms
 /// Maximum rounds of checks per landing, for example if others keep committing to the target branch.
 -land/src/batch/head.rs MAX_ROUNDS;
 /// How long `land` waits in a coding agent's shell before continuing in the background.
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
-/// How long a task stays claimed if its background landing (`land --no-wait`) is killed.
--land/src/background/custody.rs HOLDER_TTL; // ms
-/// Maximum number of failed background landings that AgentCoord remembers, so that their commits aren't merged through
-/// another branch.
--land/src/background/stacking.rs MAX_ABANDONED;
+/// How long a task stays claimed if the process that's landing it is killed.
+-land/src/custody.rs HOLDER_TTL; // ms
+/// How long a task waits for its next try if the target fails the check and its agent has left.
+-land/src/custody.rs BROKEN_TARGET_DELAY; // ms
+/// How long a branch that keeps conflicting reserves the conflicted files.
+-land/src/submission/record.rs RESERVATION_PERIOD; // ms
+/// Maximum reservations for one piece of work.
+-land/src/submission/record.rs MAX_RESERVATIONS;
+/// Number of recent landings that a branch is compared with, to see whether it undoes one.
+-land/src/history/undone.rs MAX_LANDINGS;
+/// Number of finished submissions that the merge queue remembers.
+-land/src/queue/store.rs MAX_FINISHED;
+/// How long the merge queue remembers a failure that nobody deals with.
+-land/src/queue/store.rs MAX_FAILURE_AGE; // ms
 
 // Commands
 /// Time allowed for a command to exit after SIGTERM, before `run` or `locks run` kills it.

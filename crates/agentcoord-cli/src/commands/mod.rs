@@ -33,6 +33,7 @@ pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod status;
 pub(crate) mod store;
+pub(crate) mod switch;
 pub(crate) mod tasks;
 pub(crate) mod trust;
 pub(crate) mod r#try;

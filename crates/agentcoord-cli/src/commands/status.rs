@@ -12,7 +12,7 @@ use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
 use agentcoord_caller::is_agent;
 use agentcoord_hooks::install::{Gap, find_gaps};
-use agentcoord_land::Custody;
+use agentcoord_land::is_holder_name;
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -235,7 +235,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
-    let landing = landings(context, &agents);
+    let landing = landings(context);
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
@@ -255,7 +255,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
             agents
                 .into_iter()
                 // The merge queue has a line of its own.
-                .filter(|agent| !Custody::is_holder_name(&agent.name) || agent.role != COMMAND_ROLE)
+                .filter(|agent| !is_holder_name(&agent.name) || agent.role != COMMAND_ROLE)
                 .map(|agent| {
                     let block = blocks.get(&agent.name).cloned();
                     AgentView::new(agent, stuck_after).with_block(block)

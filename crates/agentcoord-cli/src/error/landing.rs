@@ -1,5 +1,7 @@
 //! The exit codes and next steps for errors from git, checks and the merge queue.
 
+use agentcoord::core::task::Task;
+use agentcoord::escape::quote_excerpt;
 use agentcoord_check::CheckError;
 use agentcoord_git::GitError;
 use agentcoord_land::LandError;
@@ -10,6 +12,39 @@ use super::CliError;
 use crate::exit::Exit;
 
 impl CliError {
+    /// Builds the error for a task that the caller hasn't claimed. It names the task's owner, or else its status.
+    pub(crate) fn not_claimed(task: &Task) -> Self {
+        let key = &task.key;
+        let label = format!("{key} {}", quote_excerpt(&task.title));
+        let message = match &task.name {
+            Some(owner) if task.session.is_some() => format!("task {label} is claimed by {owner}, not by you"),
+            _ => {
+                let status = task.status.word().replace('_', " ");
+                match status.as_str() {
+                    "pending" | "blocked" | "scheduled" => {
+                        format!("you haven't claimed task {label}; it's still {status}")
+                    }
+                    "failed" => format!("task {label} has already failed"),
+                    "dead" => format!("task {label} has run out of attempts"),
+                    "completed" | "cancelled" => format!("task {label} is already {status}"),
+                    _ => format!("you haven't claimed task {label}; it's {status}"),
+                }
+            }
+        };
+
+        let details = json!({
+            "noun": "task",
+            "id": key,
+            "title": task.title,
+            "status": task.status,
+            "owner": task.name,
+            "current_token": task.token,
+        });
+        Self::new(Exit::Stale, "STALE", message)
+            .details(details)
+            .next("show the task", format!("agentcoord tasks show {key}"))
+    }
+
     /// Creates an error from text that may run over several lines, because it quotes git, a hook or a server.
     pub(crate) fn with_output(exit: Exit, code: &'static str, text: &str) -> Self {
         let Some((first, rest)) = text.split_once('\n') else {
@@ -79,7 +114,11 @@ impl From<LandError> for CliError {
             LandError::Git(error) => error.into(),
             LandError::Coordination(error) => error.into(),
             LandError::Check(error) => error.into(),
+            LandError::Caller(error) => error.into(),
+            LandError::Locks(error) => error.into(),
+            LandError::Settings(error) => error.into(),
             LandError::NotQueued(_) => failed,
+            LandError::DeliveryInDoubt(_) => failed.retryable().next("find out how far it got", "agentcoord land"),
             LandError::PartlyUpdated { .. } => Self::with_output(Exit::Failed, "GIT", &message)
                 .next("list the affected files (run this there)", "git status"),
             LandError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
@@ -96,9 +135,14 @@ impl From<LandError> for CliError {
                 "work on a branch in its own worktree",
                 "git worktree add -b NAME ../NAME",
             ),
-            LandError::Uncommitted(_) => refused
-                .next("commit the files", "agentcoord commit -m MESSAGE PATH...")
-                .next("or ignore them", "echo PATH >> .gitignore"),
+            LandError::Uncommitted { has_untracked, .. } => {
+                let refused = refused.next("commit the files", "agentcoord commit -m MESSAGE PATH...");
+                if has_untracked {
+                    refused.next("or ignore the new ones", "echo PATH >> .gitignore")
+                } else {
+                    refused.next("or discard the changes", "git restore --staged --worktree PATH...")
+                }
+            }
             LandError::Unstaged(_) => refused
                 .next("stage those that belong to the resolution", "git add PATH...")
                 .next("undo or remove the rest, then continue", "agentcoord land"),
@@ -116,13 +160,46 @@ impl From<LandError> for CliError {
                 .next("then continue", "agentcoord land"),
             LandError::IgnoredFilesInTheWay(_) => refused.next("move them aside, then try again", "agentcoord land"),
 
-            LandError::UndoesQueuedBranch(branch) => refused.retryable().next(
-                format!("wait for {branch} to land, or cancel it in its worktree"),
-                "agentcoord land --cancel",
-            ),
+            LandError::NotClaimed(task) => Self::not_claimed(&task),
+            LandError::UnknownTask(_) | LandError::UnknownRevision(_) => not_found,
+            LandError::InvalidBranchName(_) => Self::new(Exit::Invalid, "INVALID", message),
+            LandError::TaskCancelled(_) => refused
+                .next(
+                    "if the work is still wanted, land it without the task",
+                    "agentcoord land --no-task",
+                )
+                .next("or move on to another task", "agentcoord tasks claim --branch"),
+            LandError::BoundElsewhere { task, .. } => {
+                refused.next("go to that branch", format!("agentcoord switch {task}"))
+            }
+            LandError::AmbiguousReset { task: Some(task), .. } => refused
+                .next(
+                    "if they replace the old commits",
+                    format!("agentcoord land --task {task}"),
+                )
+                .next("if they're other work", "agentcoord land --task ID   # or --no-task"),
+            LandError::AmbiguousReset { task: None, .. } => refused
+                .next(
+                    "if they replace the old commits",
+                    "agentcoord land --cancel && agentcoord land",
+                )
+                .next("if they're other work", "agentcoord land --no-task"),
+            LandError::WorkWithoutBranch => Self::new(Exit::Refused, "REFUSED", message)
+                .next("put it on a branch", "git switch --create NAME")
+                .next("or work in a new worktree", "git worktree add --detach ../NAME"),
+            LandError::WorkSetAside(branch) => {
+                refused.next("restore it", format!("agentcoord switch {}", shell_quote(&branch)))
+            }
+            LandError::NotRestored { name, .. } => Self::with_output(Exit::Conflict, "CONFLICT", &message)
+                .next(
+                    "commit or resolve what's here; if the work is still missing",
+                    format!("git stash apply {name}"),
+                )
+                .next("once you have it all", format!("git update-ref -d {name}")),
+
             LandError::UndoesLanding { before, .. } => refused
                 .next(
-                    "keep only your own changes, as one commit",
+                    "keep only your own changes, as one commit, and land that",
                     format!(
                         "git reset --soft {} && git commit --reuse-message ORIG_HEAD",
                         before.short()
@@ -130,21 +207,21 @@ impl From<LandError> for CliError {
                 )
                 .next(
                     "or, if you meant to undo them, say so",
-                    "git commit --amend --message 'Revert WHAT'",
-                )
-                .next("then try again", "agentcoord land"),
+                    "agentcoord land --allow-revert",
+                ),
             LandError::StackedOnUnlanded {
                 branch,
                 tip,
                 task,
                 onto,
             } => {
+                let work = task.clone().unwrap_or_else(|| shell_quote(&branch).to_string());
                 let named = task.map(|task| format!(" --task {task}")).unwrap_or_default();
                 let land = format!("agentcoord land --no-wait{named}");
                 refused
                     .next(
                         "fix those and queue them first",
-                        format!("git switch {} && {land}", shell_quote(&branch)),
+                        format!("agentcoord switch {work} && {land}"),
                     )
                     .next("or, if this branch is their fix", land)
                     .next(

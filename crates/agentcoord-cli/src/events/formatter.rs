@@ -9,7 +9,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::escape::escape_line;
 use agentcoord::outcome::{Outcome, Record};
-use agentcoord_land::Custody;
+use agentcoord_land::is_holder_name;
 use serde::Serialize;
 
 use super::detail::Detail;
@@ -134,7 +134,7 @@ impl<'a> EventFormatter<'a> {
 
         // The merge queue completes or gives up a task in its agent's name.
         if detail == Detail::Normal
-            && actor.strip_prefix("agent:").is_some_and(Custody::is_holder_name)
+            && actor.strip_prefix("agent:").is_some_and(is_holder_name)
             && let Some(name) = find_claimant(event)
         {
             actor = format!("agent:{name}");

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use agentcoord::core::redact;
 use agentcoord::duration;
 use agentcoord::outcome::Outcome;
-use agentcoord::settings::{CommittedSettings, Settings};
+use agentcoord::settings::Settings;
 use agentcoord_build_queue::{BuildQueue, Slot};
 use agentcoord_check::{Failure, Recipe, Step, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
@@ -33,15 +33,12 @@ pub(crate) enum Checked {
 }
 
 /// Returns the project's check and setup, or an error that explains how to set one.
-pub(crate) fn require_recipe(
-    settings: &Settings,
-    checkout: &Checkout,
-    committed: Option<&CommittedSettings>,
-) -> Result<Recipe, CliError> {
-    if let Some(recipe) = Recipe::from_settings(settings, committed)? {
-        return Ok(recipe);
-    }
+fn require_recipe(settings: &Settings, checkout: &Checkout) -> Result<Recipe, CliError> {
+    Recipe::from_settings(settings, None)?.ok_or_else(|| missing_check_error(checkout))
+}
 
+/// Explains how to set a check.
+pub(crate) fn missing_check_error(checkout: &Checkout) -> CliError {
     let mut error = CliError::new(
         Exit::NotFound,
         "NOT_FOUND",
@@ -54,12 +51,12 @@ pub(crate) fn require_recipe(
             "agentcoord init",
         );
     }
-    Err(error
+    error
         .next(
             "add a line like this to .agentcoord/config.toml",
             format!("check = \"{}\"", found.unwrap_or("make test")),
         )
-        .next("have a person approve the settings", "agentcoord trust"))
+        .next("have a person approve the settings", "agentcoord trust")
 }
 
 /// Runs the project's check on `candidate`, unless it has already passed.
@@ -69,7 +66,7 @@ pub(crate) async fn run_check(
     candidate: Candidate<'_>,
 ) -> Result<Checked, CliError> {
     let settings = context.settings();
-    let recipe = require_recipe(settings, checkout, None)?;
+    let recipe = require_recipe(settings, checkout)?;
     let check = TreeCheck::new(settings, checkout, recipe.clone(), candidate)?;
     if let Some(tree) = check.find_earlier_pass()? {
         return Ok(Checked::Passed(tree));

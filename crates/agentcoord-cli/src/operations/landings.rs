@@ -1,17 +1,63 @@
-//! What commands other than `land` tell an agent about the branches that it queued with `land --no-wait`.
-
-use std::time::Duration;
+//! Opens the merge queue for commands, and tells an agent about the branches that it didn't wait for.
 
 use agentcoord::escape::escape_line;
 use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::LOCK;
-use agentcoord_land::{HeldTask, Listener, Queue, Reports};
+use agentcoord_git::{Checkout, find_root};
+use agentcoord_land::{Claim, LandContext, Listener, Queue, Reports, Seen, Switched};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output;
+use crate::exit::Exit;
+use crate::output::{self, Page};
 
-const FAILURE_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The checkout that a command runs in, and its merge queue.
+pub(crate) struct Repository {
+    checkout: Checkout,
+    queue: Queue,
+}
+
+impl Repository {
+    pub(crate) fn open(context: &Context) -> Result<Self, CliError> {
+        let cwd = &context.settings().cwd;
+        let checkout = Checkout::discover(cwd).map_err(|error| match find_root(cwd) {
+            Some(_) => error.into(),
+            None => CliError::new(
+                Exit::Refused,
+                "REFUSED",
+                format!("{} isn't in a git repository", cwd.display()),
+            )
+            .next("run the command in your branch's worktree", "cd WORKTREE"),
+        })?;
+
+        let queue = Queue::open(&checkout.root, context.settings())?;
+        Ok(Self { checkout, queue })
+    }
+
+    pub(crate) fn land_context<'a>(&'a self, context: &'a Context) -> LandContext<'a> {
+        LandContext {
+            invocation: context.invocation(),
+            checkout: &self.checkout,
+            queue: &self.queue,
+        }
+    }
+}
+
+/// Says which branch the worktree is on now, and what has become of uncommitted work.
+pub(crate) fn describe_switch(switched: &Switched, page: &mut Page) {
+    let branch = escape_line(&switched.branch);
+    match &switched.created_at {
+        Some(start) => page.line(format!("switched to the new branch {branch}, at {}", start.short())),
+        None if switched.restored => page.line(format!("switched to {branch}, and restored your uncommitted work")),
+        None => page.line(format!("switched to {branch}")),
+    }
+
+    if let Some(left) = switched.set_aside.as_deref().map(escape_line) {
+        page.line(format!(
+            "  Your uncommitted work on {left} is set aside. To return to it: agentcoord switch {left}"
+        ));
+    }
+}
 
 /// Prints the outcomes that the caller hasn't heard yet. If that fails, they're kept for the next command.
 pub(crate) async fn announce_landings(context: &Context) {
@@ -28,28 +74,35 @@ pub(crate) async fn announce_landings(context: &Context) {
 
 /// Resolves once a landing of `agent` has failed, which is a reason to stop waiting for other work.
 pub(crate) async fn wait_for_failed_landing(context: &Context, agent: &str) {
-    let names = [agent];
-    let reports = Reports::open(Listener {
-        names: &names,
+    let Ok(queue) = &open_queue(context) else {
+        return std::future::pending().await;
+    };
+    let listener = Listener {
+        names: &[agent],
         root: &context.settings().root,
-    });
+    };
 
     // A queue that can't be read says nothing about failures, so the wait continues.
-    while !reports.has_failure().unwrap_or(false) {
-        tokio::time::sleep(FAILURE_POLL_INTERVAL).await;
+    if (Reports { queue, listener }).wait_for_failure().await.is_err() {
+        std::future::pending().await
     }
 }
 
 /// Lists the tasks that `agent` has handed to the merge queue, each with its branch.
-pub(crate) fn list_queued_tasks(context: &Context, agent: &str) -> Vec<(HeldTask, String)> {
+pub(crate) fn list_queued_tasks(context: &Context, agent: &str) -> Vec<(Claim, String)> {
     // This only adds explanations to other output, and `land` reports a queue that can't be read.
-    let queue = Queue::locate(&context.settings().root);
-    queue.queued_tasks(agent).unwrap_or_default()
+    let queued = open_queue(context).and_then(|queue| queue.queued_tasks(agent));
+    queued.unwrap_or_default()
+}
+
+/// Opens the workspace's merge queue without starting git. Outside a repository, it's empty.
+pub(crate) fn open_queue(context: &Context) -> agentcoord_land::Result<Queue> {
+    Queue::open(&context.settings().root, context.settings())
 }
 
 async fn take_reports(context: &Context) -> Result<Vec<String>, CliError> {
-    let root = &context.settings().root;
-    if Queue::locate(root).pending_handoffs()?.is_empty() {
+    let queue = &open_queue(context)?;
+    if queue.submissions()?.iter().all(|one| one.seen != Seen::Nothing) {
         return Ok(Vec::new());
     }
 
@@ -58,7 +111,11 @@ async fn take_reports(context: &Context) -> Result<Vec<String>, CliError> {
         None => identify_caller(context).await?,
     };
     let names: Vec<&str> = name.as_deref().into_iter().collect();
-    Ok(Reports::open(Listener { names: &names, root }).take()?)
+    let listener = Listener {
+        names: &names,
+        root: &context.settings().root,
+    };
+    Ok(Reports { queue, listener }.take()?)
 }
 
 /// Finds the caller's name without registering it, for commands that don't need to know who is calling.

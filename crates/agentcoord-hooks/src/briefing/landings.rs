@@ -1,4 +1,4 @@
-//! Tells the model what has become of the branches that it queued with `land --no-wait`.
+//! Tells the model what has become of the branches that it queued and didn't wait for.
 
 use agentcoord_land::{Listener, Queue, Reports};
 
@@ -31,8 +31,10 @@ impl EventHandler {
     /// Lists the IDs of the tasks that the agent has handed to the merge queue.
     pub(crate) fn list_queued_tasks(&self, agent: &Agent) -> Vec<String> {
         // `land` reports a queue that can't be read. Here, the worst outcome is a needless reminder.
-        let queue = Queue::locate(&self.settings().root);
-        let queued = queue.queued_tasks(&agent.name).unwrap_or_default();
+        let queue = Queue::open(&self.settings().root, self.settings());
+        let queued = queue
+            .and_then(|queue| queue.queued_tasks(&agent.name))
+            .unwrap_or_default();
         queued.into_iter().map(|(task, _)| task.key).collect()
     }
 
@@ -47,12 +49,16 @@ impl EventHandler {
             names.extend(self.invocation.agent_name());
         }
 
-        let reports = Reports::open(Listener {
-            names: &names,
-            root: &self.settings().root,
-        });
+        let root = &self.settings().root;
+        let listener = Listener { names: &names, root };
         // The outcomes stay unheard, and the rest of the hook's work still matters.
-        read(&reports)
+        Queue::open(root, self.settings())
+            .and_then(|queue| {
+                read(&Reports {
+                    queue: &queue,
+                    listener,
+                })
+            })
             .inspect_err(|error| tracing::debug!(%error, "could not read the merge queue"))
             .unwrap_or_default()
     }

@@ -1,18 +1,23 @@
-//! Checks the top of a stack, and records the result for every worker to see.
+//! Checks the top of a stack or the target itself, and records the result for every worker to see.
 
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Instant, SystemTime};
 
 use agentcoord::FileLock;
+use agentcoord::core::redact;
+use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_build_queue::Slot;
-use agentcoord_check::{CheckError, CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Step, Verdict};
-use agentcoord_git::{CommitId, Interrupt};
+use agentcoord_caller::lock_variables;
+use agentcoord_check::{
+    CheckError, CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Recipe, ScratchSettings, Step, Verdict,
+    find_shell, last_lines,
+};
+use agentcoord_git::{CommitId, TreeId};
 
-use super::environment::Environment;
+use super::environment::{Environment, PEOPLE};
 use super::stack::Stacked;
+use crate::context::LandContext;
 use crate::error::{LandError, Result};
-use crate::queue::{CheckRun, FailedCheck, RunningCheck};
-
-const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
+use crate::submission::{CheckRun, Event, FailedCheck, Submission};
 
 /// A check that passed, and what the agents should know about it.
 pub(super) struct Pass {
@@ -20,95 +25,163 @@ pub(super) struct Pass {
     pub(super) notes: Vec<String>,
 }
 
+/// What to check.
+struct Subject<'a> {
+    commit: &'a CommitId,
+    tree: &'a TreeId,
+    recipe: &'a Recipe,
+    /// The submissions that wait for the result. The last one supplies the ignored files, and keeps the log.
+    batch: &'a [Stacked],
+}
+
 pub(super) struct Checker<'a> {
     pub(super) environment: Environment<'a>,
     pub(super) lock: &'a FileLock,
-    pub(super) interrupt: &'a Interrupt,
+    pub(super) own: &'a Submission,
     pub(super) base: &'a CommitId,
 }
 
 impl Checker<'_> {
-    /// Checks `top`, which contains `below`. A failure is stored in its entry.
-    pub(super) async fn check(&self, below: &[Stacked], top: &Stacked) -> Result<Option<Pass>> {
-        let queue = self.environment.queue;
-        let branches: Vec<String> = below.iter().chain([top]).map(|one| one.entry.branch.clone()).collect();
-        let head = branches[0].clone();
-        tracing::info!("checking {} on top of {}", branches.join(", "), self.base.short());
-
-        let set_running = |has_slot| {
-            queue.update(|state| {
-                state.clear_running(&head);
-                state.running.push(RunningCheck {
-                    branches: branches.clone(),
-                    since: SystemTime::now(),
-                    has_slot,
-                });
-            })
+    /// Checks the last of a batch, which contains the others. A failure is stored in its submission.
+    pub(super) async fn check(&self, batch: &[Stacked]) -> Result<Option<Pass>> {
+        let top = &batch[batch.len() - 1];
+        let subject = Subject {
+            commit: &top.replayed.commit,
+            tree: &top.replayed.tree,
+            recipe: &top.recipe,
+            batch,
         };
-        set_running(false)?;
-        let slot = self.acquire_slot(&top.entry.branch).await?;
-        set_running(true)?;
 
-        let result = self.run(top, &slot).await;
-        slot.release().await;
-
-        queue.update(|state| {
-            state.clear_running(&head);
-            match (&result, state.entry_mut(&top.entry.id)) {
-                (Ok(Ok(_)), _) => state.record_pass(top.key.clone()),
-                (Ok(Err(failure)), Some(entry)) => entry.failures.push(failure.clone()),
-                _ => {}
-            }
-        })?;
-        Ok(result?.ok())
+        let result = self.run_in_slot(&subject).await?;
+        self.environment
+            .context
+            .queue
+            .update(|contents| match (&result, contents.find_mut(&top.submission.id)) {
+                (Ok(_), _) => contents.record_result(top.key.clone(), true),
+                (Err(failure), Some(stored)) => stored.failures.push(failure.clone()),
+                (Err(_), None) => {}
+            })?;
+        Ok(result.ok())
     }
 
-    async fn acquire_slot(&self, branch: &str) -> Result<Slot> {
-        let Environment {
-            queue,
-            slots: Some(slots),
-            ..
-        } = self.environment
-        else {
+    /// Finds out whether the target fails the check by itself, after `failed` has failed alone on top of it.
+    pub(super) async fn is_target_broken(&self, failed: &Stacked) -> Result<bool> {
+        let context = self.environment.context;
+        let tree = &context.checkout.git.tree_of(self.base)?;
+        // The branch may be the one that adds the check.
+        let Ok(recipe) = &context.recipe_for(tree.as_str()) else {
+            return Ok(false);
+        };
+
+        // A known failure is checked again for a branch that has run into it before, since the cause may have been
+        // outside the repository, such as a missing tool.
+        let key = recipe.key_for(tree);
+        let known = context.queue.read()?.result_of(&key);
+        if let Some(has_passed) = known.filter(|has_passed| *has_passed || !self.own.was_target_broken) {
+            return Ok(!has_passed);
+        }
+
+        let subject = Subject {
+            commit: self.base,
+            tree,
+            recipe,
+            batch: std::slice::from_ref(failed),
+        };
+        let result = self.run_in_slot(&subject).await?;
+        if let (Err(failure), None) = (&result, known) {
+            self.tell_people(failure).await;
+        }
+        context
+            .queue
+            .update(|contents| contents.record_result(key, result.is_ok()))?;
+        Ok(result.is_err())
+    }
+
+    async fn tell_people(&self, failure: &FailedCheck) {
+        let target = &self.own.target.branch;
+        let title = format!("The check fails on {target} itself");
+        let text = format!(
+            "`{}` failed ({}) on {target} at {}, without any branch on top. Nothing can land until a branch repairs \
+             that, or the check's settings are corrected. The output is in {}",
+            redact::command(&failure.command),
+            failure.why,
+            self.base.short(),
+            failure.log.display()
+        );
+
+        // The agent is told as well.
+        if let Err(error) = self.environment.client.post_thread(title, &text).to(PEOPLE).await {
+            tracing::info!("the inbox couldn't be reached: {error}");
+        }
+    }
+
+    async fn run_in_slot(&self, subject: &Subject<'_>) -> Result<Result<Pass, FailedCheck>> {
+        let by = || self.own.id.clone();
+        let apply = |event: Event| {
+            self.environment.context.queue.update(|contents| {
+                for one in subject.batch {
+                    contents.apply(&one.submission.id, event.clone());
+                }
+            })
+        };
+
+        let run = async {
+            apply(Event::Check { by: by(), since: None })?;
+            let slot = self.acquire_slot().await?;
+            let since = Some(SystemTime::now());
+            apply(Event::Check { by: by(), since })?;
+
+            let result = self.run(subject, &slot).await;
+            slot.release().await;
+            result
+        };
+        let result = run.await;
+        apply(Event::Requeue { by: by() })?;
+        result
+    }
+
+    async fn acquire_slot(&self) -> Result<Slot> {
+        let queue = self.environment.context.queue;
+        let Some(slots) = self.environment.slots else {
             return Ok(Slot::default());
         };
 
         // An agent that runs `make && agentcoord land` holds a slot while it waits for us, so we must not wait for it.
         let lenders = || {
-            let waiting = queue
-                .entries()
-                .unwrap_or_default()
-                .into_iter()
-                .filter(|entry| queue.is_active(entry));
-            waiting.flat_map(|entry| entry.slot_tokens).collect()
+            let mut waiting = queue.submissions().unwrap_or_default();
+            waiting.retain(|submission| queue.is_active(submission));
+            waiting.into_iter().flat_map(|one| one.slot_tokens).collect()
         };
 
         tracing::info!("waiting for a build slot");
-        let intent = format!("the check of {branch}");
+        let intent = format!("the check of {}", self.own.branch);
         tokio::select! {
             slot = slots.acquire(&intent, lenders) => Ok(slot),
-            () = cancelled(self.interrupt) => Err(LandError::Cancelled),
+            () = self.environment.wait_for_withdrawal() => Err(LandError::Cancelled),
         }
     }
 
-    async fn run(&self, top: &Stacked, slot: &Slot) -> Result<Result<Pass, FailedCheck>> {
+    async fn run(&self, subject: &Subject<'_>, slot: &Slot) -> Result<Result<Pass, FailedCheck>> {
+        let Subject {
+            commit,
+            tree,
+            recipe,
+            batch,
+        } = *subject;
         let Environment {
-            checkout,
-            queue,
-            project,
-            scratch,
-            shell,
-            time_limit,
+            context,
+            client,
+            interrupt,
             ..
         } = self.environment;
-        let Stacked {
-            entry,
-            replayed,
-            recipe,
-            key,
-            ..
-        } = top;
-        let log = queue.check_log(&entry.branch, key);
+        let LandContext { checkout, queue, .. } = context;
+        let settings = context.settings();
+
+        let branches: Vec<&str> = batch.iter().map(|one| one.submission.branch.as_str()).collect();
+        tracing::info!("checking {} for {}", commit.short(), branches.join(", "));
+        let top = &batch[batch.len() - 1].submission;
+        let key = recipe.key_for(tree);
+        let log = queue.check_log(&top.id, &key);
         let started = Instant::now();
         let failure = |command: &str, why: String, notes| FailedCheck {
             command: command.to_owned(),
@@ -117,41 +190,39 @@ impl Checker<'_> {
             log: log.clone(),
             onto: self.base.clone(),
             notes,
+            is_target_broken: false,
             key: key.clone(),
         };
 
-        let source = entry.open_worktree(checkout);
+        let source = top.open_worktree(checkout);
         let contents = Contents {
-            head: replayed.commit.as_str(),
-            tree: &replayed.tree,
+            head: commit.as_str(),
+            tree,
             setup: recipe.setup.as_deref(),
         };
         let purpose = Purpose::Landing(self.base.clone());
-        let mut worktree = match PreparedWorktree::new(&source, &purpose, contents, scratch, self.interrupt) {
+        let scratch = ScratchSettings::from_settings(settings);
+        let mut worktree = match PreparedWorktree::new(&source, &purpose, contents, &scratch, interrupt) {
             Err(error @ CheckError::UnpublishedSubmodule { .. }) => {
                 std::fs::write(&log, format!("{error}\n")).map_err(LandError::io("write", &log))?;
-                return Ok(Err(failure(
-                    "",
-                    "a submodule can't be checked out".to_owned(),
-                    Vec::new(),
-                )));
+                let why = "a submodule can't be checked out".to_owned();
+                return Ok(Err(failure("", why, Vec::new())));
             }
             worktree => worktree?,
         };
 
-        let variables = project
-            .lock_variables(self.lock)
-            .into_iter()
-            .chain([slot.variable()])
-            .collect();
+        let mut variables = lock_variables(client, self.lock.number(), self.lock.token());
+        variables.push(slot.variable());
         let runner = CheckRunner {
-            shell,
-            time_limit,
+            shell: &find_shell(settings.environment()),
+            time_limit: settings.duration(LAND_TIMEOUT),
             output: CheckOutput::Log(&log),
             variables,
         };
         let ran_setup = worktree.needs_setup();
-        let verdict = runner.run(&mut worktree, recipe, cancelled(self.interrupt)).await?;
+        let verdict = runner
+            .run(&mut worktree, recipe, self.environment.wait_for_withdrawal())
+            .await?;
         tracing::info!("the check has finished: {verdict:?}");
 
         let mut notes = worktree.notes();
@@ -160,31 +231,25 @@ impl Checker<'_> {
 
         match verdict {
             Verdict::Passed => {
-                queue.record_check_duration(&entry.target.branch, started.elapsed());
+                queue.record_check_duration(&top.target.branch, started.elapsed());
                 let run = CheckRun {
                     command: recipe.check.clone(),
                     seconds: started.elapsed().as_secs(),
                     ran_setup,
                     is_cached: false,
+                    last_line: last_lines(&log).pop(),
                 };
                 Ok(Ok(Pass { run, notes }))
             }
-            Verdict::Failed(Step::Setup, how) => Ok(Err(failure(
-                recipe.setup.as_deref().unwrap_or_default(),
-                format!("setup: {how}"),
-                notes,
-            ))),
+            Verdict::Failed(Step::Setup, how) => {
+                let setup = recipe.setup.as_deref().unwrap_or_default();
+                Ok(Err(failure(setup, format!("setup: {how}"), notes)))
+            }
             Verdict::Failed(Step::Check, how) => {
                 notes.extend(skipped);
                 Ok(Err(failure(&recipe.check, how.to_string(), notes)))
             }
             Verdict::Stopped => Err(LandError::Cancelled),
         }
-    }
-}
-
-async fn cancelled(interrupt: &Interrupt) {
-    while !interrupt.is_cancelled() {
-        tokio::time::sleep(CANCEL_POLL_INTERVAL).await;
     }
 }

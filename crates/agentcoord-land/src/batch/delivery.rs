@@ -1,66 +1,73 @@
 //! Lands a stack that has passed the check.
 
-use agentcoord_git::{CommitId, Interrupt, summarize_paths};
+use agentcoord::core::ids::Id;
+use agentcoord_git::{CommitId, summarize_paths};
 
 use super::checking::Pass;
-use super::environment::Environment;
+use super::environment::{Environment, PEOPLE};
 use super::stack::Stacked;
+use crate::context::LandContext;
+use crate::custody::Custody;
 use crate::deliver::{Detached, FastForward, PullRequest, ensure_movable, push};
 use crate::error::Result;
-use crate::history::{LandedCommits, sign, was_rewritten};
-use crate::queue::{Entry, Notice};
+use crate::history::{LandedCommits, Lineage, sign};
+use crate::queue::Notice;
 use crate::reinstall::record_dependency_changes;
-use crate::target::{Delivery, Target, TargetState};
+use crate::submission::{Event, Submission, Withdrawal};
+use crate::target::{Delivery, TargetState};
 
-const PEOPLE: &str = "human:anyone";
+/// Ends a submission's part in the delivery by `by`, with whatever git says has become of it.
+pub(crate) fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id) -> Result<()> {
+    let landing = submission.find_landing(&context.checkout.git)?;
+
+    context.queue.update(|contents| {
+        contents.deliveries += 1;
+        if let Some(stored) = contents.find_mut(&submission.id).filter(|_| landing.is_none()) {
+            stored.check = None;
+            stored.auto_merged.clone_from(&submission.auto_merged);
+        }
+        contents.apply(&submission.id, landing.unwrap_or(Event::Requeue { by: by.clone() }));
+    })
+}
 
 pub(super) struct Deliverer<'a> {
     pub(super) environment: Environment<'a>,
-    pub(super) target: &'a Target,
+    pub(super) own: &'a Submission,
     pub(super) state: &'a TargetState,
-    pub(super) interrupt: &'a Interrupt,
 }
 
 impl Deliverer<'_> {
-    /// Moves the target to the top of the stack. Nothing happens if someone else has moved it, or if one of the branches
-    /// has been cancelled or rewritten; the caller finds out by asking git what has landed.
+    /// Moves the target to the top of the stack. Nothing happens if someone else has moved it, or if one of the
+    /// submissions may no longer land.
     pub(super) async fn deliver(&self, stack: &[Stacked], pass: Pass) -> Result<()> {
-        let Environment { checkout, queue, .. } = self.environment;
-
-        for Stacked { entry, .. } in stack {
-            if was_rewritten(checkout, &entry.branch, &entry.tip, &self.state.base)? {
+        let context = self.environment.context;
+        for Stacked { submission, .. } in stack {
+            if !may_land(context, submission).await? {
                 return Ok(());
             }
         }
 
         let commits = self.sign(stack)?;
-        if !self.claim(stack, &pass)? {
+        if !self.begin(stack, &pass)? {
             return Ok(());
         }
 
         let mut notes = pass.notes;
         let moved = self.move_target(stack, &commits, &mut notes).await;
-        queue.update(|state| {
-            state.deliveries += 1;
-            for one in stack {
-                let Some(entry) = state.entry_mut(&one.entry.id) else {
-                    continue;
-                };
-                entry.delivered_by = None;
-                if matches!(moved, Ok(true)) {
-                    entry.notes.extend(notes.iter().cloned());
-                } else {
-                    entry.auto_merged.clone_from(&one.entry.auto_merged);
-                }
+        for Stacked { submission, .. } in stack {
+            if matches!(moved, Ok(true)) && !notes.is_empty() {
+                let queue = context.queue;
+                queue.update_one(&submission.id, |stored| stored.notes.extend(notes.clone()))?;
             }
-        })?;
+            conclude_delivery(context, submission, &self.own.id)?;
+        }
         moved.map(drop)
     }
 
     /// Brings the local target up to the remote one. The change has already landed, so a failure only becomes a note.
     pub(super) async fn catch_up(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) {
-        let Target { branch, .. } = self.target;
-        let git = &self.environment.checkout.git;
+        let branch = &self.own.target.branch;
+        let git = &self.environment.context.checkout.git;
 
         let why = match git.is_ancestor(&self.state.local, to) {
             Ok(true) => match self.advance_local(to, reason, notes).await {
@@ -78,41 +85,48 @@ impl Deliverer<'_> {
 
     /// Returns the commit that each branch lands as.
     fn sign(&self, stack: &[Stacked]) -> Result<Vec<CommitId>> {
-        let git = &stack[0].entry.open_worktree(self.environment.checkout).git;
+        let git = &stack[0].submission.open_worktree(self.environment.context.checkout).git;
         let unsigned: Vec<&CommitId> = stack.iter().map(|one| &one.replayed.commit).collect();
-        let tips: Vec<&CommitId> = stack.iter().map(|one| &one.entry.tip).collect();
+        let tips: Vec<&CommitId> = stack.iter().map(|one| &one.submission.tip).collect();
 
         let range = [&self.state.base, unsigned[unsigned.len() - 1]];
-        let signed = sign(git, range, self.target.upstream(git)?.as_ref(), &tips, self.interrupt)?;
+        let signed = sign(
+            git,
+            range,
+            self.own.target.upstream(git)?.as_ref(),
+            &tips,
+            self.environment.interrupt,
+        )?;
         Ok(unsigned
             .into_iter()
             .map(|commit| signed.get(commit).unwrap_or(commit).clone())
             .collect())
     }
 
-    /// Passes the point after which these entries can't be cancelled. Returns false if one already has been.
-    fn claim(&self, stack: &[Stacked], pass: &Pass) -> Result<bool> {
-        let queue = self.environment.queue;
-        let is_waiting = |entry: &mut Entry| entry.outcome.is_none() && !queue.cancel_marker(&entry.branch).exists();
-
-        queue.update(|state| {
-            if !stack
-                .iter()
-                .all(|one| state.entry_mut(&one.entry.id).is_some_and(is_waiting))
-            {
+    /// Passes the point after which these submissions can't be replaced. Returns false if one has stopped waiting.
+    fn begin(&self, stack: &[Stacked], pass: &Pass) -> Result<bool> {
+        self.environment.context.queue.update(|contents| {
+            let is_waiting = |one: &Stacked| {
+                contents
+                    .find(&one.submission.id)
+                    .is_some_and(|one| one.state.is_waiting())
+            };
+            if !stack.iter().all(is_waiting) {
                 return false;
             }
+
             for one in stack {
-                let Some(entry) = state.entry_mut(&one.entry.id) else {
+                let Some(stored) = contents.find_mut(&one.submission.id) else {
                     continue;
                 };
-                entry.delivered_by = Some(stack[0].entry.branch.clone());
+                stored.apply(Event::Deliver {
+                    by: self.own.id.clone(),
+                });
                 // These are stored now, so that they survive a kill right after the target has moved.
-                entry.check = Some(pass.run.clone());
-                one.replayed
-                    .auto_merged
-                    .iter()
-                    .for_each(|file| file.clone().add_to(&mut entry.auto_merged));
+                stored.check = Some(pass.run.clone());
+                for file in &one.replayed.auto_merged {
+                    file.clone().add_to(&mut stored.auto_merged);
+                }
             }
             true
         })
@@ -120,36 +134,43 @@ impl Deliverer<'_> {
 
     /// Returns false if someone else moved the target first.
     async fn move_target(&self, stack: &[Stacked], commits: &[CommitId], notes: &mut Vec<String>) -> Result<bool> {
-        let checkout = self.environment.checkout;
+        let checkout = self.environment.context.checkout;
         let git = &checkout.git;
         let top = &commits[commits.len() - 1];
-        let branches: Vec<&str> = stack.iter().map(|one| one.entry.branch.as_str()).collect();
+        let branches: Vec<&str> = stack.iter().map(|one| one.submission.branch.as_str()).collect();
         let reason = format!("land: {}", branches.join(", "));
 
         // Record the commits before moving the target, so that a crash can't lose them.
         let mut base = &self.state.base;
         for (one, commit) in stack.iter().zip(commits) {
-            if !git.is_ancestor(&one.entry.tip, commit)? {
+            if !git.is_ancestor(&one.submission.tip, commit)? {
                 LandedCommits::record(git, one.series.ids(), commit)?;
             }
-            record_dependency_changes(checkout, &one.entry, [base, commit]);
+            record_dependency_changes(checkout, &one.submission, [base, commit]);
             base = commit;
         }
 
-        if self.target.delivery != Delivery::Local {
+        if self.own.target.delivery != Delivery::Local {
             // A push can't be taken back, so make sure that the local branch will be able to follow.
-            ensure_movable(checkout, &self.target.branch)?;
-            if self.target.state(git)? != *self.state {
+            ensure_movable(checkout, &self.own.target.branch)?;
+            if self.own.target.state(git)? != *self.state {
                 return Ok(false);
             }
         }
 
-        let landed = match &self.target.delivery {
+        let landed = match &self.own.target.delivery {
             Delivery::Local => return self.advance_local(top, &reason, notes).await,
             Delivery::Push(remote) => {
                 let from = self.state.remote.as_ref().unwrap_or(&self.state.base);
-                let worktree = stack[0].entry.open_worktree(checkout);
-                push(&worktree.git, self.target, remote, [from, top], self.interrupt)?.then(|| top.clone())
+                let worktree = stack[0].submission.open_worktree(checkout);
+                push(
+                    &worktree.git,
+                    &self.own.target,
+                    remote,
+                    [from, top],
+                    self.environment.interrupt,
+                )?
+                .then(|| top.clone())
             }
             Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes)?,
         };
@@ -166,10 +187,10 @@ impl Deliverer<'_> {
         remote: &str,
         notes: &mut Vec<String>,
     ) -> Result<Option<CommitId>> {
-        let worktree = one.entry.open_worktree(self.environment.checkout);
+        let worktree = one.submission.open_worktree(self.environment.context.checkout);
         let git = &worktree.git;
-        let Self { target, interrupt, .. } = *self;
-        let Entry { branch, tip, .. } = &one.entry;
+        let (target, interrupt) = (&self.own.target, self.environment.interrupt);
+        let Submission { branch, tip, .. } = &one.submission;
 
         let request = PullRequest {
             git,
@@ -187,7 +208,7 @@ impl Deliverer<'_> {
         // GitHub has squashed or rebased it.
         if !git.is_ancestor(commit, &merged)? {
             LandedCommits::record(git, one.series.ids().chain([tip, commit]), &merged)?;
-            record_dependency_changes(&worktree, &one.entry, [&self.state.base, &merged]);
+            record_dependency_changes(&worktree, &one.submission, [&self.state.base, &merged]);
         }
         if git.tree_of(&merged)? != one.replayed.tree {
             let target = &target.branch;
@@ -199,8 +220,8 @@ impl Deliverer<'_> {
     }
 
     async fn advance_local(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) -> Result<bool> {
-        let Environment { checkout, queue, .. } = self.environment;
-        let branch = &self.target.branch;
+        let LandContext { checkout, queue, .. } = self.environment.context;
+        let branch = &self.own.target.branch;
         tracing::info!("moving {branch} to {}", to.short());
 
         let fast_forward = FastForward {
@@ -209,7 +230,7 @@ impl Deliverer<'_> {
             from: &self.state.local,
             to,
             reason,
-            interrupt: self.interrupt,
+            interrupt: self.environment.interrupt,
         };
         let moved = fast_forward.run(|detached| {
             let notice = Notice {
@@ -225,13 +246,9 @@ impl Deliverer<'_> {
 
     /// Tells people about the checkouts that have been detached, and returns the messages.
     pub(super) async fn send_notices(&self) -> Result<Vec<String>> {
-        let Environment {
-            checkout,
-            queue,
-            client,
-            ..
-        } = self.environment;
-        let branch = &self.target.branch;
+        let LandContext { checkout, queue, .. } = self.environment.context;
+        let client = self.environment.client;
+        let branch = &self.own.target.branch;
 
         let mut messages = Vec::new();
         for notice in queue
@@ -259,7 +276,7 @@ impl Deliverer<'_> {
     }
 
     fn describe_detached(&self, checkout: &Detached) -> String {
-        let branch = &self.target.branch;
+        let branch = &self.own.target.branch;
         let why = match checkout.in_the_way.as_slice() {
             [] => format!("it has been moved, or {branch} is checked out elsewhere too"),
             paths => format!(
@@ -274,4 +291,16 @@ impl Deliverer<'_> {
             self.state.local.short()
         )
     }
+}
+
+/// Looks at what could have changed during the check, as late as possible.
+async fn may_land(context: LandContext<'_>, submission: &Submission) -> Result<bool> {
+    let LandContext { checkout, queue, .. } = context;
+    if (Custody { context, submission }).is_cancelled().await? {
+        queue.apply(&submission.id, Event::Withdraw(Withdrawal::TaskCancelled))?;
+        return Ok(false);
+    }
+
+    let is_reserved = queue.read()?.find_reservation(&checkout.git, submission)?.is_some();
+    Ok(!is_reserved && submission.lineage(checkout)? != Lineage::Rewritten)
 }

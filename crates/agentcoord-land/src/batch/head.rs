@@ -1,128 +1,155 @@
-//! The loop that the holder of the queue's lock runs until its own branch has landed or can't.
+//! The loop that the holder of the queue's lock runs until its own submission has landed or can't.
+
+use std::time::Duration;
 
 use agentcoord::FileLock;
-use agentcoord_git::Interrupt;
+use agentcoord_git::GitError;
 
 use super::checking::{Checker, Pass};
 use super::delivery::Deliverer;
 use super::environment::Environment;
 use super::stack::{Stacked, build_stack, find_companions, next_to_check};
-use crate::deliver::ensure_not_busy;
+use crate::context::LandContext;
+use crate::deliver::{ensure_movable, ensure_not_busy};
 use crate::error::{LandError, Result};
-use crate::queue::{CheckRun, Entry, FailedCheck, Outcome};
+use crate::submission::{CheckRun, Event, FailedCheck, Failure, Submission};
 
 /// A round ends with a new result or a moved target. Bisecting takes a few; the rest are for losing races with people.
 const MAX_ROUNDS: usize = 20;
+/// There's no event when a person finishes a merge or closes an editor.
+const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(crate) struct Head<'a> {
     pub(crate) environment: Environment<'a>,
     pub(crate) lock: &'a FileLock,
-    pub(crate) interrupt: &'a Interrupt,
+    pub(crate) own: &'a Submission,
 }
 
 impl Head<'_> {
-    /// Lands a branch, along with others that wait behind it. Returns `None` once it has landed, or else why it can't.
-    pub(crate) async fn land(&self, own: &Entry) -> Result<Option<Outcome>> {
-        let Self {
-            environment,
-            lock,
-            interrupt,
-        } = *self;
-        let Environment { checkout, queue, .. } = environment;
-        let git = &checkout.git;
-        let target = &own.target;
+    /// Lands a submission, along with others that wait behind it. Returns the event that ends it, or `None` if it
+    /// already has an outcome or has to let another one pass.
+    pub(crate) async fn land(&self) -> Result<Option<Event>> {
+        let LandContext { checkout, queue, .. } = self.environment.context;
         let mut may_batch = true;
 
         for _ in 0..MAX_ROUNDS {
-            if interrupt.is_cancelled() {
-                return Err(LandError::Cancelled);
-            }
-
-            own.fetch_target(checkout, interrupt)?;
-            let has_landed = own.find_landed(git)?.is_some();
-            let state = target.state(git)?;
-            let deliverer = Deliverer {
-                environment,
-                target,
-                state: &state,
-                interrupt,
-            };
-
-            // A killed worker may have left a message unsent, or pushed without updating the local branch.
-            let mut notes = deliverer.send_notices().await?;
-            if has_landed && state.local != state.base {
-                deliverer.catch_up(&state.base, "land: catch up", &mut notes).await;
-            }
-            if !notes.is_empty() {
-                queue.update_entry(&own.id, |entry| entry.notes.extend(notes))?;
-            }
-            if has_landed {
+            let contents = queue.read()?;
+            let is_waiting = contents.find(&self.own.id).is_some_and(|own| own.state.is_waiting());
+            if !is_waiting || contents.find_reservation(&checkout.git, self.own)?.is_some() {
                 return Ok(None);
             }
-            ensure_not_busy(checkout, &target.branch)?;
 
-            let companions = if may_batch {
-                find_companions(environment, own)?
-            } else {
-                Vec::new()
-            };
-            let stack = match build_stack(environment, own.clone(), companions, &state.base)? {
-                Ok(stack) => stack,
-                Err(outcome) => return Ok(Some(outcome)),
-            };
-
-            // Results are shared, so a tree is checked once, whichever worker needs it.
-            let known = queue.read()?;
-            let failure_of = |one: &Stacked| -> Option<FailedCheck> {
-                let entry = known.entries.iter().find(|entry| entry.id == one.entry.id)?;
-                entry.failures.iter().find(|failure| failure.key == one.key).cloned()
-            };
-
-            let (top, pass) = if let Some(top) = stack.iter().rposition(|one| known.has_passed(&one.key)) {
-                let run = CheckRun {
-                    command: stack[top].recipe.check.clone(),
-                    seconds: 0,
-                    ran_setup: false,
-                    is_cached: true,
-                };
-                (top, Pass { run, notes: Vec::new() })
-            } else if let Some(failure) = failure_of(&stack[0]) {
-                return Ok(Some(Outcome::CheckFailed(failure)));
-            } else {
-                let top = next_to_check(stack.len(), stack.iter().position(|one| failure_of(one).is_some()));
-                let checker = Checker {
-                    environment,
-                    lock,
-                    interrupt,
-                    base: &state.base,
-                };
-                match checker.check(&stack[..top], &stack[top]).await {
-                    Ok(Some(pass)) => (top, pass),
-                    Ok(None) => continue,
-                    Err(error) => {
-                        blame_companions(error, top, &mut may_batch)?;
-                        continue;
-                    }
-                }
-            };
-
-            if let Err(error) = deliverer.deliver(&stack[..=top], pass).await {
-                blame_companions(error, top, &mut may_batch)?;
-            }
-            if own.find_landed(git)?.is_some() {
-                return Ok(None);
+            match self.run_round(&mut may_batch).await {
+                Ok(None) => {}
+                Err(error) if is_busy(&error) => self.wait_while_busy().await?,
+                ended => return ended,
             }
         }
-        Err(LandError::TargetKeepsMoving(target.branch.clone()))
+        Err(LandError::TargetKeepsMoving(self.own.target.branch.clone()))
+    }
+
+    async fn run_round(&self, may_batch: &mut bool) -> Result<Option<Event>> {
+        let Self { environment, lock, own } = *self;
+        let LandContext { checkout, queue, .. } = environment.context;
+        let git = &checkout.git;
+
+        own.fetch_target(checkout, environment.interrupt)?;
+        let landing = own.find_landing(git)?;
+        let state = &own.target.state(git)?;
+        let deliverer = Deliverer {
+            environment,
+            own,
+            state,
+        };
+
+        // A killed worker may have left a message unsent, or pushed without updating the local branch.
+        let mut notes = deliverer.send_notices().await?;
+        if landing.is_some() && state.local != state.base {
+            deliverer.catch_up(&state.base, "land: catch up", &mut notes).await;
+        }
+        if !notes.is_empty() {
+            queue.update_one(&own.id, |own| own.notes.extend(notes))?;
+        }
+        if landing.is_some() {
+            return Ok(landing);
+        }
+        ensure_not_busy(checkout, &own.target.branch)?;
+
+        let companions = if *may_batch {
+            find_companions(environment.context, own)?
+        } else {
+            Vec::new()
+        };
+        let stack = match build_stack(environment.context, own, companions, &state.base)? {
+            Ok(stack) => stack,
+            Err(event) => return Ok(Some(event)),
+        };
+
+        // Results are shared, so a tree is checked once, whichever worker needs it.
+        let known = queue.read()?;
+        let failure_of = |one: &Stacked| -> Option<FailedCheck> {
+            let failures = &known.find(&one.submission.id)?.failures;
+            failures.iter().find(|failure| failure.key == one.key).cloned()
+        };
+        let checker = Checker {
+            environment,
+            lock,
+            own,
+            base: &state.base,
+        };
+
+        let (top, result) = if let Some(top) = stack.iter().rposition(|one| known.result_of(&one.key) == Some(true)) {
+            let run = CheckRun {
+                command: stack[top].recipe.check.clone(),
+                is_cached: true,
+                ..CheckRun::default()
+            };
+            (top, Ok(Some(Pass { run, notes: Vec::new() })))
+        } else if let Some(mut failure) = failure_of(&stack[0]) {
+            failure.is_target_broken = checker.is_target_broken(&stack[0]).await?;
+            return Ok(Some(Event::Fail(Failure::CheckFailed(failure))));
+        } else {
+            let top = next_to_check(stack.len(), stack.iter().position(|one| failure_of(one).is_some()));
+            (top, checker.check(&stack[..=top]).await)
+        };
+
+        let result = match result {
+            Ok(Some(pass)) => deliverer.deliver(&stack[..=top], pass).await,
+            other => other.map(drop),
+        };
+        match result {
+            // It may be another branch's error, such as a commit that the server rejects. Continuing alone finds out.
+            Err(error) if top > 0 && !error.is_cancellation() && !is_busy(&error) => {
+                tracing::info!("continuing without the other branches: {error}");
+                *may_batch = false;
+                Ok(None)
+            }
+            result => result.map(|()| None),
+        }
+    }
+
+    /// Waits until whoever is working on the target has finished. That's no fault of the branches in the queue.
+    async fn wait_while_busy(&self) -> Result<()> {
+        let Self { environment, own, .. } = *self;
+        let LandContext { checkout, queue, .. } = environment.context;
+
+        loop {
+            let obstacle = match ensure_movable(checkout, &own.target.branch) {
+                Err(error) if is_busy(&error) && !environment.interrupt.is_cancelled() => Some(error.to_string()),
+                _ => None,
+            };
+            queue.update_one(&own.id, |own| own.obstacle.clone_from(&obstacle))?;
+            if obstacle.is_none() {
+                return Ok(());
+            }
+            tokio::time::sleep(BUSY_POLL_INTERVAL).await;
+        }
     }
 }
 
-/// An error in a batch may be another branch's, such as a commit that the server rejects. Going on alone finds out.
-fn blame_companions(error: LandError, companions: usize, may_batch: &mut bool) -> Result<()> {
-    if companions == 0 || error.is_cancellation() {
-        return Err(error);
-    }
-    tracing::info!("continuing without the other branches: {error}");
-    *may_batch = false;
-    Ok(())
+fn is_busy(error: &LandError) -> bool {
+    matches!(
+        error,
+        LandError::TargetBusy { .. } | LandError::Git(GitError::Locked(_))
+    )
 }

@@ -1,18 +1,18 @@
-//! Replays waiting branches on top of each other.
+//! Replays waiting submissions on top of each other.
 
 use agentcoord_check::Recipe;
 use agentcoord_git::CommitId;
 
-use super::environment::Environment;
-use crate::background::stacking::ensure_own_commits;
+use crate::context::LandContext;
 use crate::error::{LandError, Result};
-use crate::history::{LandedCommits, Replay, Replayed, Series, replay, was_rewritten};
-use crate::queue::{Entry, MAX_BATCH, Outcome};
+use crate::history::{LandedCommits, Lineage, Replay, Replayed, Series, replay};
+use crate::queue::MAX_BATCH;
+use crate::submission::{Event, Failure, Submission, Withdrawal};
 
-/// A branch on top of those before it.
+/// A submission on top of those before it.
 #[derive(Debug)]
 pub(super) struct Stacked {
-    pub(super) entry: Entry,
+    pub(super) submission: Submission,
     pub(super) series: Series,
     pub(super) replayed: Replayed,
     pub(super) recipe: Recipe,
@@ -20,43 +20,59 @@ pub(super) struct Stacked {
     pub(super) key: String,
 }
 
-/// Lists the other entries that may share a check with `own`, in the order to try them.
-pub(super) fn find_companions(environment: Environment<'_>, own: &Entry) -> Result<Vec<Entry>> {
-    let queue = environment.queue;
-    let mut others = queue.entries()?;
-    others.retain(|other| {
+/// Lists the other submissions that may share a check with `own`, in the order to try them.
+pub(super) fn find_companions(context: LandContext<'_>, own: &Submission) -> Result<Vec<Submission>> {
+    let contents = context.queue.read()?;
+    let mut companions = Vec::new();
+
+    for other in &contents.submissions {
         let is_alike = other.id != own.id && own.can_share_check_with(other);
-        is_alike && queue.is_active(other) && !queue.cancel_marker(&other.branch).exists()
-    });
-    others.sort_by_key(|other| !other.has_resolved_conflict);
-    Ok(others)
+        let is_ready = is_alike && other.state.is_waiting() && context.queue.has_worker(&other.id);
+        if is_ready && contents.find_reservation(&context.checkout.git, other)?.is_none() {
+            companions.push(other.clone());
+        }
+    }
+    // A resolved conflict goes first, so that the target doesn't move under it again.
+    companions.sort_by_key(|other| other.conflicts == 0);
+    Ok(companions)
 }
 
-/// Stacks `own` and as many companions as fit on `base`. If `own` can't go there, this returns its outcome instead.
+/// Stacks `own` and as many companions as fit on `base`. If `own` can't go there, this returns the event that ends it.
 pub(super) fn build_stack(
-    environment: Environment<'_>,
-    own: Entry,
-    companions: Vec<Entry>,
+    context: LandContext<'_>,
+    own: &Submission,
+    companions: Vec<Submission>,
     base: &CommitId,
-) -> Result<Result<Vec<Stacked>, Outcome>> {
-    let git = &environment.checkout.git;
+) -> Result<Result<Vec<Stacked>, Event>> {
+    let git = &context.checkout.git;
     let upstream = own.target.upstream(git)?;
     let mut records = LandedCommits::load(git)?;
 
     let mut stack: Vec<Stacked> = Vec::new();
-    for entry in std::iter::once(own).chain(companions) {
+    for submission in std::iter::once(own.clone()).chain(companions) {
         let onto = stack.last().map_or(base, |below| &below.replayed.commit);
+        let stacked = match replay_on(context, &submission, onto, &records, upstream.as_ref()) {
+            Ok(Err(event)) if stack.is_empty() => return Ok(Err(event)),
+            Ok(Err(_)) => continue,
+            Ok(Ok((series, replayed))) => context.recipe_for(replayed.tree.as_str()).map(|recipe| Stacked {
+                key: recipe.key_for(&replayed.tree),
+                submission,
+                series,
+                replayed,
+                recipe,
+            }),
+            Err(error) => Err(error),
+        };
 
-        match stack_one(environment, entry, onto, &records, upstream.as_ref()) {
-            Ok(Ok(stacked)) => {
+        match stacked {
+            Ok(stacked) => {
                 // A later branch may have been started on top of this one.
                 records.assume(stacked.series.ids(), &stacked.replayed.commit);
                 stack.push(stacked);
             }
-            Ok(Err(outcome)) if stack.is_empty() => return Ok(Err(outcome)),
             Err(error) if stack.is_empty() => return Err(error),
             // A companion's own worker reports its problem, if it still has one by then.
-            Ok(Err(_)) | Err(_) => {}
+            Err(_) => {}
         }
         if stack.len() == MAX_BATCH {
             break;
@@ -65,44 +81,41 @@ pub(super) fn build_stack(
     Ok(Ok(stack))
 }
 
-fn stack_one(
-    environment: Environment<'_>,
-    entry: Entry,
+/// Replays a submission on a commit. If it can't land there, this returns the event that ends it.
+pub(crate) fn replay_on(
+    context: LandContext<'_>,
+    submission: &Submission,
     onto: &CommitId,
     records: &LandedCommits,
     upstream: Option<&CommitId>,
-) -> Result<Result<Stacked, Outcome>> {
-    let git = &environment.checkout.git;
-    if was_rewritten(environment.checkout, &entry.branch, &entry.tip, onto)? {
-        return Ok(Err(Outcome::Rewritten));
+) -> Result<Result<(Series, Replayed), Event>> {
+    let LandContext { checkout, queue, .. } = context;
+    if submission.lineage(checkout)? == Lineage::Rewritten {
+        return Ok(Err(Event::Fail(Failure::Rewritten)));
     }
 
-    let series = Series::find(git, records, &entry.tip, onto, upstream)?;
-    ensure_own_commits(environment.queue, &entry, &series)?;
+    // Otherwise a branch on top of one that failed would land the failed commits too, and complete only its own task.
+    let series = Series::find(&checkout.git, records, &submission.tip, onto, upstream)?;
+    for base in &submission.bases {
+        let base = queue.get(base)?;
+        if series.contains(&base.tip) {
+            return Err(LandError::stacked_on(&base));
+        }
+    }
 
-    let replayed = match replay(
-        environment.checkout,
-        &series,
-        &entry.branch,
-        entry.options.is_squashed,
-        entry.options.auto_merge,
-    )? {
-        Replay::Conflict(paths) => return Ok(Err(Outcome::Conflict(paths))),
-        Replay::Done(replayed) if replayed.commit == *onto => return Ok(Err(Outcome::NothingToLand)),
-        Replay::Done(replayed) => replayed,
-    };
-
-    let recipe = environment
-        .project
-        .recipe_for(&replayed.tree)
-        .ok_or(LandError::NoCheck)?;
-    Ok(Ok(Stacked {
-        key: recipe.key_for(&replayed.tree),
-        entry,
-        series,
-        replayed,
-        recipe,
-    }))
+    Ok(
+        match replay(
+            checkout,
+            &series,
+            &submission.branch,
+            submission.options.is_squashed,
+            submission.options.auto_merge,
+        )? {
+            Replay::Conflict(paths) => Err(Event::Fail(Failure::Conflict(paths))),
+            Replay::Done(replayed) if replayed.commit == *onto => Err(Event::Withdraw(Withdrawal::NothingToLand)),
+            Replay::Done(replayed) => Ok((series, replayed)),
+        },
+    )
 }
 
 /// Chooses the position to check next, given the lowest one that's known to fail.

@@ -10,7 +10,7 @@ use super::stop::Stop;
 use crate::auto_merge::AutoMerge;
 use crate::error::{LandError, Result};
 use crate::history::LandedCommits;
-use crate::queue::Options;
+use crate::submission::Options;
 
 /// Git deletes this file along with the rest of its state, so it can't outlive our rebase and mark someone else's.
 const REBASE_MARKER: &str = "rebase-merge/agentcoord";

@@ -9,7 +9,7 @@ use crate::checkout_updates::CheckoutUpdate;
 use crate::deliver::{find_ignored_in_the_way, find_replaced_submodules};
 use crate::error::{LandError, Result};
 use crate::history::Series;
-use crate::queue::Options;
+use crate::submission::Options;
 
 /// Without these, the user's settings could reorder or drop commits, strip their messages, or move other branches.
 const SETTINGS: [&str; 6] = [
@@ -128,7 +128,6 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         record.save(checkout)?;
         if !files.is_empty() {
             return Ok(Some(Conflicts {
-                is_new: false,
                 files,
                 auto_merged: record.auto_merged.clone(),
                 is_merge,

@@ -21,8 +21,6 @@ pub struct Conflicts {
     pub auto_merged: Vec<AutoMerge>,
     /// Whether it's a merge, in which HEAD is the branch. In a rebase, HEAD is the target.
     pub is_merge: bool,
-    /// Whether the conflict has only just been found, rather than by a worker or by an earlier `land`.
-    pub is_new: bool,
 }
 
 /// A file that both sides have changed.

@@ -67,6 +67,10 @@ impl Series {
         self.commits.iter().map(|commit| &commit.id)
     }
 
+    pub(crate) fn contains(&self, commit: &CommitId) -> bool {
+        self.ids().any(|id| id == commit)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.commits.is_empty() && self.published.is_none()
     }

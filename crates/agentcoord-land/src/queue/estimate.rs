@@ -1,14 +1,13 @@
 //! Estimates how long a branch will stay in the queue, from how long recent checks took.
-//!
-//! The durations are cached outside `queue.json`, because earlier versions drop the fields that they don't know there.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::cache_file;
+use agentcoord::core::ids::Id;
 
-use super::entry::Entry;
+use crate::submission::{State, Submission};
 
 /// A larger batch would save few checks, and each failure would cost more of them.
 pub(crate) const MAX_BATCH: usize = 4;
@@ -42,29 +41,26 @@ pub(super) fn typical_duration(queue_dir: &Path, target: &str) -> Option<Duratio
     recent.get(recent.len() / 2).copied()
 }
 
-/// Estimates the time until `branch` lands, assuming that every check passes. `queue` has the active entries in order,
-/// and `running` has the branches that are being checked, with the time that their check has had.
+/// Estimates the time until a submission lands, assuming that every check passes. `queue` has the active submissions in
+/// order, and `elapsed` is the time that the running check has had.
 pub(super) fn estimate_wait(
-    branch: &str,
-    queue: &[&Entry],
-    running: Option<&(Vec<String>, Duration)>,
+    id: &Id,
+    queue: &[Submission],
+    elapsed: Option<Duration>,
     typical: Duration,
 ) -> Option<Duration> {
-    let own = queue.iter().find(|entry| entry.branch == branch)?;
-    let is_being_checked = |entry: &Entry| running.is_some_and(|(branches, _)| branches.contains(&entry.branch));
-    if own.check.is_some() && !is_being_checked(own) {
-        // It has passed, and only needs to be delivered.
+    let own = queue.iter().find(|submission| submission.id == *id)?;
+    if matches!(own.state, State::Delivering { .. }) {
         return Some(MIN_ESTIMATE);
     }
 
-    let mut wait = match running {
-        Some((_, elapsed)) => estimate_remaining(*elapsed, typical)?,
+    let mut wait = match elapsed {
+        Some(elapsed) => estimate_remaining(elapsed, typical)?,
         None => Duration::ZERO,
     };
 
-    let mut unchecked = queue.to_vec();
-    unchecked.retain(|entry| entry.check.is_none() && !is_being_checked(entry));
-    while unchecked.iter().any(|entry| entry.branch == branch) {
+    let mut unchecked: Vec<&Submission> = queue.iter().filter(|other| other.state == State::Queued).collect();
+    while unchecked.iter().any(|other| other.id == *id) {
         remove_next_batch(&mut unchecked);
         wait = wait.saturating_add(typical);
     }
@@ -76,12 +72,12 @@ fn estimate_remaining(elapsed: Duration, typical: Duration) -> Option<Duration> 
     is_comparable.then(|| typical.saturating_sub(elapsed).max(elapsed / OVERDUE_DIVISOR))
 }
 
-/// Removes the first entry, and those that will share its check.
-fn remove_next_batch(entries: &mut Vec<&Entry>) {
-    let head = entries.remove(0);
+/// Removes the first submission, and those that will share its check.
+fn remove_next_batch(queue: &mut Vec<&Submission>) {
+    let head = queue.remove(0);
 
     let mut size = 1;
-    entries.retain(|other| {
+    queue.retain(|other| {
         let joins = size < MAX_BATCH && head.can_share_check_with(other);
         size += usize::from(joins);
         !joins
@@ -95,30 +91,33 @@ mod tests {
     use agentcoord_git::CommitId;
 
     use super::*;
-    use crate::queue::{CheckRun, Options};
+    use crate::submission::Options;
     use crate::target::{Delivery, Target};
 
     const TYPICAL: Duration = Duration::from_secs(100);
 
     /// Creates entries for branches called `0`, `1` and so on.
-    fn entries(count: usize, delivery: &Delivery) -> Vec<Entry> {
+    fn entries(count: usize, delivery: &Delivery) -> Vec<Submission> {
         let entry = |number: usize| {
             let tip = CommitId::parse("a".repeat(40)).expect("a commit ID");
             let target = Target {
                 branch: "main".to_owned(),
                 delivery: delivery.clone(),
             };
-            Entry::new(number.to_string(), tip, target, Options::default(), PathBuf::new())
+            Submission::new(number.to_string(), tip, target, Options::default(), PathBuf::new())
         };
         (0..count).map(entry).collect()
     }
 
     /// Estimates each entry's wait in seconds. If `elapsed` is set, the first one's check has had that many seconds.
-    fn waits(entries: &[Entry], elapsed: Option<u64>) -> Vec<Option<u64>> {
-        let queue: Vec<&Entry> = entries.iter().collect();
-        let running = elapsed.map(|seconds| (vec!["0".to_owned()], Duration::from_secs(seconds)));
+    fn waits(entries: &[Submission], elapsed: Option<u64>) -> Vec<Option<u64>> {
+        let mut queue = entries.to_vec();
+        if elapsed.is_some() {
+            let by = queue[0].id.clone();
+            queue[0].state = State::Checking { by, since: None };
+        }
 
-        let wait = |entry: &Entry| estimate_wait(&entry.branch, &queue, running.as_ref(), TYPICAL);
+        let wait = |entry: &Submission| estimate_wait(&entry.id, &queue, elapsed.map(Duration::from_secs), TYPICAL);
         entries.iter().map(|entry| Some(wait(entry)?.as_secs())).collect()
     }
 
@@ -143,12 +142,8 @@ mod tests {
     #[test]
     fn branch_that_has_passed_needs_no_further_check() {
         let mut queue = entries(2, &Delivery::Local);
-        queue[0].check = Some(CheckRun {
-            command: "true".to_owned(),
-            seconds: 100,
-            ran_setup: false,
-            is_cached: false,
-        });
+        let by = queue[0].id.clone();
+        queue[0].state = State::Delivering { by, withdrawal: None };
 
         assert_eq!(waits(&queue, None), [1, 100].map(Some));
     }

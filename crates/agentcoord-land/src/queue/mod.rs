@@ -1,14 +1,14 @@
-//! The queue's state, which all worktrees of a repository share: an entry for each branch, and the trees that passed.
+//! The queue's state, which all worktrees of a repository share: the submissions, and the results of checks.
 
-mod entry;
 mod estimate;
-mod handoff;
-mod legacy;
+mod position;
 mod store;
 mod upgrade;
+mod waiting;
 
-pub use entry::{CheckRun, Entry, FailedCheck, Options, Outcome, WorkerError};
 pub(crate) use estimate::MAX_BATCH;
-pub use handoff::{Handoff, HeldTask};
-pub(crate) use store::{Notice, RunningCheck};
-pub use store::{Position, Queue, WorkerLock};
+pub use position::Position;
+pub use store::Queue;
+pub(crate) use store::{Contents, Notice};
+pub use upgrade::OlderWorker;
+pub(crate) use waiting::Feed;

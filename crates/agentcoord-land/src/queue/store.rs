@@ -1,44 +1,45 @@
 //! The queue's files, in `agentcoord/land/` in the shared git directory.
 //!
-//! - `queue.json` is the state. It's replaced atomically, under a lock on `queue.lock`.
+//! - `submissions.json` is the state. It's replaced atomically, under a lock on `submissions.lock`.
+//! - `changes` is written to after each change, to wake the workers.
 //! - `check-durations` caches how long recent checks took.
-//! - `handoffs.json` has the [landings that run in the background](super::handoff).
-//! - `branches/HASH/` has the files of one branch: the lock that shows its worker is alive, the worker's log, the marker
-//!   that cancels it, and the logs of its checks.
+//! - `branches/ID/` has the files of one submission: the lock that shows its worker is alive, and its logs.
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Id;
-use agentcoord_check::digest;
-use agentcoord_git::{raw_path, state_file};
+use agentcoord_git::{Checkout, raw_path, state_file};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
 use serde::{Deserialize, Serialize};
 
-use super::entry::{Entry, Outcome};
-use super::estimate::{estimate_wait, record_duration, typical_duration};
 use crate::error::{LandError, Result};
+use crate::submission::{Event, Seen, State, Submission};
 
-const MAX_PASSES: usize = 100;
-const MAX_FINISHED_ENTRIES: usize = 50;
-/// The state is only ever locked for a moment, so a longer wait means that its holder is stopped.
-pub(super) const STATE_LOCK_WAIT: Duration = Duration::from_secs(60);
+/// How many results of checks are remembered.
+const MAX_RESULTS: usize = 100;
+/// How many submissions are remembered once they've landed, or been replaced or withdrawn.
+const MAX_FINISHED: usize = 100;
+/// How long a failure is remembered if nobody deals with it. Its commits stay pinned even after that.
+const MAX_FAILURE_AGE: Duration = Duration::from_secs(30 * 24 * 3_600);
+
+/// The state is only ever locked for a moment, and a worktree for as long as a fetch takes.
+const LOCK_WAIT: Duration = Duration::from_secs(120);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct State {
-    /// In the order they were queued.
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) running: Vec<RunningCheck>,
+pub(crate) struct Contents {
+    /// In the order of the queue.
+    pub(crate) submissions: Vec<Submission>,
     /// Messages about checkouts that are being detached. They're stored first, so that a kill can't lose them.
     pub(crate) notices: Vec<Notice>,
     /// Counts the attempts to move a target, so that waiting workers know when to look at theirs.
     pub(crate) deliveries: u64,
-    /// The keys of the checks that passed, oldest first.
-    passes: Vec<String>,
+    /// The key of each check that passed or that a target failed, and whether it passed. The newest comes last.
+    pub(super) results: Vec<(String, bool)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,52 +50,39 @@ pub(crate) struct Notice {
     pub(crate) message: String,
 }
 
-/// A check that's running, as long as the worker of its first branch is alive.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RunningCheck {
-    pub(crate) branches: Vec<String>,
-    pub(crate) since: SystemTime,
-    /// False while it waits for a build slot.
-    pub(crate) has_slot: bool,
-}
-
-impl State {
-    pub(crate) fn entry_mut(&mut self, id: &Id) -> Option<&mut Entry> {
-        self.entries.iter_mut().find(|entry| entry.id == *id)
+impl Contents {
+    pub(crate) fn find(&self, id: &Id) -> Option<&Submission> {
+        self.submissions.iter().find(|submission| submission.id == *id)
     }
 
-    pub(crate) fn has_passed(&self, key: &str) -> bool {
-        self.passes.iter().any(|passed| passed == key)
+    pub(crate) fn find_mut(&mut self, id: &Id) -> Option<&mut Submission> {
+        self.submissions.iter_mut().find(|submission| submission.id == *id)
     }
 
-    pub(crate) fn record_pass(&mut self, key: String) {
-        self.passes.push(key);
-        self.passes.drain(..self.passes.len().saturating_sub(MAX_PASSES));
+    /// Finds a submission, or the latest one that has taken its place.
+    pub(crate) fn find_latest(&self, id: &Id) -> Option<&Submission> {
+        let submission = self.find(id)?;
+        match &submission.state {
+            State::Replaced { by } => self.find_latest(by),
+            _ => Some(submission),
+        }
     }
 
-    pub(crate) fn clear_running(&mut self, head: &str) {
-        self.running
-            .retain(|check| check.branches.first().is_some_and(|branch| branch != head));
+    /// Applies an event to a submission. Returns false if it comes too late.
+    pub(crate) fn apply(&mut self, id: &Id, event: Event) -> bool {
+        self.find_mut(id).is_some_and(|submission| submission.apply(event))
     }
-}
 
-/// Where a branch is in the queue for its target.
-#[derive(Clone, Debug, Default)]
-pub struct Position {
-    /// The branches in front of it.
-    pub ahead: Vec<String>,
-    /// The branches that are being checked, and for how long they have been.
-    pub checking: Option<(Vec<String>, Duration)>,
-    /// Whether the next check is waiting for a build slot.
-    pub is_waiting_for_slot: bool,
-    /// Roughly how much longer it will take to land, if recent checks give a basis for that.
-    pub estimated_wait: Option<Duration>,
-}
+    /// Returns whether a check passed, if that's known.
+    pub(crate) fn result_of(&self, key: &str) -> Option<bool> {
+        let result = self.results.iter().rfind(|(known, _)| known == key);
+        result.map(|(_, has_passed)| *has_passed)
+    }
 
-/// Shows that a branch's worker is alive, until it's dropped or the process dies.
-#[derive(Debug)]
-pub struct WorkerLock {
-    _file: LockFile,
+    pub(crate) fn record_result(&mut self, key: String, has_passed: bool) {
+        self.results.push((key, has_passed));
+        self.results.drain(..self.results.len().saturating_sub(MAX_RESULTS));
+    }
 }
 
 /// A repository's merge queue.
@@ -104,189 +92,111 @@ pub struct Queue {
 }
 
 impl Queue {
-    pub(super) fn in_git_dir(common_dir: &Path) -> Self {
-        Self {
-            dir: common_dir.join("agentcoord/land"),
-        }
+    /// Lists the submissions in the order of the queue, including those that have an outcome.
+    pub fn submissions(&self) -> Result<Vec<Submission>> {
+        Ok(self.read()?.submissions)
     }
 
-    /// Lists the entries in the order they were queued, including those that have finished.
-    pub fn entries(&self) -> Result<Vec<Entry>> {
-        Ok(self.read()?.entries)
+    /// Reads a submission.
+    pub fn get(&self, id: &Id) -> Result<Submission> {
+        let submission = self.read()?.find(id).cloned();
+        submission.ok_or_else(|| LandError::NotQueued(id.to_string()))
     }
 
-    /// Finds a branch's latest entry.
-    pub fn find(&self, branch: &str) -> Result<Option<Entry>> {
-        Ok(self.entries()?.into_iter().find(|entry| entry.branch == branch))
+    /// Keeps other commands from submitting from a worktree or switching its branch, until the lock is dropped.
+    pub fn lock_worktree(checkout: &Checkout) -> Result<LockFile> {
+        lock_file(&checkout.private_dir("")?.join("land.lock"))
     }
 
-    /// Adds an entry at the back, replacing the branch's previous one. The branch must have no worker.
-    pub fn submit(&self, entry: &Entry) -> Result<()> {
-        self.remove(&entry.branch)?;
-        let dir = self.branch_dir(&entry.branch);
-        files::create_private_directories(&dir).map_err(LandError::io("create", &dir))?;
-
-        let finished = self.update(|state| {
-            state.entries.push(entry.clone());
-            state
-                .entries
-                .iter()
-                .filter(|entry| entry.is_reported)
-                .map(|entry| entry.branch.clone())
-                .collect::<Vec<_>>()
-        })?;
-        for branch in finished.iter().rev().skip(MAX_FINISHED_ENTRIES) {
-            self.remove_if(branch, |entry| entry.is_reported)?;
-        }
-        Ok(())
+    /// Has an outcome announced again, because it wasn't shown after all.
+    pub fn mark_unseen(&self, id: &Id) -> Result<()> {
+        self.update_one(id, |submission| submission.seen = Seen::Nothing)
     }
 
-    /// Stores how a landing ended.
-    pub fn finish(&self, id: &Id, outcome: Outcome, completed_task: Option<String>, notes: Vec<String>) -> Result<()> {
-        self.update_entry(id, |entry| {
-            entry.outcome = Some(outcome);
-            entry.completed_task = completed_task;
-            entry.notes.extend(notes);
-        })
+    /// Creates an empty file for the log of a submission's worker.
+    pub fn create_worker_log(&self, id: &Id) -> Result<File> {
+        let path = self.worker_log(id);
+        let created = files::create_private_directories(&self.dir_of(id)).and_then(|()| File::create(&path));
+        created.map_err(LandError::io("create", &path))
     }
 
-    /// Sets the task that an entry completes once it has landed.
-    pub fn set_task(&self, id: &Id, task: String) -> Result<()> {
-        self.update_entry(id, |entry| entry.options.task = Some(task))
+    /// Returns the path of that log.
+    pub fn worker_log(&self, id: &Id) -> PathBuf {
+        self.dir_of(id).join("worker.log")
     }
 
-    /// Records that the agent has seen an outcome.
-    pub fn mark_reported(&self, id: &Id) -> Result<()> {
-        self.update_entry(id, |entry| entry.is_reported = true)
+    pub(crate) fn check_log(&self, id: &Id, key: &str) -> PathBuf {
+        self.dir_of(id).join(format!("check-{}.log", &key[..8]))
     }
 
-    /// Undoes [`mark_reported`](Self::mark_reported), if the outcome wasn't shown after all.
-    pub fn mark_unreported(&self, id: &Id) -> Result<()> {
-        self.update_entry(id, |entry| entry.is_reported = false)
-    }
-
-    /// Asks a branch's worker to stop. It does so promptly, unless the target is already being moved for it.
-    pub fn request_cancel(&self, branch: &str) -> Result<()> {
-        let marker = self.cancel_marker(branch);
-        std::fs::write(&marker, "").map_err(LandError::io("create", &marker))
-    }
-
-    /// Marks this process as a branch's worker.
-    pub fn lock_worker(&self, branch: &str) -> Result<WorkerLock> {
-        Ok(WorkerLock {
-            _file: lock_file(&self.branch_dir(branch).join("worker.lock"), STATE_LOCK_WAIT)?,
-        })
-    }
-
-    /// Returns whether a branch has a live worker.
-    pub fn has_worker(&self, branch: &str) -> bool {
-        let lock = LockFile::open(|| File::open(self.branch_dir(branch).join("worker.lock")));
-        lock.is_ok_and(|file| matches!(locks::try_lock_shared(&file), Err(TryLockError::WouldBlock)))
-    }
-
-    /// Returns whether an entry is still on its way.
-    pub fn is_active(&self, entry: &Entry) -> bool {
-        entry.outcome.is_none() && self.has_worker(&entry.branch)
-    }
-
-    /// Returns the file for the log of a branch's worker.
-    pub fn worker_log(&self, branch: &str) -> PathBuf {
-        self.branch_dir(branch).join("worker.log")
-    }
-
-    /// Finds where an entry is among those for the same target.
-    pub fn position(&self, entry: &Entry) -> Result<Position> {
-        let state = self.read()?;
-        let rivals = state
-            .entries
-            .iter()
-            .filter(|other| other.target.branch == entry.target.branch);
-        let active: Vec<&Entry> = rivals.filter(|other| self.is_active(other)).collect();
-
-        let is_live = |check: &&RunningCheck| active.iter().any(|other| check.branches.first() == Some(&other.branch));
-        let running = state.running.iter().find(is_live);
-        let is_waiting_for_slot = running.is_some_and(|check| !check.has_slot);
-        let checking = running
-            .filter(|check| check.has_slot)
-            .map(|check| (check.branches.clone(), check.since.elapsed().unwrap_or_default()));
-
-        // There's no telling when a build slot will be free.
-        let estimated_wait = typical_duration(&self.dir, &entry.target.branch)
-            .filter(|_| !is_waiting_for_slot)
-            .and_then(|typical| estimate_wait(&entry.branch, &active, checking.as_ref(), typical));
-
-        let ahead = active.iter().take_while(|other| other.branch != entry.branch);
-        Ok(Position {
-            ahead: ahead.map(|other| other.branch.clone()).collect(),
-            checking,
-            is_waiting_for_slot,
-            estimated_wait,
-        })
-    }
-
-    /// Remembers how long a check for `target` took to pass, for later estimates.
-    pub(crate) fn record_check_duration(&self, target: &str, duration: Duration) {
-        record_duration(&self.dir, target, duration);
-    }
-
-    /// Forgets a branch's entry, along with its logs. The branch must have no worker.
-    pub(crate) fn remove(&self, branch: &str) -> Result<()> {
-        self.remove_if(branch, |_| true)
-    }
-
-    fn remove_if(&self, branch: &str, may_remove: impl Fn(&Entry) -> bool) -> Result<()> {
-        self.update(|state| {
-            state
-                .entries
-                .retain(|entry| entry.branch != branch || !may_remove(entry));
-            if state.entries.iter().any(|entry| entry.branch == branch) {
-                return Ok(());
-            }
-
-            state.clear_running(branch);
-            state_file::remove(&self.cancel_marker(branch))?;
-            // Logs that can't be removed now are overwritten later.
-            drop(std::fs::remove_dir_all(self.branch_dir(branch)));
-            Ok(())
-        })?
-    }
-
-    pub(crate) fn cancel_marker(&self, branch: &str) -> PathBuf {
-        self.branch_dir(branch).join("cancelled")
-    }
-
-    pub(crate) fn check_log(&self, branch: &str, key: &str) -> PathBuf {
-        self.branch_dir(branch).join(format!("check-{}.log", &key[..8]))
-    }
-
-    pub(crate) fn read(&self) -> Result<State> {
-        Ok(state_file::read(&self.dir.join("queue.json"))?.unwrap_or_default())
+    pub(crate) fn read(&self) -> Result<Contents> {
+        Ok(state_file::read(&self.dir.join("submissions.json"))?.unwrap_or_default())
     }
 
     /// Changes the state. Every other landing waits in the meantime, so `change` must be quick.
-    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> Result<T> {
-        let _lock = lock_file(&self.dir.join("queue.lock"), STATE_LOCK_WAIT)?;
+    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut Contents) -> T) -> Result<T> {
+        let _lock = lock_file(&self.dir.join("submissions.lock"))?;
 
         let before = self.read()?;
-        let mut state = before.clone();
-        let result = change(&mut state);
-        if state != before {
-            state_file::write(&self.dir.join("queue.json"), &state)?;
+        let mut contents = before.clone();
+        let result = change(&mut contents);
+        if contents != before {
+            state_file::write(&self.dir.join("submissions.json"), &contents)?;
+            self.wake_workers();
         }
         Ok(result)
     }
 
-    pub(crate) fn update_entry(&self, id: &Id, change: impl FnOnce(&mut Entry)) -> Result<()> {
-        self.update(|state| state.entry_mut(id).map(change)).map(drop)
+    pub(crate) fn update_one(&self, id: &Id, change: impl FnOnce(&mut Submission)) -> Result<()> {
+        self.update(|contents| contents.find_mut(id).map(change)).map(drop)
     }
 
-    fn branch_dir(&self, branch: &str) -> PathBuf {
-        self.dir.join("branches").join(&digest([branch])[..16])
+    /// Applies an event to a submission. Returns false if it comes too late.
+    pub(crate) fn apply(&self, id: &Id, event: Event) -> Result<bool> {
+        self.update(|contents| contents.apply(id, event))
+    }
+
+    /// Forgets old submissions, along with their logs. Those that an open one is stacked on stay.
+    pub(crate) fn prune(&self, contents: &mut Contents) {
+        let open = contents.submissions.iter().filter(|one| one.state.is_open());
+        let bases: Vec<Id> = open.flat_map(|one| one.bases.clone()).collect();
+        let is_finished = |one: &Submission| one.is_settled && !one.state.is_failed();
+        let finished = contents.submissions.iter().filter(|one| is_finished(one)).count();
+        let mut excess = finished.saturating_sub(MAX_FINISHED);
+
+        contents.submissions.retain(|one| {
+            let is_old = if is_finished(one) {
+                excess > 0
+            } else {
+                one.is_settled && one.queued_at.elapsed().is_ok_and(|age| age > MAX_FAILURE_AGE)
+            };
+            if !is_old || bases.contains(&one.id) {
+                return true;
+            }
+
+            excess = excess.saturating_sub(1);
+            // Logs that can't be removed do no harm.
+            drop(std::fs::remove_dir_all(self.dir_of(&one.id)));
+            false
+        });
+    }
+
+    pub(super) fn dir_of(&self, id: &Id) -> PathBuf {
+        self.dir.join("branches").join(&id.as_str()[..16])
+    }
+
+    pub(super) fn changes_file(&self) -> PathBuf {
+        self.dir.join("changes")
+    }
+
+    fn wake_workers(&self) {
+        // They also look at the state every second.
+        drop(std::fs::write(self.changes_file(), "\n"));
     }
 }
 
-/// Locks a file, creating it if necessary.
-pub(super) fn lock_file(path: &Path, max_wait: Duration) -> Result<LockFile> {
+/// Locks a file, creating it if necessary. The wait is limited, since the holder may have been stopped.
+pub(super) fn lock_file(path: &Path) -> Result<LockFile> {
     let lock = || {
         files::create_private_directories(path.parent().unwrap_or(path))?;
         let file = LockFile::open(|| File::options().append(true).read(true).create(true).open(path))?;
@@ -294,7 +204,9 @@ pub(super) fn lock_file(path: &Path, max_wait: Duration) -> Result<LockFile> {
         loop {
             match locks::try_lock(&file) {
                 Ok(()) => return Ok(file),
-                Err(TryLockError::WouldBlock) if started.elapsed() < max_wait => std::thread::sleep(LOCK_POLL_INTERVAL),
+                Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_WAIT => {
+                    std::thread::sleep(LOCK_POLL_INTERVAL)
+                }
                 Err(TryLockError::WouldBlock) => return Err(std::io::Error::other("another landing is holding it")),
                 Err(TryLockError::Error(error)) => return Err(error),
             }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::installs::{Install, find_installs};
 use super::notice::ReinstallNotice;
 use crate::error::Result;
-use crate::queue::Entry;
+use crate::submission::Submission;
 
 /// How many landings are remembered for one checkout.
 const MAX_CHANGES: usize = 20;
@@ -53,25 +53,25 @@ impl Change {
     }
 }
 
-/// Records in the other checkouts what they'll have to install once they have `commit`, which `entry` lands as.
+/// Records in the other checkouts what they'll have to install once they have `commit`, which `submission` lands as.
 ///
 /// Call this before the target moves, so that neither a kill nor a quick reader can miss it. If the target doesn't move
 /// after all, no checkout receives the commit.
-pub(crate) fn record_dependency_changes(checkout: &Checkout, entry: &Entry, [base, commit]: [&CommitId; 2]) {
+pub(crate) fn record_dependency_changes(checkout: &Checkout, submission: &Submission, [base, commit]: [&CommitId; 2]) {
     // A missing reminder is no reason to keep a branch from landing.
-    if let Err(error) = try_record(checkout, entry, [base, commit]) {
+    if let Err(error) = try_record(checkout, submission, [base, commit]) {
         tracing::info!("could not find out whether dependencies have changed: {error}");
     }
 }
 
-fn try_record(checkout: &Checkout, entry: &Entry, [base, commit]: [&CommitId; 2]) -> Result<()> {
+fn try_record(checkout: &Checkout, submission: &Submission, [base, commit]: [&CommitId; 2]) -> Result<()> {
     let installs = find_installs(&checkout.git, base, commit)?;
     if installs.is_empty() {
         return Ok(());
     }
 
     let change = Change {
-        branch: entry.branch.clone(),
+        branch: submission.branch.clone(),
         commit: commit.clone(),
         installs,
         absent_from: None,
@@ -80,7 +80,7 @@ fn try_record(checkout: &Checkout, entry: &Entry, [base, commit]: [&CommitId; 2]
     };
     for root in checkout_roots(&checkout.common_dir) {
         // The branch's own worktree already has the change, and so do those that are stacked on it.
-        if read_head(&root).is_some_and(|head| includes(&checkout.git, &head, &entry.tip)) {
+        if read_head(&root).is_some_and(|head| includes(&checkout.git, &head, &submission.tip)) {
             continue;
         }
 

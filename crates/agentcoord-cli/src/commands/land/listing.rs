@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
-use agentcoord::core::agent::Agent;
 use agentcoord::duration;
 use agentcoord::escape::escape_line;
-use agentcoord::settings::keys::LAND_ONTO;
-use agentcoord_git::Checkout;
-use agentcoord_land::{Entry, Outcome, Queue};
+use agentcoord_land::{Failure, Queue, Submission};
 use serde::Serialize;
 
 use super::view::format_estimate;
@@ -41,31 +38,33 @@ enum State {
 }
 
 impl Landing {
-    fn new(queue: &Queue, entry: Entry) -> Result<Option<Self>, CliError> {
-        let state = match &entry.outcome {
-            _ if entry.is_reported => return Ok(None),
-            None => State::Waits,
-            Some(Outcome::CheckFailed(_)) => State::CheckFailed,
-            Some(Outcome::Conflict(_)) => State::Conflict,
-            Some(Outcome::Error(_) | Outcome::Rewritten) => State::Error,
-            Some(Outcome::Landed { .. } | Outcome::NothingToLand | Outcome::Cancelled) => return Ok(None),
+    fn new(queue: &Queue, submission: Submission) -> Result<Option<Self>, CliError> {
+        let state = match &submission.state {
+            _ if submission.is_reported() => return Ok(None),
+            agentcoord_land::State::Failed(failure) if submission.is_settled => match failure {
+                Failure::CheckFailed(_) => State::CheckFailed,
+                Failure::Conflict(_) => State::Conflict,
+                Failure::Error(_) | Failure::Rewritten => State::Error,
+            },
+            _ if submission.is_settled => return Ok(None),
+            _ => State::Waits,
         };
-        let is_active = queue.is_active(&entry);
-        let is_old = entry.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
-        if !is_active && is_old && !entry.root.exists() {
+        let is_active = queue.is_active(&submission) || queue.has_worker(&submission.id);
+        let is_old = submission.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
+        if !is_active && is_old && !submission.root.exists() {
             return Ok(None);
         }
 
-        let position = queue.position(&entry)?;
+        let position = queue.position(&submission)?;
         let checking = position
             .checking
-            .filter(|(branches, _)| branches.contains(&entry.branch));
+            .filter(|(branches, _)| branches.contains(&submission.branch));
         Ok(Some(Self {
             checked_for: checking.map(|(_, elapsed)| elapsed.as_secs()),
             estimated_seconds: position.estimated_wait.map(|wait| wait.as_secs()),
             interrupted: state == State::Waits && !is_active,
-            branch: entry.branch,
-            agent: entry.agent,
+            branch: submission.branch,
+            agent: submission.agent,
             state,
         }))
     }
@@ -94,53 +93,27 @@ impl Landing {
 }
 
 /// Lists the branches in the queue in order, followed by those that couldn't land.
-pub(crate) fn landings(context: &Context, agents: &[Agent]) -> Vec<Landing> {
-    let is_locked = agents
-        .iter()
-        .flat_map(|agent| &agent.locks)
-        .any(|path| path.as_str().starts_with("@land/"));
-    let mut landings = if is_locked || has_been_used(context) {
-        read(context)
-    } else {
-        Vec::new()
+///
+/// A problem with the queue is only a note, because the rest of the status is still useful.
+pub(crate) fn landings(context: &Context) -> Vec<Landing> {
+    let read = || -> Result<Vec<Landing>, CliError> {
+        let queue = Queue::open(&context.settings().root, context.settings())?;
+        let submissions = queue.submissions()?.into_iter();
+        submissions
+            .filter_map(|one| Landing::new(&queue, one).transpose())
+            .collect()
     };
+
+    let mut landings = read().unwrap_or_else(|error| {
+        context.note(&format!("could not read the merge queue: {}", error.message));
+        Vec::new()
+    });
     landings.sort_by_key(|landing| landing.state != State::Waits || landing.interrupted);
     landings
 }
 
 /// Returns the first of an agent's branches that's in the queue or couldn't land.
 pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Landing> {
-    let landings = if has_been_used(context) {
-        read(context)
-    } else {
-        Vec::new()
-    };
-    landings
-        .into_iter()
-        .find(|landing| landing.agent.as_deref() == Some(agent))
-}
-
-/// Most repositories have no merge queue, in which case there's no need to run git.
-fn has_been_used(context: &Context) -> bool {
-    context.settings().state_dir.join("land").exists()
-}
-
-/// A problem with the queue is only a note, because the rest of the status is still useful.
-fn read(context: &Context) -> Vec<Landing> {
-    let Ok(checkout) = Checkout::discover(&context.settings().cwd) else {
-        return Vec::new();
-    };
-
-    let read = || -> Result<Vec<Landing>, CliError> {
-        let queue = Queue::open(&checkout, context.settings().value(LAND_ONTO))?;
-        queue
-            .entries()?
-            .into_iter()
-            .filter_map(|entry| Landing::new(&queue, entry).transpose())
-            .collect()
-    };
-    read().unwrap_or_else(|error| {
-        context.note(&format!("could not read the merge queue: {}", error.message));
-        Vec::new()
-    })
+    let mut landings = landings(context).into_iter();
+    landings.find(|landing| landing.agent.as_deref() == Some(agent))
 }

@@ -1,11 +1,8 @@
-//! Waits for, or cancels, a landing whose worker was started before an upgrade from 45eb191e.
+//! Waits for, or cancels, landings whose workers were started before an upgrade.
 
 use std::time::Duration;
 
-use agentcoord::settings::Settings;
-use agentcoord::settings::keys::LAND_ONTO;
-use agentcoord_git::Checkout;
-use agentcoord_land::{Delivery, Position, Queue, Target};
+use agentcoord_land::{LandContext, Position, Queue};
 use agentcoord_system::signals::{Signal, send};
 use tokio::time::Instant;
 
@@ -14,32 +11,38 @@ use crate::error::CliError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Waits for such a worker to exit, after which [`Queue::open`] imports its outcome. Returns the command's result if it
-/// doesn't exit in time, or has been cancelled.
-pub(super) async fn finish_older_landing(
-    settings: &Settings,
-    checkout: &Checkout,
+/// Waits for such workers to exit, and imports their outcomes. Returns the command's result if they don't exit in time,
+/// or if this worktree's has been cancelled.
+pub(super) async fn wait_for_older_workers(
+    queue: LandContext<'_>,
     is_cancelled: bool,
     deadline: Option<Instant>,
 ) -> Result<Option<View>, CliError> {
-    let Some((branch, process)) = Queue::find_older_landing(checkout) else {
+    let list_workers = || queue.queue.list_older_workers(queue.checkout);
+    let mut workers = list_workers()?;
+    workers.sort_by_key(|worker| worker.root == queue.checkout.root);
+    let Some(last) = workers.pop() else {
         return Ok(None);
     };
-    let onto = Target::find(&checkout.git, settings.value(LAND_ONTO), Delivery::Local)?.branch;
+    let onto = queue.target(false)?.branch;
 
+    let is_cancelled = is_cancelled && last.root == queue.checkout.root;
     if is_cancelled {
-        send(process, Signal::TERM);
+        send(last.process, Signal::TERM);
     }
-    while Queue::find_older_landing(checkout).is_some() {
+    while list_workers()?
+        .iter()
+        .any(|worker| !is_cancelled || worker.process == last.process)
+    {
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            return Ok(Some(View::waiting(branch, onto, Position::default())));
+            return Ok(Some(View::waiting(last.branch, onto, Position::default())));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 
-    // A cancelled landing leaves no entry.
-    let has_outcome = Queue::open(checkout, Some(&onto))?
-        .find(&branch)?
-        .is_some_and(|entry| entry.outcome.is_some());
-    Ok((is_cancelled && !has_outcome).then(|| View::cancelled_on_request(branch, onto)))
+    let imported = Queue::open(&queue.checkout.root, queue.invocation.settings())?.submissions()?;
+    let has_landed = imported
+        .iter()
+        .any(|one| one.branch == last.branch && one.state.is_landed() && !one.is_reported());
+    Ok((is_cancelled && !has_landed).then(|| View::cancelled(last.branch, onto).requested_here()))
 }

@@ -1,48 +1,42 @@
-//! Starts the process that lands a branch.
+//! Starts the process that lands a submission.
 
 use std::io::Read;
 use std::process::{Command, Stdio};
 
-use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
+use agentcoord_caller::variables::{AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
 use agentcoord_caller::workspace_variables;
-use agentcoord_git::Checkout;
-use agentcoord_land::{Entry, Queue};
+use agentcoord_land::{LandContext, Queue, Submission};
 use agentcoord_system::signals::in_background;
 
 use crate::context::Context;
 use crate::error::CliError;
 
-/// Starts an entry's worker. When this returns, the worker either holds its lock or has exited.
+/// Starts a submission's worker. When this returns, the worker either holds its lock or has exited.
 pub(super) async fn start_worker(
     context: &Context,
-    checkout: &Checkout,
-    queue: &Queue,
-    entry: &Entry,
+    queue: LandContext<'_>,
+    submission: &Submission,
 ) -> Result<(), CliError> {
     let variables = workspace_variables(context.settings(), context.connection().await?.namespace());
     // Its log is always kept, so that a later `land -v` can show it.
     let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
-
-    let is_handed_off = queue.find_handoff(&entry.id)?.is_some();
+    let log = queue.queue.create_worker_log(&submission.id)?;
+    let roots = [&submission.root, &queue.checkout.root];
 
     let start = || -> std::io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
         command
-            .args([&verbosity, "land-worker", "--", &entry.branch])
-            .current_dir(&checkout.root);
-        command
+            .args([&verbosity, "land-worker", "--", submission.id.as_str()])
+            .current_dir(roots[usize::from(!submission.root.exists())])
             .envs(variables)
-            .envs(entry.agent.as_ref().map(|agent| ("AGENTCOORD_AGENT", agent)));
+            .envs(submission.agent.as_ref().map(|agent| (AGENT, agent)));
 
-        // Any lock that this command runs under is released long before the landing ends.
-        if is_handed_off {
-            for name in [LOCK, FENCING_TOKEN, FENCE, FENCE_NAMESPACE] {
-                command.env_remove(name);
-            }
+        // Any lock that this command runs under may be released long before the landing ends.
+        for name in [LOCK, FENCING_TOKEN, FENCE, FENCE_NAMESPACE] {
+            command.env_remove(name);
         }
 
         // It must not lead a process group, or it couldn't leave the terminal's session.
-        let log = std::fs::File::create(queue.worker_log(&entry.branch))?;
         let worker = in_background(&mut command)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -50,29 +44,19 @@ pub(super) async fn start_worker(
             .spawn()?;
 
         // It writes one line once it has the lock.
-        worker
-            .stdout
-            .map_or(Ok(0), |mut stdout| stdout.read(&mut [0]))
-            .map(drop)
+        let ready = worker.stdout.map(|mut stdout| stdout.read(&mut [0]));
+        ready.transpose().map(drop)
     };
     start().map_err(|cause| CliError::internal("could not start the landing's worker", cause))
 }
 
-/// Starts a new worker for an entry, if its last one died without leaving an outcome.
-pub(super) async fn restart_worker(
-    context: &Context,
-    checkout: &Checkout,
-    queue: &Queue,
-    entry: &Entry,
-) -> Result<(), CliError> {
-    if queue.has_worker(&entry.branch) {
-        return Ok(());
-    }
+/// Starts a new worker for each submission whose last one was killed.
+pub(super) async fn resume_interrupted(context: &Context, queue: LandContext<'_>) -> Result<(), CliError> {
+    let _lock = Queue::lock_worktree(queue.checkout)?;
 
-    // Another command may be restarting it too.
-    let _lock = Queue::lock_worktree(checkout)?;
-    if !queue.has_worker(&entry.branch) && queue.find(&entry.branch)?.is_some_and(|entry| entry.outcome.is_none()) {
-        start_worker(context, checkout, queue, entry).await?;
+    for submission in queue.list_interrupted()? {
+        context.note(&format!("resuming the landing of {}", submission.branch));
+        start_worker(context, queue, &submission).await?;
     }
     Ok(())
 }

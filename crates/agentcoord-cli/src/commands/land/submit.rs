@@ -1,312 +1,202 @@
-//! Decides which landing a `land` command is about, and starts its worker if it's a new one.
+//! Submits the current branch, and decides which outcome the command shows and exits with.
 
 use std::time::Duration;
 
-use agentcoord::outcome::Landing;
-use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
-use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::IfUnknown;
-use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{
-    Entry, Foundation, LandError, Options, Outcome, Prepared, Queue, Request, find_free_branch, prepare,
-    read_settings_in_tree, read_settings_on_branch,
+    AutoMergeScope, Failure, LandContext, LandError, Options, Plan, Queue, Request, Seen, State, Submission,
+    TaskChoice, describe_outcome,
 };
 
+use super::Args;
 use super::follow::Follower;
-use super::handoff::{hand_off, list_candidates};
-use super::project::batch_key;
-use super::recording::record_conflict;
-use super::spawn::start_worker;
+use super::spawn::{resume_interrupted, start_worker};
 use super::view::View;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::checks::require_recipe;
-use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, assigned_claim};
+use crate::operations::checks::missing_check_error;
+use crate::operations::tasks::claimed::assigned_claim;
+use crate::operations::tasks::lookup::find_task;
+use crate::output::Render;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);
+/// One `land` submits its branch again if the outcome it finds is out of date, but not endlessly.
+const MAX_SUBMISSIONS: usize = 5;
 
-/// Which task a landing completes if none was named.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum DefaultTask {
-    OnlyClaimed,
-    None,
-}
-
-/// Whether the command waits for the landing.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
-    Foreground,
-    Background,
-}
-
-pub(super) enum Submitted {
-    /// This entry is in the queue, or has an outcome to show.
-    Queued(Box<Entry>),
-    NothingToLand(View),
-    Conflict(View),
-}
-
-/// Queues the current branch, unless it's already there. So an agent can simply repeat the command.
-///
-/// If there's nothing to queue, the command is about an earlier branch from this worktree, if one is still pending.
-pub(super) async fn submit(
+/// Submits the branch unless it's already in the queue, so an agent can simply repeat the command.
+pub(super) async fn land(
     context: &Context,
-    checkout: &Checkout,
-    queue: &Queue,
-    options: Options,
-    default_task: DefaultTask,
-    mode: Mode,
+    queue: LandContext<'_>,
+    args: &Args,
     follower: &mut Follower<'_>,
-) -> Result<Submitted, CliError> {
-    let _lock = Queue::lock_worktree(checkout)?;
-    let settings = context.settings();
-    let git = &checkout.git;
-    let branch = git.current_branch()?;
-    let head = git.find_head()?;
+) -> Result<View, CliError> {
+    let request = build_request(context, args, follower.time_left()).await?;
+    resume_interrupted(context, queue).await?;
+    let mut is_new = false;
 
-    let mut earlier: Option<Box<Entry>> = None;
-    let mut snapshot = None;
-    for entry in queue.entries()? {
-        let is_current = Some(&entry.branch) == branch.as_ref();
-        if !(is_current || entry.root == checkout.root) || !is_pending(checkout, queue, &entry)? {
-            continue;
-        }
-        if !is_current {
-            // Prefer the one that has the current commit, and otherwise the latest.
-            if earlier
-                .as_ref()
-                .is_none_or(|earlier| Some(&earlier.tip) != head.as_ref())
-            {
-                earlier = Some(Box::new(entry));
+    for _ in 0..MAX_SUBMISSIONS {
+        let lock = Queue::lock_worktree(queue.checkout)?;
+        let submission = match queue.plan(request.clone()).await {
+            Ok(Plan::Submit(draft)) => {
+                for note in draft.notes() {
+                    context.note(note);
+                }
+                // Attach first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
+                follower.attach(draft.id())?;
+                let submission = draft.submit(queue).await?;
+                start_worker(context, queue, &submission).await?;
+                is_new = true;
+                submission
             }
-            continue;
-        }
-
-        if queue.is_active(&entry) {
-            if Some(&entry.tip) == head.as_ref() {
-                apply_late_options(queue, &entry, options, mode)?;
-            } else if mode == Mode::Background && !entry.is_rewritten(checkout)? {
-                // The queue has one entry for each branch, so the newer commits need a name of their own.
-                snapshot = Some(find_free_branch(git, queue, &entry.branch)?);
-                continue;
+            Ok(Plan::Existing(submission)) => *submission,
+            Ok(Plan::Conflict(branch, conflicts)) => return Ok(View::conflict(branch, onto(queue)?, conflicts)),
+            Ok(Plan::NothingToLand(branch)) => {
+                drop(lock);
+                // The fetch may have shown that a push succeeded after all.
+                resume_interrupted(context, queue).await?;
+                let view = View::nothing(branch, onto(queue)?);
+                if args.no_wait {
+                    return Ok(view);
+                }
+                return wait_for_rest(context, queue, view, false, follower).await;
             }
+            Ok(Plan::OnlyWait(reason)) => {
+                drop(lock);
+                if matches!(reason, LandError::Uncommitted { .. } | LandError::WorkSetAside(_)) {
+                    context.note(&format!("the current branch wasn't queued, because {reason}"));
+                }
+                return wait_for_rest(
+                    context,
+                    queue,
+                    View::nothing("HEAD".to_owned(), onto(queue)?),
+                    false,
+                    follower,
+                )
+                .await;
+            }
+            Err(LandError::NoCheck) => return Err(missing_check_error(queue.checkout)),
+            Err(error) => return Err(error.into()),
+        };
+        drop(lock);
+
+        if args.no_wait && !submission.is_settled {
+            follower.attach(&submission.id)?;
+            let position = queue.queue.position(&submission)?;
+            return Ok(View::queued(submission, position, queue.is_on_task_branch()?));
         }
-        return Ok(Submitted::Queued(Box::new(entry)));
+
+        let submission = follower.follow(&submission.id).await?;
+        if !can_be_retried_here(queue, &submission)? {
+            let view = follower.show(submission).await?;
+            if args.no_wait || view.exit() != Exit::Done {
+                return Ok(view);
+            }
+            return wait_for_rest(context, queue, view, is_new, follower).await;
+        }
     }
-    if let Some(entry) = earlier.take_if(|entry| Some(&entry.tip) == head.as_ref()) {
-        return Ok(Submitted::Queued(entry));
-    }
-    // Only a command that waits can be about another branch.
-    let earlier = earlier.filter(|_| mode == Mode::Foreground);
+    Err(LandError::TargetKeepsMoving(onto(queue)?).into())
+}
 
-    let mut request = Request {
-        options,
-        onto: settings.value(LAND_ONTO),
-        remote: settings.value(LAND_REMOTE),
-        max_fetch_time: follower.time_left().max(MIN_FETCH_TIME),
-        snapshot: snapshot.clone(),
-        is_stacked: false,
-    };
-    let target = request.target(git)?;
-    let onto = target.branch.clone();
-
-    // Don't make the agent resolve conflicts only to learn that there's no check.
-    require_recipe(
-        settings,
-        checkout,
-        read_settings_on_branch(settings, checkout, &onto)?.as_ref(),
-    )?;
-
-    if let Some((branch, head)) = branch
+async fn build_request(context: &Context, args: &Args, time_left: Duration) -> Result<Request, CliError> {
+    let caller = context.invocation().find_caller(IfUnknown::Register).await?;
+    let assigned = caller
         .as_ref()
-        .zip(head.as_ref())
-        .filter(|(branch, _)| **branch != onto)
-    {
-        let foundation = Foundation::find(checkout, queue, &target, branch, head)?;
-        build_on(context, queue, &foundation, branch, &mut request, mode).await?;
-    }
-
-    let named_task = request.options.task.clone();
-    let interrupt = Interrupt::after(settings.duration(LAND_TIMEOUT));
-    let entry = match (prepare(checkout, queue, request, &interrupt), earlier) {
-        (Ok(Prepared::NothingToLand(_)) | Err(LandError::OnTarget(_)), Some(earlier)) => {
-            return Ok(Submitted::Queued(earlier));
-        }
-        (Err(error @ (LandError::Uncommitted(_) | LandError::DetachedHead)), Some(earlier))
-            if target.contains(git, &git.resolve_head()?)? =>
-        {
-            context.note(&format!(
-                "reporting on {}; the current branch wasn't queued, because {error}",
-                earlier.branch
-            ));
-            return Ok(Submitted::Queued(earlier));
-        }
-        (Err(error), _) => return Err(error.into()),
-        (Ok(Prepared::NothingToLand(name)), None) => {
-            let branch = snapshot.and(branch).unwrap_or(name);
-            return Ok(Submitted::NothingToLand(View::nothing(branch, onto)));
-        }
-        (Ok(Prepared::Conflict(branch, conflicts)), _) => {
-            if conflicts.is_new {
-                let landing = Landing {
-                    branch: branch.clone(),
-                    target: onto.clone(),
-                    task: named_task,
-                };
-                record_conflict(context, landing, &conflicts).await;
-            }
-            return Ok(Submitted::Conflict(View::conflict(branch, onto, conflicts)));
-        }
-        (Ok(Prepared::Interrupted(entry)), _) => {
-            follower.attach(&entry)?;
-            queue.submit(&entry)?;
-            start_worker(context, checkout, queue, &entry).await?;
-            return Ok(Submitted::Queued(entry));
-        }
-        (Ok(Prepared::Ready(entry, tree)), _) => {
-            let committed = read_settings_in_tree(settings, checkout, &tree)?;
-            require_recipe(settings, checkout, committed.as_ref())?;
-            for key in committed
-                .iter()
-                .flat_map(|committed| committed.unapproved_commands())
-                .filter(|key| !settings.is_set_by_variable(*key))
-            {
-                context.note(&format!(
-                    "the `{key}` setting in the tree being landed isn't approved, so the working copy's settings \
-                     apply; a person can approve it with `agentcoord trust`"
-                ));
-            }
-            entry
-        }
+        .and_then(|caller| assigned_claim(context, &caller.session));
+    let named = match &args.task {
+        Some(typed) => Some(find_task(context, typed).await?.task.key),
+        None => None,
     };
 
-    // A rebase may have changed the branch since it was first looked at.
-    let foundation = Foundation::find(checkout, queue, &target, &entry.branch, &entry.tip)?;
-    let mut entry = complete_entry(context, checkout, queue, entry, &foundation, default_task).await?;
-    if snapshot.is_some() {
-        git.update_refs([(branch_ref(&entry.branch), Some(&entry.tip))])?;
-    }
-
-    // Attach first. Otherwise an early Ctrl-C would kill this process and leave the worker running.
-    follower.attach(&entry)?;
-    match mode {
-        Mode::Foreground => {
-            foundation.take_over(queue, &entry)?;
-            queue.submit(&entry)?;
+    let task = match (named, assigned) {
+        _ if args.no_task => TaskChoice::NoTask,
+        (named, Some((key, token))) if named.as_ref().is_none_or(|named| *named == key) => {
+            // The worker may have a later claim on the same task.
+            let current = find_task(context, &key).await?.task.token;
+            if current.is_none_or(|current| current == token) {
+                TaskChoice::Assigned(key)
+            } else {
+                TaskChoice::NoTask
+            }
         }
-        Mode::Background => hand_off(context, queue, &mut entry, &foundation, snapshot.is_some()).await?,
-    }
-    start_worker(context, checkout, queue, &entry).await?;
-    Ok(Submitted::Queued(entry))
-}
-
-/// Adapts a request to the handed-off commits below the branch, or refuses it. This happens before any rebase, which
-/// would hide those commits.
-async fn build_on(
-    context: &Context,
-    queue: &Queue,
-    foundation: &Foundation,
-    branch: &str,
-    request: &mut Request<'_>,
-    mode: Mode,
-) -> Result<(), CliError> {
-    let task = &mut request.options.task;
-
-    // Nobody would be there to hear that the task couldn't be completed.
-    if let Some(typed) = task.as_mut().filter(|_| mode == Mode::Background) {
-        *typed = ClaimedTask::find(context, &ClaimSelector::current(typed.clone()))
-            .await?
-            .key;
-    }
-    if foundation.is_empty() {
-        return Ok(());
-    }
-
-    let claimed = list_candidates(context, queue, branch).await?;
-    *task = task.take().or_else(|| foundation.find_continued_task(&claimed));
-    let expected = task.clone().or_else(|| foundation.find_only_task(&claimed));
-
-    request.is_stacked = foundation.is_stacked();
-    Ok(foundation.ensure_sound(expected.as_deref())?)
-}
-
-/// Handles options that are given for a commit that's already in the queue. Its check may have started by now.
-fn apply_late_options(queue: &Queue, entry: &Entry, options: Options, mode: Mode) -> Result<(), CliError> {
-    let is_handed_off = queue.find_handoff(&entry.id)?.is_some();
-    let is_same_task = |named: &String| {
-        entry
-            .options
-            .task
-            .as_ref()
-            .is_some_and(|key| key.starts_with(named) || named.starts_with(key))
+        (named, _) => named.map_or(TaskChoice::Default, TaskChoice::Named),
     };
-    let other_task = options
-        .task
-        .as_ref()
-        .filter(|named| is_handed_off && !is_same_task(named));
-    let task_flag = format!("--task {}", other_task.map_or("", String::as_str));
 
-    let flags = [
-        ("--squash", options.is_squashed && !entry.options.is_squashed),
-        ("--pr", options.uses_pull_request && !entry.options.uses_pull_request),
-        ("--no-wait", mode == Mode::Background && !is_handed_off),
-        (task_flag.as_str(), other_task.is_some()),
-    ];
-    if let Some((flag, _)) = flags.into_iter().find(|(_, is_new)| *is_new) {
-        let message = format!(
-            "{} is already in the merge queue without {flag}, and will land that way",
-            entry.branch
-        );
-        let again = format!("agentcoord land --cancel && agentcoord land {flag}");
-        return Err(CliError::new(Exit::Refused, "REFUSED", message).next("queue it again with that flag", again));
-    }
-
-    if let Some(task) = options.task.filter(|_| !is_handed_off) {
-        queue.set_task(&entry.id, task)?;
-    }
-    Ok(())
-}
-
-/// Returns whether an entry is still being landed, or has an outcome that the agent should still see.
-fn is_pending(checkout: &Checkout, queue: &Queue, entry: &Entry) -> Result<bool, CliError> {
-    if queue.has_worker(&entry.branch) {
-        return Ok(true);
-    }
-
-    // The worker may have finished since the entry was read.
-    Ok(
-        match queue.find(&entry.branch)?.as_ref().and_then(Entry::unreported_outcome) {
-            Some(Outcome::Landed { commit, .. }) => entry.target.contains(&checkout.git, commit)?,
-            Some(Outcome::Cancelled) | None => false,
-            Some(_) => true,
+    Ok(Request {
+        caller,
+        task,
+        options: Options {
+            is_squashed: args.squash,
+            uses_pull_request: args.pr,
+            is_background: args.no_wait,
+            task: None,
+            auto_merge: AutoMergeScope::of(context.settings()),
         },
-    )
+        may_revert: args.allow_revert,
+        // These flags say that the current work is finished.
+        may_only_wait: !(args.no_wait || args.next || args.task.is_some()),
+        max_fetch_time: time_left.max(MIN_FETCH_TIME),
+    })
 }
 
-/// Adds what the library doesn't know: who is landing, with which settings, and for which task.
-async fn complete_entry(
-    context: &Context,
-    checkout: &Checkout,
-    queue: &Queue,
-    mut entry: Box<Entry>,
-    foundation: &Foundation,
-    default_task: DefaultTask,
-) -> Result<Box<Entry>, CliError> {
-    entry.batch_key = batch_key(context.settings(), checkout)?;
-    entry.slot_tokens = BuildQueue::new(context.settings()).enclosing_tokens();
+/// Returns whether another attempt would get further: by starting the rebase for a conflict, or with the new version of a
+/// rewritten branch. A conflict isn't mixed up with newer work.
+fn can_be_retried_here(queue: LandContext<'_>, submission: &Submission) -> Result<bool, CliError> {
+    let git = &queue.checkout.git;
+    let is_retryable = match submission.state {
+        _ if !submission.is_settled => false,
+        State::Failed(Failure::Rewritten) => true,
+        State::Failed(Failure::Conflict(_)) => git.find_head()?.as_ref() == Some(&submission.tip),
+        _ => false,
+    };
 
-    if let Some(caller) = context.invocation().find_caller(IfUnknown::Register).await? {
-        if entry.options.task.is_none() && default_task == DefaultTask::OnlyClaimed {
-            // This is decided now, because the agent may claim another task while the branch waits.
-            let mut claimed = list_candidates(context, queue, &entry.branch).await?;
-            entry.options.task = match assigned_claim(context, &caller.session) {
-                Some(_) => claimed.pop(),
-                None => foundation.find_only_task(&claimed),
-            };
+    Ok(is_retryable
+        && git.current_branch()?.as_ref() == Some(&submission.branch)
+        && git.uncommitted_files(&[])?.is_empty())
+}
+
+/// Waits for the worktree's other submissions. The first one that doesn't land becomes the command's result.
+///
+/// If the command has landed something new, that's only true of a failure in the background that the agent has yet to
+/// hear of. Otherwise it's true of any failure that's unresolved, however often it has been mentioned.
+async fn wait_for_rest(
+    context: &Context,
+    queue: LandContext<'_>,
+    mut view: View,
+    is_new: bool,
+    follower: &mut Follower<'_>,
+) -> Result<View, CliError> {
+    for earlier in queue.list_outstanding().await? {
+        let is_due = earlier.state.is_landed() || earlier.options.is_background && !earlier.is_reported();
+        if is_new && !is_due {
+            continue;
         }
-        entry.agent = Some(caller.name);
+
+        let earlier = follower.follow(&earlier.id).await?;
+        let is_old_news = earlier.is_reported() && !earlier.state.is_failed();
+        if is_old_news || earlier.state.is_landed() && earlier.is_settled && view.has_landed_or_is_queued() {
+            if earlier.seen == Seen::Nothing {
+                for line in std::iter::once(&describe_outcome(&earlier)).chain(&earlier.notes) {
+                    context.note(line);
+                }
+            }
+            // The agent is expected to have moved on, so a branch that stays where it is needs no explanation.
+            queue.acknowledge(&earlier)?;
+            continue;
+        }
+
+        if let Some(line) = view.summarize() {
+            context.note(&line);
+        }
+        view = follower.show(earlier).await?;
+        if view.exit() != Exit::Done {
+            break;
+        }
     }
-    Ok(entry)
+    Ok(view)
+}
+
+fn onto(queue: LandContext<'_>) -> Result<String, CliError> {
+    Ok(queue.target(false)?.branch)
 }

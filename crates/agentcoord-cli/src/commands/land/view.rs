@@ -6,7 +6,10 @@ use agentcoord::duration;
 use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_check::last_lines;
 use agentcoord_git::Checkout;
-use agentcoord_land::{AutoMerge, CheckRun, ConflictKind, Conflicts, Entry, HeldTask, Options, Outcome, Position};
+use agentcoord_land::{
+    AutoMerge, CheckRun, Claim, ConflictKind, Conflicts, Failure, Position, State, Submission, Withdrawal,
+    describe_outcome,
+};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
@@ -56,6 +59,9 @@ enum Status {
         next: Option<MaybeTask>,
         #[serde(skip)]
         position: Position,
+        /// Whether the branch was started for its task.
+        #[serde(skip)]
+        is_bound: bool,
     },
     Nothing,
     UnderWay {
@@ -78,6 +84,8 @@ enum Status {
         /// The target's commit that the branch was checked on top of.
         onto_commit: String,
         output: PathBuf,
+        /// Whether the target fails the check without the branch too.
+        target_fails: bool,
         #[serde(skip)]
         tail: Vec<String>,
         #[serde(skip)]
@@ -158,105 +166,109 @@ impl View {
         Self::new(branch, onto, status, Vec::new())
     }
 
-    pub(super) fn queued(entry: Entry, task: Option<HeldTask>, position: Position) -> Self {
+    pub(super) fn queued(submission: Submission, position: Position, is_bound: bool) -> Self {
         let status = Status::Queued {
             ahead: position.ahead.clone(),
-            task: task.map(|HeldTask { key, title, .. }| QueuedTask { id: key, title }),
+            task: submission
+                .claim
+                .map(|Claim { key, title, .. }| QueuedTask { id: key, title }),
             next: None,
             position,
+            is_bound,
         };
-        Self::new(entry.branch, entry.target.branch, status, entry.auto_merged)
+        Self::new(
+            submission.branch,
+            submission.target.branch,
+            status,
+            submission.auto_merged,
+        )
     }
 
-    pub(super) fn cancelled_on_request(branch: String, onto: String) -> Self {
+    pub(super) fn cancelled(branch: String, onto: String) -> Self {
         let status = Status::Cancelled {
-            was_requested_here: true,
+            was_requested_here: false,
         };
         Self::new(branch, onto, status, Vec::new())
+    }
+
+    /// Makes a cancellation a success, for the command that asked for it.
+    pub(super) fn requested_here(mut self) -> Self {
+        if let Status::Cancelled { was_requested_here } = &mut self.status {
+            *was_requested_here = true;
+            self.steps.clear();
+        }
+        self
     }
 
     /// # Errors
     /// The worker's error, if that's the outcome.
     pub(super) fn finished(
         checkout: &Checkout,
-        entry: Entry,
-        outcome: Outcome,
+        submission: Submission,
         done: Option<OneTask>,
+        steps: Vec<String>,
     ) -> Result<Self, CliError> {
-        let mut notes = entry.notes;
-        let status = match outcome {
-            Outcome::Landed { commit, seconds } => {
-                let commit = checkout.git.abbreviate(&commit)?;
-                Status::Landed {
-                    commit,
-                    commits: entry.commits as u64,
-                    seconds,
-                    check: entry.check,
-                    done,
-                    next: None,
-                }
-            }
-            Outcome::NothingToLand => Status::Nothing,
-            Outcome::Cancelled => Status::Cancelled {
+        let status = match submission.state.clone() {
+            State::Landed { commit, seconds } => Status::Landed {
+                commit: checkout.git.abbreviate(&commit)?,
+                commits: submission.commits as u64,
+                seconds,
+                check: submission.check,
+                done,
+                next: None,
+            },
+            State::Withdrawn(Withdrawal::NothingToLand) => Status::Nothing,
+            State::Withdrawn(_) => Status::Cancelled {
                 was_requested_here: false,
             },
-            Outcome::Conflict(paths) => {
+            State::Failed(Failure::Conflict(paths)) => {
                 let describe = |path| ConflictedFile {
                     path,
                     change: String::new(),
                     is_deleted: false,
                     kind: None,
                 };
-                let files = paths.iter().map(ToString::to_string).map(describe).collect();
                 Status::Conflict {
-                    files,
+                    files: paths.iter().map(ToString::to_string).map(describe).collect(),
                     stage: ConflictStage::NotStarted,
                 }
             }
-            Outcome::CheckFailed(failure) => {
-                notes.extend(failure.notes);
-                Status::CheckFailed {
-                    why: failure.why,
-                    check: CheckRun {
-                        command: failure.command,
-                        seconds: failure.seconds,
-                        ran_setup: false,
-                        is_cached: false,
-                    },
-                    onto_commit: failure.onto.short().to_owned(),
-                    tail: last_lines(&failure.log),
-                    output: failure.log,
-                    retry: retry_command(&entry.options),
-                }
-            }
-            Outcome::Rewritten => {
-                let message = format!(
-                    "{} was amended or rebased while it waited; nothing has landed",
-                    entry.branch
-                );
-                let retry = format!("git switch {} && agentcoord land", shell_quote(&entry.branch));
-                return Err(CliError::new(Exit::Refused, "REFUSED", message).next("land the new version", retry));
-            }
-            Outcome::Error(error) => {
+            State::Failed(Failure::CheckFailed(failure)) => Status::CheckFailed {
+                why: failure.why,
+                check: CheckRun {
+                    command: failure.command,
+                    seconds: failure.seconds,
+                    ..CheckRun::default()
+                },
+                onto_commit: failure.onto.short().to_owned(),
+                tail: last_lines(&failure.log),
+                output: failure.log,
+                target_fails: failure.is_target_broken,
+                retry: submission.options.command(),
+            },
+            State::Failed(Failure::Error(error)) => {
                 let failure = CliError::with_output(Exit::Code(error.exit), "LANDING", &error.message);
-                return Err(error
-                    .next
-                    .into_iter()
-                    .fold(failure, |failure, (purpose, command)| failure.next(purpose, command)));
+                let notes = [&failure.notes[..], &steps].concat();
+                let add_step = |failure: CliError, (purpose, command)| failure.next(purpose, command);
+                return Err(error.next.into_iter().fold(failure.notes(notes), add_step));
+            }
+            _ => {
+                let refusal = CliError::new(Exit::Refused, "REFUSED", describe_outcome(&submission));
+                return Err(refusal
+                    .notes(steps)
+                    .next("land the new version", submission.options.command()));
             }
         };
         Ok(Self {
-            notes,
-            ..Self::new(entry.branch, entry.target.branch, status, entry.auto_merged)
+            notes: submission.notes,
+            steps,
+            ..Self::new(
+                submission.branch,
+                submission.target.branch,
+                status,
+                submission.auto_merged,
+            )
         })
-    }
-
-    pub(super) fn branch(&self) -> &str {
-        &self.branch
-    }
-
-    pub(super) fn with_steps(self, steps: Vec<String>) -> Self {
-        Self { steps, ..self }
     }
 
     /// Returns whether the agent is done with its task.
@@ -345,7 +357,7 @@ impl View {
             ConflictStage::NotStarted if !self.steps.is_empty() => return,
             ConflictStage::NotStarted => {
                 return page.line(format!(
-                    "To resolve it: git switch {} && agentcoord land",
+                    "To resolve it: agentcoord switch {} && agentcoord land",
                     shell_quote(branch)
                 ));
             }
@@ -412,6 +424,9 @@ impl Render for View {
                             escape_line(&run.command),
                             in_words(run.seconds)
                         ));
+                        if let Some(text) = &run.last_line {
+                            page.line(format!("  | {}", escape_block(text)));
+                        }
                     }
                     None => {}
                 }
@@ -419,7 +434,11 @@ impl Render for View {
                 went_on(done.as_ref(), next.as_ref(), page);
             }
             Status::Queued {
-                task, next, position, ..
+                task,
+                next,
+                position,
+                is_bound,
+                ..
             } => {
                 page.line(format!("queued {branch}: {}", describe_position(position, onto)));
                 match task {
@@ -429,12 +448,10 @@ impl Render for View {
                     None => page.line("  It won't complete a task."),
                 }
                 self.show_auto_merged(page);
-                page.line(format!(
-                    "You'll be told the outcome. Start any new work on a new branch: git switch --detach {} && \
-                     git switch --create NAME",
-                    shell_quote(onto)
-                ));
-                page.line("Before you finish, wait for your landings: agentcoord land");
+                page.line("You'll be told the outcome. Before you finish, wait for your landings: agentcoord land");
+                if !is_bound {
+                    page.line("Start your next task on a branch of its own: agentcoord switch TASK");
+                }
                 went_on(None, next.as_ref(), page);
             }
             Status::Nothing => {
@@ -450,12 +467,18 @@ impl Render for View {
                 check,
                 onto_commit,
                 output,
+                target_fails,
                 tail,
                 retry,
             } => {
                 page.line(format!(
                     "check failed ({why}) with {branch} on top of {onto} ({onto_commit}). Nothing has landed."
                 ));
+                if *target_fails {
+                    page.line(format!(
+                        "The check fails on {onto} itself too, without your branch. A person has been told."
+                    ));
+                }
                 if !check.command.is_empty() {
                     page.line(format!(
                         "  `{}` ran for {}",
@@ -468,7 +491,11 @@ impl Render for View {
                 }
                 self.show_auto_merged(page);
                 page.line(format!("Full output: {}", output.display()));
-                if self.steps.is_empty() {
+                if self.steps.is_empty() && *target_fails {
+                    page.line(format!(
+                        "Once that's repaired, here or on another branch, run `{retry}` again."
+                    ));
+                } else if self.steps.is_empty() {
                     page.line(format!("Fix it, commit, and run `{retry}` again."));
                 }
             }
@@ -537,6 +564,9 @@ pub(super) fn describe_position(position: &Position, onto: &str) -> String {
         None if position.is_waiting_for_slot => format!("{place} The check is waiting for a build slot."),
         None => place,
     };
+    if let Some(obstacle) = &position.obstacle {
+        return format!("{progress} It has to wait: {obstacle}.");
+    }
     match position.estimated_wait {
         Some(wait) => format!("{progress} About {} left.", format_estimate(wait.as_secs())),
         None => progress,
@@ -550,32 +580,6 @@ pub(crate) fn format_estimate(seconds: u64) -> String {
     } else {
         format!("{}m", seconds.saturating_add(30) / 60)
     }
-}
-
-/// Describes an outcome in one sentence, for a branch that the command wasn't about.
-pub(super) fn summarize(entry: &Entry, outcome: &Outcome) -> String {
-    let Entry { branch, target, .. } = entry;
-    let why = match outcome {
-        Outcome::Landed { commit, .. } => {
-            return format!("{branch} has landed on {} as {}", target.branch, commit.short());
-        }
-        Outcome::NothingToLand => return format!("{branch} had nothing left to land"),
-        Outcome::Conflict(_) => "it has conflicts".to_owned(),
-        Outcome::CheckFailed(failure) => format!("its check failed (see {})", failure.log.display()),
-        Outcome::Rewritten => "it was rewritten while it waited".to_owned(),
-        Outcome::Cancelled => "it was cancelled".to_owned(),
-        Outcome::Error(error) => error.message.clone(),
-    };
-    format!(
-        "{branch} didn't land: {why}. To try again, switch to it and run `{}`",
-        retry_command(&entry.options)
-    )
-}
-
-fn retry_command(options: &Options) -> String {
-    let squash = if options.is_squashed { " --squash" } else { "" };
-    let pull_request = if options.uses_pull_request { " --pr" } else { "" };
-    format!("agentcoord land{squash}{pull_request}")
 }
 
 fn in_words(seconds: u64) -> String {

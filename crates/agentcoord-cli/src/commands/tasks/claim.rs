@@ -11,6 +11,7 @@ use agentcoord_system::quote::shell_quote;
 use super::view::MaybeTask;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::landings::Repository;
 use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::{Wait, claim_task};
 use crate::output::Render;
@@ -35,6 +36,13 @@ pub(crate) struct Args {
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
+    /// Also switch this worktree to a branch for the task, which `land` then completes it from [default name: made from
+    /// the task's title]
+    #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
+    branch: Option<String>,
+    /// Start the branch on top of this one, such as a branch that's still in the merge queue [default: main]
+    #[arg(long, value_name = "BRANCH", requires = "branch")]
+    from: Option<String>,
 }
 
 /// Suggests `--tag`, in case the argument was meant as a tag.
@@ -65,6 +73,16 @@ fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
 /// a required capability.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or_default());
+    let repository = args.branch.as_ref().map(|_| Repository::open(context)).transpose()?;
+    let queue = repository.as_ref().map(|repository| repository.land_context(context));
+    let (name, from) = (
+        args.branch.as_deref().filter(|name| !name.is_empty()),
+        args.from.as_deref(),
+    );
+    if let Some(queue) = queue {
+        queue.ensure_can_switch(name, from)?;
+    }
+
     let caller = context.invocation().caller(IfUnknown::Register).await?;
     let mut body = ClaimTask::new(args.tags);
     body.id = match &args.id {
@@ -86,7 +104,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     let claim = claim_task(context, &caller, body, wait);
     // An agent that claims a second task may have forgotten the first one.
     let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
-    let claimed = MaybeTask::from(claimed?.map_err(|error| explain_refusal(error, args.id.as_deref()))?);
+    let outcome = claimed?.map_err(|error| explain_refusal(error, args.id.as_deref()))?;
+    let claimed = match queue {
+        Some(queue) => MaybeTask::on_branch(outcome, queue, name, from)?,
+        None => outcome.into(),
+    };
     let ids = claimed.ids();
     let others = held?
         .into_iter()

@@ -4,10 +4,13 @@ use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
+use agentcoord_land::{LandContext, Switched, Work};
 use serde::Serialize;
 
 use super::outcome_view::{OutcomeView, print_outcomes};
+use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::landings::describe_switch;
 use crate::operations::tasks::next::ClaimOutcome;
 use crate::operations::tasks::remaining::RemainingTasks;
 use crate::output::text::task_label;
@@ -420,8 +423,34 @@ pub(crate) struct MaybeTask {
     /// What's left in the queue. `None` if a task was claimed.
     #[serde(skip_serializing_if = "Option::is_none")]
     left: Option<RemainingTasks>,
+    /// The task's branch, if the command has switched to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    switched: Option<Switched>,
     #[serde(skip)]
     waited: bool,
+}
+
+impl MaybeTask {
+    /// Switches to the branch of the task that was claimed, if any. A new one gets this name, and starts at `from`.
+    pub(crate) fn on_branch(
+        outcome: ClaimOutcome,
+        queue: LandContext<'_>,
+        name: Option<&str>,
+        from: Option<&str>,
+    ) -> Result<Self, CliError> {
+        let ClaimOutcome::Claimed { task, .. } = &outcome else {
+            return Ok(outcome.into());
+        };
+
+        let switched = queue.switch(Work::Task(&task.task, name), from).map_err(|error| {
+            let retry = format!("agentcoord switch {}", task.task.key);
+            CliError::from(error).next("you have claimed a task; once that's sorted out, start it", retry)
+        })?;
+        Ok(Self {
+            switched: Some(switched),
+            ..outcome.into()
+        })
+    }
 }
 
 impl From<ClaimOutcome> for MaybeTask {
@@ -433,11 +462,13 @@ impl From<ClaimOutcome> for MaybeTask {
             } => Self {
                 task: Some(TaskView::from(*task).with_dependency_results(dependency_results)),
                 left: None,
+                switched: None,
                 waited: false,
             },
             ClaimOutcome::NothingToClaim { waited, remaining } => Self {
                 task: None,
                 left: Some(remaining),
+                switched: None,
                 waited,
             },
         }
@@ -458,6 +489,10 @@ impl Render for MaybeTask {
         }
         if let Some(left) = &self.left {
             page.line(left.to_string());
+        }
+        if let Some(switched) = &self.switched {
+            page.gap();
+            describe_switch(switched, page);
         }
     }
 

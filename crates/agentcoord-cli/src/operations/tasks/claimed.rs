@@ -6,7 +6,6 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
 use agentcoord_caller::variables::{SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};
-use serde_json::json;
 
 use super::id::{explain_lookup_error, parse_task_id};
 use super::lookup::find_task;
@@ -24,13 +23,6 @@ pub(crate) struct ClaimSelector {
     /// The claim's fencing token [default: your current claim's token]
     #[arg(long, value_name = "N")]
     pub(crate) token: Option<u64>,
-}
-
-impl ClaimSelector {
-    /// Selects the caller's current claim on a task.
-    pub(crate) fn current(id: String) -> Self {
-        Self { id, token: None }
-    }
 }
 
 /// Why the caller's claim on a task wasn't found.
@@ -69,7 +61,7 @@ impl From<FindClaimError> for CliError {
         match error {
             FindClaimError::Caller(error) => error.into(),
             FindClaimError::Lookup(error) => error,
-            FindClaimError::NotClaimed(task) => not_claimed_error(&task),
+            FindClaimError::NotClaimed(task) => CliError::not_claimed(&task),
             FindClaimError::Queued { label, branch } => {
                 let message = format!("task {label} is in the merge queue, and is completed once {branch} has landed");
                 Self::new(Exit::Refused, "REFUSED", message)
@@ -130,7 +122,7 @@ impl ClaimedTask {
             },
             (None, _) => {
                 let mut queued = list_queued_tasks(context, &caller.name).into_iter();
-                return Err(match queued.find(|(held, _)| held.is_claim_on(&task)) {
+                return Err(match queued.find(|(held, _)| held.holds(&task)) {
                     Some((held, branch)) => FindClaimError::Queued {
                         label: held.label(),
                         branch,
@@ -198,35 +190,4 @@ pub(crate) async fn list_own_claims(context: &Context, session: &Id) -> Result<V
         tasks.retain(|task| task.key == key && task.token == Some(token));
     }
     Ok(tasks)
-}
-
-/// Builds the error for a task that the caller hasn't claimed. It names the task's owner, or else its status.
-fn not_claimed_error(task: &Task) -> CliError {
-    let key = &task.key;
-    let label = task_label(key, &task.title);
-    let message = match &task.name {
-        Some(owner) if task.session.is_some() => format!("task {label} is claimed by {owner}, not by you"),
-        _ => {
-            let status = task.status.word().replace('_', " ");
-            match status.as_str() {
-                "pending" | "blocked" | "scheduled" => format!("you haven't claimed task {label}; it's still {status}"),
-                "failed" => format!("task {label} has already failed"),
-                "dead" => format!("task {label} has run out of attempts"),
-                "completed" | "cancelled" => format!("task {label} is already {status}"),
-                _ => format!("you haven't claimed task {label}; it's {status}"),
-            }
-        }
-    };
-
-    let details = json!({
-        "noun": "task",
-        "id": key,
-        "title": task.title,
-        "status": task.status,
-        "owner": task.name,
-        "current_token": task.token,
-    });
-    CliError::new(Exit::Stale, "STALE", message)
-        .details(details)
-        .next("show the task", format!("agentcoord tasks show {key}"))
 }

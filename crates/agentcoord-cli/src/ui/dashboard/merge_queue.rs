@@ -1,7 +1,6 @@
 //! Reads the merge queue: what's in it, what's waiting for a fix, and what has left it recently.
 //!
-//! The queue's own state only has the latest attempt of each branch, and lacks the conflicts that were found before a
-//! branch could join. The event log has those, so the two are combined.
+//! The queue's own state only has the recent submissions on this machine, so it's combined with the event log.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -10,19 +9,15 @@ use std::time::{Duration, UNIX_EPOCH};
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Landing, LandingResult};
-use agentcoord::settings::Settings;
-use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::{Store, duration};
-use agentcoord_git::Checkout;
 use agentcoord_history::{Span, SpanKind, Timeline};
-use agentcoord_land::{Entry, Queue};
-use futures_util::future::join_all;
+use agentcoord_land::{Submission, to_landing_result};
 
 use super::range::HOUR;
 use super::view::ViewParams;
-use crate::commands::land::recording::{describe_outcome, shorten_task_id};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::landings::open_queue;
 use crate::output::text::shorten_principal;
 
 /// How many failures are listed, and how many recent landings.
@@ -102,9 +97,7 @@ impl MergeQueue {
         let since = timeline.until.saturating_sub(params.range.millis());
         let mut recent = list_finished(timeline, since);
 
-        let entries = read_entries(context.settings())?;
-        let entries = join_all(entries.into_iter().map(|attempt| resolve_task(context, attempt))).await;
-        let (mut queued, stopped): (Vec<_>, Vec<_>) = entries
+        let (mut queued, stopped): (Vec<_>, Vec<_>) = read_submissions(context)?
             .into_iter()
             .partition(|attempt| !matches!(attempt.state, State::Interrupted | State::Finished(_)));
         queued.sort_by_key(|attempt| !matches!(attempt.state, State::Checking(_) | State::WaitingForSlot));
@@ -182,15 +175,6 @@ fn find_latest_attempts<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> Vec<
     latest.into_values().cloned().collect()
 }
 
-/// An entry has its task as the agent typed it, which may be a prefix or an issue number.
-async fn resolve_task(context: &Context, mut attempt: Attempt) -> Attempt {
-    let is_shown = attempt.needs_fix() || !matches!(attempt.state, State::Finished(_));
-    if is_shown {
-        attempt.landing = shorten_task_id(context, attempt.landing).await;
-    }
-    attempt
-}
-
 async fn read_tasks(
     store: &Store,
     attempts: impl Iterator<Item = &Attempt>,
@@ -202,42 +186,33 @@ async fn read_tasks(
     Ok(tasks.filter_map(|(key, record)| Some((key, record?))).collect())
 }
 
-/// Reads the queue's entries, in the order in which they joined.
-fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
-    // A workspace doesn't have to be a git repository, and then it has no queue.
-    let Ok(checkout) = Checkout::discover(&settings.root) else {
-        return Ok(Vec::new());
-    };
-    let queue = Queue::open(&checkout, settings.value(LAND_ONTO))?;
-
+/// Reads the queue's submissions, in order.
+fn read_submissions(context: &Context) -> Result<Vec<Attempt>, CliError> {
+    let queue = open_queue(context)?;
     let mut attempts = Vec::new();
 
-    for entry in queue.entries()? {
+    for submission in queue.submissions()? {
         let mut estimated_wait = None;
-        let state = match &entry.outcome {
-            None if queue.is_active(&entry) => {
-                let position = queue.position(&entry)?;
+        let state = match to_landing_result(&submission.state) {
+            None if queue.is_active(&submission) => {
+                let position = queue.position(&submission)?;
                 estimated_wait = position.estimated_wait;
 
                 match position.checking {
-                    Some((branches, elapsed)) if branches.contains(&entry.branch) => State::Checking(elapsed),
+                    Some((branches, elapsed)) if branches.contains(&submission.branch) => State::Checking(elapsed),
                     _ if position.ahead.is_empty() && position.is_waiting_for_slot => State::WaitingForSlot,
                     _ => State::Waiting,
                 }
             }
-            _ if is_abandoned(&entry) => continue,
+            _ if is_abandoned(&submission) => continue,
             None => State::Interrupted,
-            Some(outcome) => State::Finished(describe_outcome(outcome)),
+            Some(result) => State::Finished(result),
         };
 
         attempts.push(Attempt {
-            at: duration::millis(entry.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default()),
-            who: entry.agent.map(|name| format!("agent:{name}")),
-            landing: Landing {
-                branch: entry.branch,
-                target: entry.target.branch,
-                task: entry.options.task,
-            },
+            at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default()),
+            landing: Landing::from(&submission),
+            who: submission.agent.map(|name| format!("agent:{name}")),
             task_title: None,
             state,
             estimated_wait,
@@ -246,7 +221,7 @@ fn read_entries(settings: &Settings) -> Result<Vec<Attempt>, CliError> {
     Ok(attempts)
 }
 
-fn is_abandoned(entry: &Entry) -> bool {
-    let age = entry.queued_at.elapsed().unwrap_or_default();
-    duration::millis(age) > MAX_FAILURE_AGE && (entry.is_reported || !entry.root.exists())
+fn is_abandoned(submission: &Submission) -> bool {
+    let age = submission.queued_at.elapsed().unwrap_or_default();
+    duration::millis(age) > MAX_FAILURE_AGE && (submission.is_reported() || !submission.root.exists())
 }

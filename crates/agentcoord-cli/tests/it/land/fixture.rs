@@ -82,11 +82,11 @@ impl Project {
         project
     }
 
-    pub(super) fn with_check(self, check: &str) -> Self {
+    pub(crate) fn with_check(self, check: &str) -> Self {
         self.with_variable("AGENTCOORD_CHECK", check)
     }
 
-    pub(super) fn with_variable(mut self, name: &str, value: &str) -> Self {
+    pub(crate) fn with_variable(mut self, name: &str, value: &str) -> Self {
         self.terminal = self.terminal.variable(name, value);
         self
     }
@@ -107,7 +107,7 @@ impl Project {
     }
 
     /// Starts a script as the agent in `dir`.
-    pub(super) fn start(&self, dir: &str, script: &str) -> Running {
+    pub(crate) fn start(&self, dir: &str, script: &str) -> Running {
         self.agent(dir)
             .program("sh")
             .arg("-c")
@@ -158,7 +158,7 @@ impl Project {
     }
 
     /// Returns the files on main, separated by spaces.
-    pub(super) fn files(&self) -> String {
+    pub(crate) fn files(&self) -> String {
         self.sh("repo", "git ls-tree -r --name-only main").replace('\n', " ")
     }
 

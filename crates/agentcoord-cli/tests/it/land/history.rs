@@ -177,15 +177,15 @@ fn branches_with_different_checks_are_not_batched() {
 
 #[test]
 fn unreadable_queue_is_reported_instead_of_being_treated_as_empty() {
-    let project = Project::new("branch ann").with_variable("QUEUE", "../repo/.git/agentcoord/land/queue.json");
+    let project = Project::new("branch ann").with_variable("QUEUE", "../repo/.git/agentcoord/land/submissions.json");
     project.sh("ann", "change x x; land; change y y");
 
     project
-        .expect("ann", 1, "put $QUEUE '{\"entries\": ['; land")
-        .assert_mentions(&["queue.json"]);
+        .expect("ann", 1, "put $QUEUE '{\"submissions\": ['; land")
+        .assert_mentions(&["submissions.json"]);
     project
         .expect("ann", 1, "rm $QUEUE; mkdir $QUEUE; land")
-        .assert_mentions(&["queue.json"]);
+        .assert_mentions(&["submissions.json"]);
 
     project.sh("ann", "rmdir $QUEUE; land");
     assert_eq!(project.log(), "start, x, y");

@@ -32,11 +32,12 @@ fn open_merge_or_rebase_on_main_comes_first() {
         let state = "git rev-parse main HEAD --symbolic-full-name HEAD; git status --porcelain";
         let before = project.sh("repo", state);
 
-        project.land("ann", 5);
+        let mut landing = project.start("ann", "land");
+        landing.read_error_up_to(&format!("a {operation} is in progress on main"));
         assert_eq!(project.sh("repo", state), before);
 
         project.sh("repo", &format!("git {operation} --abort"));
-        project.land("ann", 0);
+        expect_exit(landing, 0);
         assert_eq!(project.log(), "start, f, x");
     }
 }
@@ -49,13 +50,15 @@ fn rebase_of_main_that_starts_during_the_check_comes_first_too() {
     .with_check(Gate::WAIT);
     let gate = Gate::new(&project);
 
-    let landing = project.start("ann", "land");
+    let mut landing = project.start("ann", "land");
     gate.wait_for_arrival();
     project.sh("repo", "! git rebase topic");
     gate.open();
 
-    expect_exit(landing, 5);
+    landing.read_error_up_to("a rebase is in progress on main");
     assert_eq!(project.log(), "start, f");
+    project.sh("repo", "git rebase --abort");
+    expect_exit(landing, 0);
 }
 
 #[test]
@@ -106,16 +109,13 @@ fn stale_git_lock_is_named_and_left_for_the_person_to_remove() {
     for lock in ["refs/heads/main.lock", "index.lock"] {
         let project = Project::new(&format!("{ANN}; touch -t 200001010000 .git/{lock}"));
 
-        project
-            .land("ann", 1)
-            .assert_mentions(&[&format!("repo/.git/{lock}"), "rm "]);
+        let mut landing = project.start("ann", "land");
+        landing.read_error_up_to(&format!("repo/.git/{lock}"));
         assert_eq!(project.log(), "start");
-        assert_eq!(
-            project.sh("repo", &format!("rm .git/{lock}; git status --porcelain")),
-            ""
-        );
 
-        project.land("ann", 0);
+        project.sh("repo", &format!("rm .git/{lock}"));
+        expect_exit(landing, 0);
+        assert_eq!(project.sh("repo", "git status --porcelain"), "");
         assert_eq!(project.log(), "start, x");
     }
 }

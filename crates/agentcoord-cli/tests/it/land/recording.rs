@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::fixture::{Gate, Project};
 
-const QUEUE_FILE: &str = "repo/.git/agentcoord/land/queue.json";
+const QUEUE_FILE: &str = "repo/.git/agentcoord/land/submissions.json";
 const SECRET: &str = concat!("ghp", "_0123456789abcdefXYZ0123456789abcdefX");
 
 /// The spans of a project's timeline, each with its agent or person.
@@ -197,7 +197,7 @@ fn killed_landing_is_recorded_as_landed_once() {
 
     project.expect("ann", 6, "change a a; agentcoord land --wait 0");
     gate.wait_for_arrival();
-    let worker = read_queue()["entries"][0]["process"].as_i64().unwrap();
+    let worker = read_queue()["submissions"][0]["process"].as_i64().unwrap();
     kill_process(Pid::from_raw(worker.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
     gate.wait_for_exit();
 
@@ -212,10 +212,10 @@ fn killed_landing_is_recorded_as_landed_once() {
 
     // This is what's left if a worker is killed between recording its outcome and storing it in the queue.
     let mut queue = read_queue();
-    let mut entries = queue["entries"].as_array_mut().unwrap().iter_mut();
+    let mut entries = queue["submissions"].as_array_mut().unwrap().iter_mut();
     let entry = entries.find(|entry| entry["branch"] == "ann").unwrap();
-    entry["outcome"] = Value::Null;
-    entry["is_reported"] = false.into();
+    entry["is_settled"] = false.into();
+    entry["seen"] = "nothing".into();
     std::fs::write(project.path(QUEUE_FILE), queue.to_string()).unwrap();
 
     project.land("ann", 0).assert_mentions(&["landed ann"]);

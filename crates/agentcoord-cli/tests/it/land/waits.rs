@@ -12,13 +12,13 @@ const ANN: &str = "branch ann; cd ../ann; change x x";
 const POLITE_CHECK: &str = "trap 'exit 0' TERM INT; sh $TOP/gate & wait; exit 1";
 
 pub(super) fn kill_worker(project: &Project, branch: &str) {
-    let queue = std::fs::read(project.path("repo/.git/agentcoord/land/queue.json")).unwrap();
+    let queue = std::fs::read(project.path("repo/.git/agentcoord/land/submissions.json")).unwrap();
     let queue: Value = serde_json::from_slice(&queue).unwrap();
-    let entry = queue["entries"]
+    let entry = queue["submissions"]
         .as_array()
         .unwrap()
         .iter()
-        .find(|entry| entry["branch"] == branch)
+        .rfind(|entry| entry["branch"] == branch)
         .unwrap();
     let pid = i32::try_from(entry["process"].as_i64().unwrap()).unwrap();
 
@@ -155,7 +155,7 @@ fn push_stops_when_its_worker_is_killed() {
 
     project.sh(
         "repo",
-        r#"kill -9 $(sed 's/.*"process":\([0-9]*\).*/\1/' .git/agentcoord/land/queue.json)"#,
+        r#"kill -9 $(sed 's/.*"process":\([0-9]*\).*/\1/' .git/agentcoord/land/submissions.json)"#,
     );
     gate.wait_for_exit();
 

@@ -101,16 +101,14 @@ fn task_can_be_named_later() {
 }
 
 #[test]
-fn options_that_come_too_late_are_refused() {
-    let (project, _gate) = queue_first_task("");
+fn options_that_come_late_replace_the_submission() {
+    let (project, gate) = queue_first_task("cd ../ann; change g g");
 
-    for flag in ["--squash", "--pr"] {
-        project
-            .expect("ann", 5, &format!("land {flag}"))
-            .assert_mentions(&[flag, "--cancel"]);
-    }
+    project.sh("ann", "land --squash");
 
-    project.sh("ann", "agentcoord land --cancel");
+    gate.wait_for_exit();
+    assert_eq!(project.sh("repo", "git rev-list --count main"), "2");
+    assert_eq!(list_claimed(&project), [""; 0]);
 }
 
 #[test]
@@ -136,16 +134,14 @@ fn commit_on_a_detached_head_is_refused() {
 }
 
 #[test]
-fn branch_that_undoes_a_queued_one_has_to_wait_for_it() {
+fn branch_that_undoes_a_queued_one_lands_after_it() {
     let (project, gate) = queue_first_task("");
     project.sh("repo", "branch bob ann");
 
-    project
-        .expect("bob", 5, "git revert --no-edit HEAD; land --squash")
-        .assert_mentions(&["undoes ann"]);
+    project.sh("bob", "git revert --no-edit HEAD; agentcoord land --no-wait --squash");
     gate.open();
-    project.land("ann", 0);
-    project.sh("bob", "land --squash");
+    project.land("bob", 0);
 
-    assert_eq!(project.show("f"), "old");
+    assert_eq!(project.log(), "start, f, Revert \"f\"");
+    project.land("ann", 0);
 }

@@ -10,6 +10,7 @@ mod landing;
 mod model;
 mod oracle;
 mod sandbox;
+mod tasks;
 mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

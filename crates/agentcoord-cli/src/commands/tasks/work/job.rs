@@ -8,7 +8,7 @@ use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::escape_line;
 use agentcoord::{ClaimOver, Failure, Handled, Task};
 use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID, TASK_TOKEN};
-use agentcoord_land::Queue;
+use agentcoord_land::{Queue, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
 use tokio::io::AsyncWriteExt;
@@ -80,9 +80,16 @@ impl Crew {
         match Exit::from(status) {
             // While the merge queue holds the claim, the backend refuses this failure, and the worker follows the
             // landing. It only counts if the claim has come back.
-            Exit::Code(0) => match self.merge_queue.explain_unlanded(task.id(), task.token())? {
-                Some(reason) => Err(Failure::retry(reason)),
-                None => Ok(self.result.and_then(|format| stdout.to_result(format))),
+            Exit::Code(0) => match self.merge_queue.find_by_claim(task.id(), task.token())? {
+                Some(last)
+                    if !matches!(
+                        last.state,
+                        State::Landed { .. } | State::Withdrawn(Withdrawal::NothingToLand)
+                    ) =>
+                {
+                    Err(Failure::retry(describe_outcome(&last)))
+                }
+                _ => Ok(self.result.and_then(|format| stdout.to_result(format))),
             },
             _ if was_stopped => Err(Failure::put_back("the worker stopped the command")),
             // Every other command would fail in the same way.

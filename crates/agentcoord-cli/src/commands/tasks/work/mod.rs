@@ -17,7 +17,6 @@ use std::time::{Duration, SystemTime};
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::{CoordinationClient, Failure, Worked, Worker, duration};
 use agentcoord_caller::session_variables;
-use agentcoord_land::Queue;
 use agentcoord_system::supervisor::Supervisor;
 use serde::Serialize;
 use tokio::sync::{Notify, watch};
@@ -31,6 +30,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::number;
+use crate::operations::landings::open_queue;
 use crate::operations::session::close_session;
 use crate::output::{self, Page, Render};
 use crate::process::{self, Signals};
@@ -183,7 +183,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let crew = Arc::new(Crew {
         words: args.command,
         directory: context.settings().cwd.clone(),
-        merge_queue: Queue::locate(&context.settings().root),
+        merge_queue: open_queue(context)?,
         environment: session_variables(context.settings(), &client),
         result,
         is_parallel: args.concurrency > 1,

@@ -40,11 +40,14 @@ fn queued_task_is_handed_off_and_the_worktree_is_left_alone() {
 fn next_branch_can_start_from_main_from_the_queued_one_or_be_the_same() {
     for start in ["git switch -qc next main", "git switch -qc next", "true"] {
         let scene = Scene::new("change f new");
+        // More commits on the same branch would otherwise count as part of its first task.
+        let task = format!("--task {}", scene.id("two"));
+        let task = if start == "true" { task.as_str() } else { "" };
         scene
             .expect(
                 "ann",
                 0,
-                &format!("{start}; change g g; agentcoord land --no-wait --squash"),
+                &format!("{start}; change g g; agentcoord land --no-wait --squash {task}"),
             )
             .assert_mentions(&["queued", &scene.id("two")]);
         scene.sh("repo", "change other x");
@@ -122,7 +125,7 @@ fn killed_worker_keeps_the_claim_until_the_landing_is_resumed() {
     let scene = Scene::new("change f new");
     scene.sh("ann", "git switch -qc next main");
 
-    scene.kill_worker();
+    scene.signal_worker("KILL");
 
     scene.expect("repo", 6, "agentcoord tasks claim");
     let person = scene.person("repo").variable("AGENTCOORD_STUCK_AFTER", "1ms");
@@ -132,6 +135,16 @@ fn killed_worker_keeps_the_claim_until_the_landing_is_resumed() {
 
     scene.land("ann", 0);
     assert_eq!(scene.log(), "start, f");
+    assert_eq!(scene.statuses(), ["completed", "claimed"]);
+}
+
+#[test]
+fn terminated_worker_is_resumed_like_a_killed_one() {
+    let scene = Scene::new("change f new");
+
+    scene.signal_worker("TERM");
+
+    scene.sh("ann", "git switch -qc next main; land");
     assert_eq!(scene.statuses(), ["completed", "claimed"]);
 }
 
@@ -146,17 +159,15 @@ fn cancelling_gives_the_task_back() {
 }
 
 #[test]
-fn task_that_is_cancelled_while_queued_stays_cancelled_and_the_agent_is_told() {
+fn cancelling_the_task_withdraws_its_branch() {
     let scene = Scene::new("change f new");
     scene.person("repo").data(&["tasks", "cancel", &scene.id("one")]);
 
     scene.finish();
 
-    let report = scene.hear();
-    assert!(
-        report.contains("couldn't mark the task as done") && !report.contains("is in the merge queue"),
-        "{report}"
-    );
+    assert!(scene.hear().contains("ann didn't land: its task was cancelled"));
+    scene.land("ann", 5).assert_mentions(&["--no-task"]);
+    assert_eq!(scene.log(), "start");
     assert_eq!(scene.statuses(), ["cancelled", "claimed"]);
 }
 

@@ -80,11 +80,15 @@ fn steps_recreate_a_removed_worktree_and_leave_the_main_checkout_alone() {
 
 #[test]
 fn stacked_branch_does_not_land_the_commits_that_failed() {
-    for (start, stacked) in [("git switch -qc next", "next"), ("true", "ann-2")] {
+    for start in ["git switch -qc next", "true"] {
         let scene = Scene::new("put f new; change bad x");
         // Together, the two branches would pass the check.
         scene.sh("ann", &format!("{start}; git rm -q bad; change g g"));
-        scene.sh("ann", "AGENTCOORD_CHECK=true agentcoord land --no-wait");
+        let land = format!(
+            "AGENTCOORD_CHECK=true agentcoord land --no-wait --task {}",
+            scene.id("two")
+        );
+        scene.sh("ann", &land);
         scene.finish();
 
         let report = scene.hear();
@@ -92,7 +96,7 @@ fn stacked_branch_does_not_land_the_commits_that_failed() {
         assert_eq!(scene.statuses(), ["claimed", "claimed"]);
 
         scene.follow_steps(&report, "ann", FIX_CHECK);
-        scene.follow_steps(&report, stacked, "true");
+        scene.sh("ann", &format!("agentcoord land --no-wait --task {}", scene.id("two")));
         scene.land("ann", 0);
 
         assert_eq!(scene.log(), "start, bad, fix, g");
@@ -135,23 +139,24 @@ fn plain_land_fails_if_an_earlier_landing_does() {
 
     scene
         .land("ann", 8)
-        .assert_mentions(&["next has landed", "git switch ann", &scene.id("one")]);
+        .assert_mentions(&["next has landed", "agentcoord switch", &scene.id("one")]);
 
+    // The exit code comes from the state, however often the failure has been shown.
     assert_eq!(scene.hear(), "");
+    scene.land("ann", 8);
+    scene.sh("ann", "agentcoord land --cancel; land");
 }
 
 #[test]
-fn commits_made_before_hearing_of_a_failure_are_not_taken_for_the_fix() {
-    let scene = Scene::new("change bad x");
+fn more_commits_on_a_queued_branch_belong_to_its_task_and_can_repair_it() {
+    let scene = Scene::new("put f new; change bad x");
+
+    let queued = scene.expect("ann", 0, &format!("{FIX_CHECK}; agentcoord land --no-wait"));
     scene.finish();
 
-    let output = scene.sh("ann", &format!("{FIX_CHECK}; agentcoord land --no-wait 2>&1 || true"));
-
-    assert!(
-        output.contains("your newer commits on ann haven't been queued"),
-        "{output}"
-    );
-    assert_eq!(scene.log(), "start");
+    queued.assert_mentions(&["--task", &scene.id("one")]);
+    assert_eq!(scene.log(), "start, bad, fix");
+    assert_eq!(scene.statuses(), ["completed", "claimed"]);
 }
 
 #[test]

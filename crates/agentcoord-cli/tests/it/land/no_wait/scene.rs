@@ -58,11 +58,14 @@ impl Scene {
         }
     }
 
-    pub(super) fn kill_worker(&self) {
-        let queue = std::fs::read(self.path("repo/.git/agentcoord/land/queue.json")).unwrap();
+    pub(super) fn signal_worker(&self, signal: &str) {
+        let queue = std::fs::read(self.path("repo/.git/agentcoord/land/submissions.json")).unwrap();
         let queue: Value = serde_json::from_slice(&queue).unwrap();
 
-        self.sh("repo", &format!("kill -9 {}", queue["entries"][0]["process"]));
+        self.sh(
+            "repo",
+            &format!("kill -{signal} {}", queue["submissions"][0]["process"]),
+        );
         self.wait_for_workers();
     }
 

@@ -21,7 +21,7 @@ fn failed_check_leaves_main_alone_and_a_passed_tree_is_not_checked_again() {
     );
     assert_eq!(yard.main(), "start\n");
     assert_said(&ann.run(&LAND), 8, &["check failed"]);
-    assert_eq!(yard.checks(), 2, "a second call checks again");
+    assert_eq!(yard.checks(), 3, "the branch is checked again, but main only once");
     yard.commit("ann", "a.rs", "good\n");
     assert_said(&ann.run(&["land", "--squash"]), 0, &["landed ann on main: 1 commit"]);
     assert_eq!(yard.main(), "ann changes a.rs\nstart\n");
@@ -29,7 +29,7 @@ fn failed_check_leaves_main_alone_and_a_passed_tree_is_not_checked_again() {
     yard.commit("ann", "a.rs", "better\n");
     yard.commit("ann", "a.rs", "good\n");
     assert_said(&ann.run(&LAND), 0, &["landed ann on main: 2 commits"]);
-    assert_eq!(yard.checks(), 3);
+    assert_eq!(yard.checks(), 4);
 }
 
 #[test]

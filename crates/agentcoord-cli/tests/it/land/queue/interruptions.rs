@@ -41,10 +41,10 @@ fn landing_outlives_its_command_and_ends_on_request() {
 
 /// Kills a process that lands something, or its whole group.
 fn kill_one(yard: &Yard, random: &mut Random) {
-    let state = std::fs::read_to_string(yard.scene.path(".git/agentcoord/land/queue.json")).unwrap_or_default();
+    let state = std::fs::read_to_string(yard.scene.path(".git/agentcoord/land/submissions.json")).unwrap_or_default();
     let state: Value = serde_json::from_str(&state).unwrap_or_default();
-    let mut landings = state["entries"].as_array().cloned().unwrap_or_default();
-    landings.retain(|entry| entry["outcome"].is_null());
+    let mut landings = state["submissions"].as_array().cloned().unwrap_or_default();
+    landings.retain(|entry| entry["is_settled"] == false);
     let Some(landing) = landings.get(random.below(landings.len().max(1))) else {
         return;
     };
@@ -143,5 +143,5 @@ fn outcome_that_no_command_has_read_waits_for_the_agent() {
             .contains("landing ann (ann, the check failed)")
     );
     assert_said(&ann.run(&LAND), 8, &["a.rs:bad"]);
-    assert_eq!((ann.data(&["me"])["landing"].clone(), yard.checks()), (Value::Null, 1));
+    assert_eq!((ann.data(&["me"])["landing"].clone(), yard.checks()), (Value::Null, 2));
 }

@@ -1,0 +1,171 @@
+//! A task that's claimed with a branch is completed by that branch alone, and `switch` moves between such branches.
+
+use super::fixture::{Gate, Project};
+
+/// Defines `$ONE`, `$TWO` and `$THREE` for later scripts.
+fn with_tasks(check: &str) -> Project {
+    let mut project = Project::new("branch ann; branch bob").with_check(check);
+    for name in ["ONE", "TWO", "THREE"] {
+        let id = project.sh("repo", &format!("agentcoord tasks add 'Task {name}' -o id"));
+        project = project.with_variable(name, &id);
+    }
+    project
+}
+
+fn statuses(project: &Project) -> String {
+    let script = r#"for id in $ONE $TWO $THREE; do agentcoord -q tasks show $id | sed -n 's/^status *//p'; done"#;
+    project.sh("repo", script).replace('\n', " ")
+}
+
+#[test]
+fn next_starts_a_branch_and_returns_to_it_after_a_fix() {
+    let project = with_tasks("test ! -e bad");
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch login; change bad x; agentcoord land --no-wait --next",
+    );
+    let second = project.sh("ann", "git branch --show-current");
+    assert!(second.starts_with("task-two-"), "{second}");
+    project.sh("ann", "put f staged; git add f; put f edited; put new/file x");
+    let work = "git status --porcelain -uall; git diff; git diff --cached";
+    let before = project.sh("ann", work);
+
+    project.land("ann", 8).assert_mentions(&["agentcoord switch"]);
+    project.sh(
+        "ann",
+        "agentcoord switch $ONE; test ! -e new; git rm -q bad; change login x",
+    );
+    project.sh("ann", "agentcoord land --no-wait --next");
+
+    assert_eq!(project.sh("ann", "git branch --show-current"), second);
+    assert_eq!(project.sh("ann", work), before);
+    project.sh("ann", "save two; land");
+    assert_eq!(statuses(&project), "completed completed pending");
+    assert_eq!(
+        project.sh(
+            "ann",
+            "git for-each-ref refs/agentcoord/aside refs/agentcoord/submitted"
+        ),
+        ""
+    );
+}
+
+#[test]
+fn only_the_bound_branch_completes_its_task_even_after_a_rename_and_for_an_unknown_caller() {
+    let project = with_tasks("true");
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch login; change login x; git branch -m renamed",
+    );
+
+    project.sh("ann", "agentcoord switch ann; change typo x");
+    project
+        .expect("ann", 5, "land --task $ONE")
+        .assert_mentions(&["renamed"]);
+    project.land("ann", 0);
+    assert_eq!(statuses(&project), "claimed pending pending");
+
+    project.sh("ann", "agentcoord switch $ONE");
+    assert_eq!(project.person("ann").run(&["land"]).exit, 0);
+    project.sh("ann", "agentcoord tasks claim; change follow-up x; land");
+    assert_eq!(statuses(&project), "completed claimed pending");
+}
+
+#[test]
+fn task_can_start_on_top_of_a_queued_branch() {
+    let project = with_tasks(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.sh(
+        "ann",
+        "agentcoord tasks claim; change a a; agentcoord land --no-wait; change unfinished x",
+    );
+
+    project.sh(
+        "bob",
+        "agentcoord tasks claim --branch --from ann; change b b; agentcoord land --no-wait",
+    );
+    gate.open();
+    project.land("bob", 0);
+    project.sh("ann", "agentcoord tasks wait $ONE");
+
+    assert_eq!(project.log(), "start, a, b");
+    assert_eq!(statuses(&project), "completed completed pending");
+}
+
+#[test]
+fn bad_requests_are_refused_before_anything_is_claimed_or_landed() {
+    let project = with_tasks("true");
+
+    project.expect("ann", 2, "agentcoord tasks claim --branch 'a b'");
+    project.expect("ann", 3, "agentcoord tasks claim --branch --from nowhere");
+    project.expect("repo", 5, "put f edited; agentcoord tasks claim --branch");
+    project.expect("ann", 9, "agentcoord switch $ONE");
+    project.expect("ann", 3, "change a a; land --task 00000000");
+    project.expect("ann", 9, "land --task $ONE");
+
+    assert_eq!(statuses(&project), "pending pending pending");
+    assert_eq!(project.log(), "start");
+}
+
+#[test]
+fn branch_does_not_land_without_the_work_that_was_set_aside() {
+    let project = with_tasks("true");
+    project.sh(
+        "ann",
+        "change a a; put b b; agentcoord tasks claim --branch; git switch -q ann",
+    );
+
+    project.land("ann", 5).assert_mentions(&["agentcoord switch ann"]);
+
+    project.sh("ann", "change c c; agentcoord switch ann; save b; land");
+    assert_eq!(project.files(), "a b c f");
+}
+
+#[test]
+fn reset_branch_with_changes_to_the_same_files_has_to_say_what_they_are() {
+    for (flag, log, expected) in [
+        ("--task $ONE", "start, second", "completed claimed pending"),
+        ("--task $TWO", "start, first, second", "completed completed pending"),
+    ] {
+        let project = with_tasks(Gate::WAIT);
+        let gate = Gate::new(&project);
+        project.sh(
+            "ann",
+            "agentcoord tasks claim; put f new; change first x; agentcoord land --no-wait --next",
+        );
+        gate.wait_for_arrival();
+
+        project.expect(
+            "ann",
+            5,
+            "git reset -q --hard main; put f new; change second x; agentcoord land --no-wait",
+        );
+        project.sh("ann", &format!("agentcoord land --no-wait {flag}"));
+        gate.open();
+        project.land("ann", 0);
+
+        assert_eq!((project.log().as_str(), statuses(&project).as_str()), (log, expected));
+    }
+}
+
+#[test]
+fn repeating_next_claims_one_task_and_uncommitted_work_is_never_taken_as_queued() {
+    let project = with_tasks(Gate::WAIT);
+    let gate = Gate::new(&project);
+
+    project.sh(
+        "ann",
+        "agentcoord tasks claim; change a a; for _ in 1 2; do agentcoord land --no-wait --next; done",
+    );
+    for flags in ["--no-wait --next", "--next"] {
+        project.expect(
+            "ann",
+            5,
+            &format!("git switch -qC next; put b b; agentcoord land {flags}"),
+        );
+    }
+
+    assert_eq!(statuses(&project), "claimed claimed pending");
+    gate.open();
+    project.sh("ann", "agentcoord tasks wait $ONE");
+}

@@ -1,0 +1,75 @@
+//! A branch that has main's new commit but its old files doesn't silently undo a landing.
+
+use super::fixture::Project;
+
+/// Leaves `next` as `git switch --create next main` does if main moves between git's lookups.
+const STALE_START: &str = "git switch -qc next main; git read-tree -u --reset ann";
+
+/// Bob has landed `work` since Ann started her branch.
+fn after_landing(work: &str) -> Project {
+    let project = Project::new("put NEWS '- start'; seq 30 > long; save more; branch ann; branch bob");
+    project.sh("bob", &format!("{work}; land"));
+    project
+}
+
+#[test]
+fn accidental_undo_is_refused_with_a_step_that_keeps_both_changes() {
+    let soft_reset = "git reset -q --soft main; git commit -qm squashed";
+    let add_news = |name: &str| format!("echo '- {name}' >> NEWS; put {name} x; save {name}");
+    let append = |name: &str| format!("echo '- {name}' >> NEWS; save {name}");
+
+    for (landed, accident) in [
+        (
+            "change f new; change bob x".to_owned(),
+            format!("{STALE_START}; change g g; change h h"),
+        ),
+        (add_news("apples"), format!("{STALE_START}; {}", add_news("pears"))),
+        (add_news("apples"), format!("{}; {soft_reset}", add_news("pears"))),
+        (append("apples"), format!("{}; {soft_reset}", append("pears"))),
+        (
+            "git rm -q long; save drop".to_owned(),
+            format!("change g g; {soft_reset}; change h h"),
+        ),
+    ] {
+        let project = after_landing(&landed);
+        let before = project.sh("repo", "git rev-parse main");
+
+        let refusal = project.expect("ann", 5, &format!("{accident}; land")).text();
+        let step = &refusal[refusal.find("git reset").unwrap()..];
+        project.sh("ann", &format!("{}; land", step.lines().next().unwrap()));
+
+        let removed = project.sh(
+            "repo",
+            &format!("git diff {before} main | grep -c '^-[^-]\\|^-- ' || true"),
+        );
+        assert_eq!(removed, "0", "{accident}");
+    }
+}
+
+#[test]
+fn deliberate_undo_lands() {
+    for undo in [
+        format!("{STALE_START}; put g g; save 'Revert f'; land"),
+        format!("{STALE_START}; save undo; land"),
+        format!("{STALE_START}; change g g; land --allow-revert"),
+        "change g g; git rebase -q main; git revert --no-edit main; land".to_owned(),
+        // This one had landed before the branch started.
+        "branch cid; cd ../cid; put f old; change g g; land".to_owned(),
+    ] {
+        let project = after_landing("change f new");
+
+        project.sh("ann", &undo);
+
+        assert_eq!(project.show("f"), "old", "{undo}");
+    }
+}
+
+#[test]
+fn later_changes_to_landed_work_are_not_an_undo() {
+    let project = after_landing("put one 1; change two 2");
+
+    project.sh("ann", "git merge -q main; git rm -q one; save part; land");
+    project.sh("ann", "change own x; land; git rm -q own; change two changed; land");
+
+    assert_eq!(project.files(), "NEWS f long two");
+}

@@ -1,0 +1,273 @@
+//! Takes a worktree to the branch for a piece of work, creating the branch if necessary.
+
+use std::time::Duration;
+
+use agentcoord::core::task::Task;
+use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
+use agentcoord_system::quote::shell_quote;
+use serde::Serialize;
+
+use super::aside::{restore, set_aside};
+use super::binding::{create_branch, list_bindings};
+use crate::checkout_updates::CheckoutUpdate;
+use crate::context::LandContext;
+use crate::error::{LandError, Result};
+use crate::history::Lineage;
+use crate::queue::Queue;
+use crate::submission::{State, Submission};
+
+/// A branch that starts a little behind the remote lands just as well.
+const MAX_FETCH_TIME: Duration = Duration::from_secs(10);
+/// How many words of a task's title go into the name of its branch.
+const MAX_NAME_WORDS: usize = 4;
+
+/// What to switch to.
+#[derive(Clone, Copy, Debug)]
+pub enum Work<'a> {
+    /// A task's branch. If it has none yet, the new one gets this name, or one that's made from its title.
+    Task(&'a Task, Option<&'a str>),
+    /// The branch with this name.
+    Branch(&'a str),
+}
+
+/// What a switch did.
+#[derive(Clone, Debug, Serialize)]
+pub struct Switched {
+    /// The branch that's checked out now.
+    pub branch: String,
+    /// The commit that the branch was created at, if it's new.
+    pub created_at: Option<CommitId>,
+    /// The branch whose uncommitted work was set aside.
+    pub set_aside: Option<String>,
+    /// Whether work that had been set aside on this branch is back.
+    pub restored: bool,
+}
+
+impl LandContext<'_> {
+    /// Returns whether the current branch was started for a task.
+    pub fn is_on_task_branch(self) -> Result<bool> {
+        let current = self.checkout.git.current_branch()?;
+        let mut bindings = list_bindings(&self.checkout.git)?.into_iter();
+        Ok(bindings.any(|binding| Some(binding.branch) == current))
+    }
+
+    /// Fails if [`switch`](Self::switch) couldn't leave the current work safely, or create the branch called `name` from
+    /// `from`. This lets a caller find out before it claims a task.
+    pub fn ensure_can_switch(self, name: Option<&str>, from: Option<&str>) -> Result<()> {
+        let git = &self.checkout.git;
+        if let Some(operation) = self.checkout.operation_in_progress() {
+            return Err(LandError::OperationInProgress(operation));
+        }
+        if let Some(name) = name {
+            git.command(["check-ref-format", "--branch", name])
+                .run()
+                .map_err(|_| LandError::InvalidBranchName(name.to_owned()))?;
+        }
+        from.map(|from| self.find_start(from)).transpose()?;
+
+        // Others may be working in a checkout of the target.
+        let target = self.target(false)?;
+        let branch = git.current_branch()?;
+        let is_on_own_branch = branch.as_ref().is_some_and(|branch| *branch != target.branch);
+        let is_unreferenced = || {
+            Ok::<_, LandError>(
+                git.command(["for-each-ref", "--count=1", "--contains=HEAD"])
+                    .text()?
+                    .is_empty(),
+            )
+        };
+        if !is_on_own_branch && (is_dirty(git)? || branch.is_none() && is_unreferenced()?) {
+            return Err(LandError::WorkWithoutBranch);
+        }
+        Ok(())
+    }
+
+    /// Switches to the branch for `work`. A new branch starts at `from`, or else at the target.
+    ///
+    /// Uncommitted work stays with the branch that it was done on, and comes back with it.
+    pub fn switch(self, work: Work<'_>, from: Option<&str>) -> Result<Switched> {
+        let checkout = self.checkout;
+        let git = &checkout.git;
+        let _lock = Queue::lock_worktree(checkout)?;
+        let _update = CheckoutUpdate::begin(&checkout.root);
+
+        let (name, task) = match work {
+            Work::Task(task, name) => (name, Some(task)),
+            Work::Branch(name) => (Some(name), None),
+        };
+        self.ensure_can_switch(name, None)?;
+        let (branch, created_at) = self.find_destination(work, from)?;
+
+        // The agent may have come back to this branch with plain git.
+        let current = git.current_branch()?;
+        let restored = current
+            .as_ref()
+            .map_or(Ok(false), |current| restore(checkout, current))?;
+        let mut switched = Switched {
+            branch,
+            created_at,
+            set_aside: None,
+            restored,
+        };
+        if current.as_ref() == Some(&switched.branch) {
+            return Ok(switched);
+        }
+
+        if let Some(start) = &switched.created_at {
+            create_branch(git, &switched.branch, start, task)?;
+        }
+        if let Some(current) = current.as_ref()
+            && is_dirty(git)?
+        {
+            set_aside(checkout, current)?;
+            switched.set_aside = Some(current.clone());
+        }
+
+        let options = ["switch", "--quiet", "--no-guess", "--no-overwrite-ignore"];
+        let moved = git.command(options).arg(&switched.branch).run();
+        // If that failed, this puts back the work that was just set aside.
+        if let Some(now) = git.current_branch()? {
+            switched.restored = restore(checkout, &now)?;
+        }
+        moved?;
+        Ok(switched)
+    }
+
+    /// Returns the branch to switch to, and where to create it if it doesn't exist.
+    fn find_destination(self, work: Work<'_>, from: Option<&str>) -> Result<(String, Option<CommitId>)> {
+        let git = &self.checkout.git;
+        let start = || match from {
+            Some(from) => self.find_start(from),
+            None => self.find_target_commit(),
+        };
+
+        let (task, name) = match work {
+            Work::Branch(name) if exists(git, name)? => return Ok((name.to_owned(), None)),
+            Work::Branch(name) => return Ok((name.to_owned(), Some(start()?))),
+            Work::Task(task, name) => (task, name),
+        };
+
+        let mut bindings = list_bindings(git)?;
+        bindings.retain(|binding| binding.task == task.key);
+        bindings.sort_by_key(|binding| !binding.is_for_claim_on(task));
+        let is_unlanded = |one: &Submission| one.is_for(&task.key) && (one.state.is_open() || one.state.is_failed());
+        let submission = self.queue.submissions()?.into_iter().rfind(is_unlanded);
+
+        // An agent that names a new branch or a start wants to begin again.
+        if name.is_none() && from.is_none() {
+            for binding in &bindings {
+                if is_available(self.checkout, &binding.branch)? {
+                    return Ok((binding.branch.clone(), None));
+                }
+            }
+            match submission {
+                Some(one) if has_only_its_work(self.checkout, &one)? => return Ok((one.branch, None)),
+                Some(one) => return Ok((find_free_name(git, &format!("{}-fix", one.branch))?, Some(one.tip))),
+                None => {}
+            }
+        }
+
+        if let Some(binding) = bindings
+            .into_iter()
+            .find(|binding| Some(binding.branch.as_str()) == name)
+        {
+            return Ok((binding.branch, None));
+        }
+        if task.token.is_none() {
+            return Err(LandError::NotClaimed(Box::new(task.clone())));
+        }
+        let name = name.map_or_else(|| name_branch(task), str::to_owned);
+        Ok((find_free_name(git, &name)?, Some(start()?)))
+    }
+
+    /// Resolves a starting point. For a branch that's in the queue, that's what was submitted, without any newer work.
+    fn find_start(self, from: &str) -> Result<CommitId> {
+        let is_named = |one: &Submission| one.state.is_open() && (one.branch == from || one.is_for(from));
+        match self.queue.submissions()?.into_iter().rfind(is_named) {
+            Some(queued) => Ok(queued.tip),
+            None => (self.checkout.git.find_commit(from)?).ok_or_else(|| LandError::UnknownRevision(from.to_owned())),
+        }
+    }
+
+    /// Resolves the target once, so that the branch and the files can't end up at different commits.
+    fn find_target_commit(self) -> Result<CommitId> {
+        let (git, target) = (&self.checkout.git, self.target(false)?);
+        target.fetch_briefly(git, MAX_FETCH_TIME, &self.time_limit())?;
+        Ok(target.state(git)?.base)
+    }
+}
+
+/// Returns the arguments of the `switch` that leads to a submission's work, or `None` if the worktree is there already.
+pub(crate) fn find_way_back(checkout: &Checkout, submission: &Submission) -> Result<Option<String>> {
+    let Submission { branch, tip, .. } = submission;
+    let git = &checkout.git;
+    let is_bound = list_bindings(git)?
+        .iter()
+        .any(|binding| binding.branch == *branch && submission.is_for(&binding.task));
+    let is_usable = is_bound || has_only_its_work(checkout, submission)?;
+    if is_usable && git.current_branch()?.as_ref() == Some(branch) {
+        return Ok(None);
+    }
+
+    Ok(Some(match &submission.options.task {
+        Some(key) if !matches!(submission.state, State::Withdrawn(_)) => key.clone(),
+        _ if is_usable => shell_quote(branch).to_string(),
+        _ => format!(
+            "{} --from {}",
+            shell_quote(&find_free_name(git, &format!("{branch}-fix"))?),
+            tip.short()
+        ),
+    }))
+}
+
+/// Returns whether a submission's branch can be used to fix it. An agent that didn't wait may have begun other work there.
+fn has_only_its_work(checkout: &Checkout, submission: &Submission) -> Result<bool> {
+    let Submission { branch, tip, .. } = submission;
+    let git = &checkout.git;
+    let has_newer_work = || {
+        let is_current = git.current_branch()?.as_ref() == Some(branch);
+        Ok::<_, LandError>(git.resolve(&branch_ref(branch))? != *tip || is_current && is_dirty(git)?)
+    };
+
+    Ok(is_available(checkout, branch)?
+        && match submission.lineage(checkout)? {
+            Lineage::Kept => !submission.options.is_background || !has_newer_work()?,
+            Lineage::Rewritten => true,
+            Lineage::Left => false,
+        })
+}
+
+fn is_available(checkout: &Checkout, branch: &str) -> Result<bool> {
+    Ok(checkout
+        .checkouts_of(branch)?
+        .iter()
+        .all(|holder| holder.root == checkout.root))
+}
+
+fn is_dirty(git: &Git) -> Result<bool> {
+    Ok(!git.status(&["--ignore-submodules=all"], &[])?.is_empty())
+}
+
+fn exists(git: &Git, branch: &str) -> Result<bool> {
+    Ok(git.find_commit(&branch_ref(branch))?.is_some())
+}
+
+/// Makes a name such as `add-a-login-page-3223e425`.
+fn name_branch(task: &Task) -> String {
+    let title = task.title.to_lowercase();
+    let words = title.split(|letter: char| !letter.is_ascii_alphanumeric());
+    let words = words.filter(|word| (1..20).contains(&word.len())).take(MAX_NAME_WORDS);
+    words.chain([task.key.as_str()]).collect::<Vec<_>>().join("-")
+}
+
+/// Finds the first name among `base`, `base-2`, `base-3` and so on that no branch has.
+pub(crate) fn find_free_name(git: &Git, base: &str) -> Result<String> {
+    let mut name = base.to_owned();
+    let mut number = 1;
+
+    while exists(git, &name)? {
+        number += 1;
+        name = format!("{base}-{number}");
+    }
+    Ok(name)
+}

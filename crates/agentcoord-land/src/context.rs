@@ -1,0 +1,78 @@
+//! What every step of a landing works with.
+
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Issue, Task};
+use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
+use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
+use agentcoord::{Connection, Error};
+use agentcoord_caller::Invocation;
+use agentcoord_check::Recipe;
+use agentcoord_git::{Checkout, Interrupt, RepoPath};
+
+use crate::error::{LandError, Result};
+use crate::queue::Queue;
+use crate::target::{Delivery, Target};
+
+/// A checkout, along with its repository's merge queue and workspace.
+#[derive(Clone, Copy, Debug)]
+pub struct LandContext<'a> {
+    /// The settings and the backend.
+    pub invocation: &'a Invocation,
+    /// The checkout that the caller is in.
+    pub checkout: &'a Checkout,
+    /// The repository's queue.
+    pub queue: &'a Queue,
+}
+
+impl<'a> LandContext<'a> {
+    /// Finds the target that the settings name, or else the usual one.
+    pub fn target(self, uses_pull_request: bool) -> Result<Target> {
+        let delivery = match self.settings().value(LAND_REMOTE) {
+            remote if uses_pull_request => Delivery::PullRequest(remote.unwrap_or("origin").to_owned()),
+            Some(remote) => Delivery::Push(remote.to_owned()),
+            None => Delivery::Local,
+        };
+        Target::find(&self.checkout.git, self.settings().value(LAND_ONTO), delivery)
+    }
+
+    pub(crate) fn settings(self) -> &'a Settings {
+        self.invocation.settings()
+    }
+
+    pub(crate) async fn connection(self) -> Result<&'a Connection> {
+        Ok(self.invocation.connection().await?)
+    }
+
+    /// Returns the limit for a command that might hang.
+    pub(crate) fn time_limit(self) -> Interrupt {
+        Interrupt::after(self.settings().duration(LAND_TIMEOUT))
+    }
+
+    /// Reads the repository's settings file as it is in a commit or a tree.
+    pub(crate) fn read_committed_settings(self, revision: &str) -> Result<Option<CommittedSettings>> {
+        let Checkout { git, root, .. } = self.checkout;
+        let content = git.read_file(revision, &RepoPath::new(REPOSITORY_FILE))?;
+        Ok(content.and_then(|content| CommittedSettings::load(self.settings(), root, content)))
+    }
+
+    /// Returns the approved commands that check a commit or a tree.
+    pub(crate) fn recipe_for(self, revision: &str) -> Result<Recipe> {
+        let committed = self.read_committed_settings(revision)?;
+        Recipe::from_settings(self.settings(), committed.as_ref())?.ok_or(LandError::NoCheck)
+    }
+
+    /// Reads a task, unless it has been pruned.
+    pub(crate) async fn find_task(self, key: &str) -> Result<Option<Task>> {
+        // a40972fd stored the task as the agent had typed it.
+        let id = match key.strip_prefix('#').and_then(|number| number.parse().ok()) {
+            Some(number) => IdPrefix::from(&Issue::task_id(number)),
+            None => IdPrefix::parse("task", key.trim_start_matches('#'))?,
+        };
+
+        match self.invocation.store().await?.tasks().find(&id).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            task => Ok(Some(task?)),
+        }
+    }
+}

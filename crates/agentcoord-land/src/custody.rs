@@ -1,0 +1,273 @@
+//! Holds a task's claim while its submission is open, and then completes the task or gives it back.
+//!
+//! The claim is delegated to a session of its own. That session isn't below the agent's, so the agent may leave. It
+//! isn't tied to the worker's process either, so a killed worker doesn't let another agent redo the work. Instead, the
+//! session stops making progress, which puts it in the inbox, and expires a day later.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use agentcoord::core::agent::{Deregister, Heartbeat, Register, SessionKind};
+use agentcoord::core::ids::Id;
+use agentcoord::core::limits;
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
+use agentcoord::escape::excerpt;
+use agentcoord::{CoordinationClient, Error, OutcomeKind, audit};
+use agentcoord_git::CommitId;
+use serde_json::json;
+
+use crate::context::LandContext;
+use crate::error::{LandError, Result};
+use crate::report::describe_outcome;
+use crate::submission::{Claim, State, Submission};
+
+const AGENT_NAME: &str = "merge-queue";
+/// The role of the sessions that commands open for themselves.
+const ROLE: &str = "command";
+/// How long a task stays claimed after its worker was killed, in milliseconds.
+const HOLDER_TTL: u64 = 24 * 3_600_000;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
+/// How long a task waits for its next try if the target was broken and nobody is there to repair it, in milliseconds.
+const BROKEN_TARGET_DELAY: u64 = 5 * 60_000;
+
+/// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
+#[must_use]
+pub fn is_holder_name(name: &str) -> bool {
+    let is_number = |suffix: &str| suffix.strip_prefix('-').is_some_and(|rest| rest.parse::<u32>().is_ok());
+    name.strip_prefix(AGENT_NAME)
+        .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
+}
+
+/// Looks after the task of one submission.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Custody<'a> {
+    pub(crate) context: LandContext<'a>,
+    pub(crate) submission: &'a Submission,
+}
+
+impl Custody<'_> {
+    /// Opens the session that will hold a task. Returns `None` if the task isn't claimed.
+    pub(crate) async fn open_holder(self, task: &Task, is_from_worker: bool) -> Result<Option<Claim>> {
+        let Some((agent_session, token)) = task.session.clone().zip(task.token) else {
+            return Ok(None);
+        };
+
+        let register = Register {
+            agent: Id::random(),
+            session: Id::random(),
+            name: AGENT_NAME.to_owned(),
+            key: String::new(),
+            role: ROLE.to_owned(),
+            working_on: None,
+            capabilities: Vec::new(),
+            host: agentcoord::machine_name(),
+            process: None,
+            kind: SessionKind::Shell,
+            ttl: HOLDER_TTL,
+            parent: None,
+            resume: false,
+            metadata: None,
+        };
+        let holder = self.context.connection().await?.run(&Actor::System, register).await?;
+
+        Ok(Some(Claim {
+            key: task.key.clone(),
+            title: task.title.clone(),
+            token,
+            agent_session,
+            is_from_worker,
+            holder: holder.session,
+            holder_name: holder.name,
+        }))
+    }
+
+    /// Moves the claim from the agent to the holder, where it has no deadline.
+    pub(crate) async fn take(self, claim: &Claim) -> Result<()> {
+        let Submission { branch, target, .. } = self.submission;
+        let request = DelegateTask {
+            key: claim.key.clone(),
+            token: claim.token,
+            to: claim.holder.clone(),
+            lease: None,
+            note: Some(format!("{branch} is in the merge queue for {}", target.branch)),
+        };
+
+        let agent = Actor::Session(claim.agent_session.clone());
+        self.context.connection().await?.run(&agent, request).await?;
+        Ok(())
+    }
+
+    /// Opens the worker's session, which doesn't depend on the agent's.
+    pub(crate) async fn open_session(self) -> Result<CoordinationClient> {
+        let connection = self.context.invocation.long_lived_connection().await?;
+        let builder = match &self.submission.claim {
+            // Being below the holder only makes the two appear as one agent.
+            Some(claim) if self.find_held(claim).await?.is_some() => {
+                CoordinationClient::session(&claim.holder_name).parent(claim.holder.clone().into())
+            }
+            _ => CoordinationClient::session(AGENT_NAME),
+        };
+
+        let builder = builder.role(ROLE).dir(&self.context.settings().cwd);
+        Ok(builder.on(connection.clone()).await?)
+    }
+
+    /// Shows that the landing is making progress, and resolves if its task is cancelled.
+    pub(crate) async fn wait_for_cancellation(self, client: &CoordinationClient) {
+        let Some(claim) = &self.submission.claim else {
+            return std::future::pending().await;
+        };
+
+        let cancelled = async {
+            let outcome = client.wait_task(&claim.key).await;
+            outcome.is_ok_and(|outcome| matches!(outcome.kind, OutcomeKind::Cancelled { .. }))
+        };
+        tokio::select! {
+            true = cancelled => {}
+            never = keep_alive(client, claim) => match never {},
+        }
+    }
+
+    /// Returns whether the task has been cancelled.
+    pub(crate) async fn is_cancelled(self) -> Result<bool> {
+        let Some(claim) = &self.submission.claim else {
+            return Ok(false);
+        };
+        let task = self.context.find_task(&claim.key).await?;
+        Ok(task.is_some_and(|task| task.status == TaskStatus::Cancelled))
+    }
+
+    /// Completes the task, unless someone else has it by now, and returns its short ID.
+    pub(crate) async fn complete(self, key: &str, commit: &CommitId) -> Result<String> {
+        let task = self.context.find_task(key).await?;
+        let task = task.ok_or_else(|| LandError::UnknownTask(key.to_owned()))?;
+        // An earlier worker may have been killed right after completing it.
+        if task.status == TaskStatus::Completed {
+            return Ok(task.key);
+        }
+
+        // The claim is usually the holder's, but the agent has it after a failure or an interrupted `land`.
+        let is_same_claim = |token| match &self.submission.claim {
+            Some(claim) => claim.token == token,
+            None => task.name == self.submission.agent,
+        };
+        let Some((session, token)) = task
+            .session
+            .clone()
+            .zip(task.token.filter(|token| is_same_claim(*token)))
+        else {
+            return Err(LandError::NotClaimed(Box::new(task)));
+        };
+
+        let result = json!({"commit": commit}).to_string();
+        let request = CompleteTask::new(task.key.clone(), task.record.id, token, Some(result));
+        let connection = self.context.connection().await?;
+        connection.run(&Actor::Session(session), request).await?;
+        Ok(task.key)
+    }
+
+    /// Passes the claim back if the holder has it, and returns a sentence that says where the task is.
+    pub(crate) async fn give_back(self, claim: &Claim) -> Result<Option<String>> {
+        let Some(task) = self.find_held(claim).await? else {
+            return Ok(None);
+        };
+        let connection = self.context.connection().await?;
+        let holder = Actor::Session(claim.holder.clone());
+        let (key, token, label) = (claim.key.clone(), claim.token, claim.label());
+        let reason = excerpt(&describe_outcome(self.submission));
+        let agent = self.submission.agent.as_deref().unwrap_or_default();
+
+        // A task worker would count the attempt as failed.
+        let is_blameless = self.submission.has_broken_target();
+        if !(is_blameless && claim.is_from_worker) && self.return_to_agent(claim, &task, &reason).await? {
+            return Ok(Some(format!("task {label} is yours again")));
+        }
+
+        // The attempt fails with a reason, so that whoever gets the task next learns of the branch.
+        if is_blameless || matches!(self.submission.state, State::Replaced { .. }) {
+            let (delay, reason) = (BROKEN_TARGET_DELAY, Some(reason));
+            connection
+                .run(
+                    &holder,
+                    SnoozeTask {
+                        key,
+                        token,
+                        delay,
+                        reason,
+                    },
+                )
+                .await?;
+        } else {
+            let audit = audit::Entry::dead_letter(agent, &key, &claim.title, &reason).encode()?;
+            connection
+                .run(&holder, FailTask::new(key, token, reason, true, audit))
+                .await?;
+        }
+        Ok(Some(format!(
+            "task {label} was given up; claim it before you fix the branch: `agentcoord tasks claim {}`",
+            claim.key
+        )))
+    }
+
+    /// Ends the holder's session, unless it still has the task. Another agent would then redo it.
+    pub(crate) async fn close_holder(self, claim: &Claim) -> Result<()> {
+        if self.find_held(claim).await?.is_some() {
+            return Ok(());
+        }
+
+        let holder = Actor::Session(claim.holder.clone());
+        let connection = self.context.connection().await?;
+        match connection.run(&holder, Deregister { reason: None }).await {
+            // A stale session has already ended.
+            Ok(_) | Err(Error::Stale { .. }) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns false if the agent has left.
+    async fn return_to_agent(self, claim: &Claim, task: &Task, reason: &str) -> Result<bool> {
+        let connection = self.context.connection().await?;
+        let agent = self.submission.agent.as_deref().unwrap_or_default();
+        let default_lease = (!claim.is_from_worker).then_some(limits::SHELL_TASK_LEASE);
+
+        // The agent may have come back with a new session.
+        let newest_session = match connection.store().await?.agent(agent).await {
+            Ok(identity) => Some(identity.session),
+            Err(Error::NotFound { .. }) => None,
+            Err(error) => return Err(error.into()),
+        };
+        for session in std::iter::once(claim.agent_session.clone()).chain(newest_session) {
+            let request = DelegateTask {
+                key: claim.key.clone(),
+                token: claim.token,
+                to: session,
+                lease: task.lease.or(default_lease),
+                note: Some(reason.to_owned()),
+            };
+            match connection.run(&Actor::Session(claim.holder.clone()), request).await {
+                Ok(_) => return Ok(true),
+                Err(Error::Stale { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reads the task if the holder still has it.
+    async fn find_held(self, claim: &Claim) -> Result<Option<Task>> {
+        let task = self.context.find_task(&claim.key).await?;
+        Ok(task.filter(|task| claim.holds(task)))
+    }
+}
+
+async fn keep_alive(client: &CoordinationClient, claim: &Claim) -> Infallible {
+    let holder = Actor::Session(claim.holder.clone());
+
+    loop {
+        tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+        if let Err(error) = client.connection().run(&holder, Heartbeat { progress: true }).await {
+            tracing::info!("could not renew the claim on {}: {error}", claim.key);
+        }
+    }
+}

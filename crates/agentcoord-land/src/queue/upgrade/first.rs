@@ -1,0 +1,195 @@
+//! Imports the queue of 45eb191e, which had one landing for each worktree.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord::notes;
+use agentcoord_git::{Checkout, CommitId, RepoPath, checkout_roots, git_dir_of, state_file};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::OlderWorker;
+use crate::auto_merge::AutoMerge;
+use crate::error::Result;
+use crate::history::LandedCommits;
+use crate::queue::store::{Queue, lock_file};
+use crate::submission::{FailedCheck, Failure, Options, State, Submission, WorkerError};
+use crate::target::{Delivery, Target};
+
+pub(super) const STATE_FILE: &str = "state";
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Contents {
+    entries: Vec<Entry>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Entry {
+    branch: String,
+    agent: Option<String>,
+    phase: String,
+    root: PathBuf,
+    tip: CommitId,
+    /// An earlier tip of the branch that has landed. Nothing says what it landed as.
+    before: Option<CommitId>,
+    is_squashed: bool,
+    process: u32,
+    /// What replaces `tip`, once the target contains it.
+    landed: Option<CommitId>,
+}
+
+/// The content of a worktree's [`outcome_file`].
+#[derive(Debug, Deserialize)]
+struct Unread {
+    outcome: Outcome,
+    head: CommitId,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Outcome {
+    Landed {
+        commit: String,
+        commits: usize,
+        seconds: u64,
+        task: Option<String>,
+        kept: Vec<String>,
+        notes: Vec<String>,
+    },
+    Nothing,
+    Conflict,
+    Failed {
+        why: String,
+        log: PathBuf,
+        onto: CommitId,
+    },
+    Cancelled,
+    Error(WorkerError),
+}
+
+pub(super) fn list_workers(queue: &Queue, checkout: &Checkout) -> Vec<OlderWorker> {
+    if !notes::is_open(&outcome_file(&checkout.root)) {
+        return Vec::new();
+    }
+
+    // That worker rewrites the file in place, and removes its entry just before it exits.
+    let contents = read::<Contents>(&queue.dir.join(STATE_FILE)).ok().flatten();
+    let mut entries = contents.unwrap_or_default().entries.into_iter();
+    let entry = entries.find(|entry| entry.root == checkout.root);
+    let (branch, process) = entry.map(|entry| (entry.branch, entry.process)).unwrap_or_default();
+
+    let root = checkout.root.clone();
+    vec![OlderWorker { branch, root, process }]
+}
+
+/// Imports each worktree's landing. `onto` is the configured target, which that release didn't store.
+pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> Result<()> {
+    let git = &checkout.git;
+    let path = queue.dir.join(STATE_FILE);
+    let _lock = lock_file(&path)?;
+    let contents: Contents = read(&path)?.unwrap_or_default();
+
+    let target = Target::find(git, onto, Delivery::Local)?;
+    let target_tip = target.state(git)?.base;
+    for old in &contents.entries {
+        if let Some(landed) = &old.landed
+            && git.find_commit(landed.as_str())?.is_some()
+        {
+            LandedCommits::record(git, [&old.tip], landed)?;
+        }
+        // All we know is that its replacement is somewhere in the target's history.
+        LandedCommits::record(git, &old.before, &target_tip)?;
+    }
+
+    let mut has_worker = false;
+    for root in checkout_roots(&checkout.common_dir) {
+        let outcome_file = outcome_file(&root);
+        if notes::is_open(&outcome_file) {
+            has_worker = true;
+        } else if let Some(worktree) = Checkout::open(&root).filter(|_| outcome_file.exists()) {
+            let old = contents.entries.iter().find(|entry| entry.root == worktree.root);
+            let submission = convert(&worktree, old, read(&outcome_file)?, &target)?;
+            queue.adopt(git, Vec::from_iter(submission))?;
+            state_file::remove(&outcome_file)?;
+        }
+    }
+
+    if !has_worker {
+        state_file::remove(&path)?;
+    }
+    Ok(())
+}
+
+/// Converts a worktree's landing, if it was still waiting or has a result that the agent hasn't seen.
+fn convert(
+    worktree: &Checkout,
+    old: Option<&Entry>,
+    unread: Option<Unread>,
+    target: &Target,
+) -> Result<Option<Submission>> {
+    let git = &worktree.git;
+    // The entry of a branch that had landed and followed was already gone.
+    let branch = old.map(|old| old.branch.clone()).or(git.current_branch()?);
+    let tip = old.map(|old| &old.tip).or(unread.as_ref().map(|unread| &unread.head));
+    let (Some(branch), Some(tip)) = (branch, tip.cloned()) else {
+        return Ok(None);
+    };
+
+    let options = Options {
+        is_squashed: old.is_some_and(|old| old.is_squashed),
+        ..Options::default()
+    };
+    let mut submission = Submission::new(branch, tip, target.clone(), options, worktree.root.clone());
+    submission.agent = old.and_then(|old| old.agent.clone());
+    submission.process = old.map_or(0, |old| old.process);
+
+    submission.state = match unread.map(|unread| unread.outcome) {
+        None if old.is_some_and(|old| old.phase == "waits") => State::Queued,
+        None | Some(Outcome::Nothing | Outcome::Cancelled) => return Ok(None),
+        Some(Outcome::Conflict) => State::Failed(Failure::Conflict(Vec::new())),
+        Some(Outcome::Error(error)) => State::Failed(Failure::Error(error)),
+        Some(Outcome::Failed { why, log, onto }) => State::Failed(Failure::CheckFailed(FailedCheck {
+            command: String::new(),
+            why,
+            seconds: 0,
+            log,
+            onto,
+            notes: Vec::new(),
+            is_target_broken: false,
+            key: String::new(),
+        })),
+        Some(Outcome::Landed {
+            commit,
+            commits,
+            seconds,
+            task,
+            kept,
+            notes,
+        }) => {
+            let Some(commit) = git.find_commit(&commit)? else {
+                return Ok(None);
+            };
+            let to_auto_merge = |path: &String| AutoMerge::new(RepoPath::new(path), Vec::new());
+            submission.commits = commits;
+            submission.completed_task = task;
+            submission.auto_merged = kept.iter().map(to_auto_merge).collect();
+            submission.notes = notes;
+            State::Landed { commit, seconds }
+        }
+    };
+    submission.is_settled = !submission.state.is_open();
+    Ok(Some(submission))
+}
+
+/// Returns the file that a worktree's worker keeps locked, and leaves its outcome in.
+fn outcome_file(root: &Path) -> PathBuf {
+    git_dir_of(root).join("agentcoord/landing")
+}
+
+/// Reads one of these files. An empty file is how that release said "nothing".
+fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
+    if path.metadata().map_or(true, |found| found.len() == 0) {
+        return Ok(None);
+    }
+    Ok(state_file::read(path)?)
+}

@@ -1,0 +1,191 @@
+//! Imports the queue of a40972fd, which had one entry for each branch, and a handoff for each `land --no-wait`.
+
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use agentcoord::core::ids::Id;
+use agentcoord_check::digest;
+use agentcoord_git::{CommitId, Git, raw_path, state_file};
+use serde::Deserialize;
+
+use super::OlderWorker;
+use crate::auto_merge::AutoMerge;
+use crate::error::Result;
+use crate::queue::store::{Notice, Queue, lock_file};
+use crate::queue::waiting::is_worker_alive;
+use crate::submission::{CheckRun, Claim, Failure, Options, Seen, State, Submission, Withdrawal};
+use crate::target::Target;
+
+pub(super) const STATE_FILE: &str = "queue.json";
+const HANDOFFS_FILE: &str = "handoffs.json";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Contents {
+    entries: Vec<Entry>,
+    notices: Vec<Notice>,
+    passes: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Entry {
+    id: Id,
+    branch: String,
+    tip: CommitId,
+    commits: usize,
+    target: Target,
+    options: Options,
+    #[serde(with = "raw_path")]
+    root: PathBuf,
+    agent: Option<String>,
+    queued_at: SystemTime,
+    batch_key: String,
+    process: u32,
+    auto_merged: Vec<AutoMerge>,
+    check: Option<CheckRun>,
+    notes: Vec<String>,
+    completed_task: Option<String>,
+    outcome: Option<Outcome>,
+    is_reported: bool,
+    start: Option<CommitId>,
+    delivered_by: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Outcome {
+    Landed {
+        commit: CommitId,
+        seconds: u64,
+    },
+    NothingToLand,
+    Cancelled,
+    #[serde(untagged)]
+    Failed(Failure),
+}
+
+#[derive(Deserialize)]
+struct Handoff {
+    id: Id,
+    task: Option<Claim>,
+    tip: CommitId,
+    /// The entry that was to land its commits: its own, or a later fix.
+    carrier: Id,
+    branch: String,
+    thread: Option<String>,
+}
+
+pub(super) fn list_workers(queue: &Queue) -> Result<Vec<OlderWorker>> {
+    let entries = read(queue)?.entries.into_iter();
+    let running = entries.filter(|entry| is_worker_alive(&branch_dir(queue, &entry.branch)));
+
+    let to_worker = |entry: Entry| OlderWorker {
+        branch: entry.branch,
+        root: entry.root,
+        process: entry.process,
+    };
+    Ok(running.map(to_worker).collect())
+}
+
+pub(super) fn import(queue: &Queue, git: &Git) -> Result<()> {
+    let _lock = lock_file(&queue.dir.join("queue.lock"))?;
+    if !list_workers(queue)?.is_empty() {
+        return Ok(());
+    }
+
+    let old = read(queue)?;
+    let handoffs: Vec<Handoff> = state_file::read(&queue.dir.join(HANDOFFS_FILE))?.unwrap_or_default();
+    let mut submissions: Vec<Submission> = old.entries.into_iter().map(|entry| convert(queue, entry)).collect();
+    for handoff in handoffs {
+        add_handoff(git, &mut submissions, handoff)?;
+    }
+
+    queue.adopt(git, submissions)?;
+    queue.update(|contents| {
+        contents.notices.extend(old.notices);
+        for key in old.passes {
+            contents.record_result(key, true);
+        }
+    })?;
+    state_file::remove(&queue.dir.join(STATE_FILE))?;
+    Ok(state_file::remove(&queue.dir.join(HANDOFFS_FILE))?)
+}
+
+fn convert(queue: &Queue, entry: Entry) -> Submission {
+    let is_cancelled = branch_dir(queue, &entry.branch).join("cancelled").exists();
+    let state = match entry.outcome {
+        Some(Outcome::Landed { commit, seconds }) => State::Landed { commit, seconds },
+        Some(Outcome::NothingToLand) => State::Withdrawn(Withdrawal::NothingToLand),
+        Some(Outcome::Cancelled) => State::Withdrawn(Withdrawal::Cancelled),
+        Some(Outcome::Failed(failure)) => State::Failed(failure),
+        // Its worker was killed while it was finishing, so git has to say whether it has landed.
+        None if is_cancelled || entry.delivered_by.is_some() => State::Delivering {
+            by: entry.id.clone(),
+            withdrawal: is_cancelled.then_some(Withdrawal::Cancelled),
+        },
+        None => State::Queued,
+    };
+
+    Submission {
+        id: entry.id,
+        commits: entry.commits,
+        agent: entry.agent,
+        queued_at: entry.queued_at,
+        is_settled: !state.is_open(),
+        state,
+        seen: if entry.is_reported { Seen::Shown } else { Seen::Nothing },
+        auto_merged: entry.auto_merged,
+        check: entry.check,
+        completed_task: entry.completed_task,
+        notes: entry.notes,
+        start: entry.start,
+        batch_key: entry.batch_key,
+        process: entry.process,
+        ..Submission::new(entry.branch, entry.tip, entry.target, entry.options, entry.root)
+    }
+}
+
+/// Merges a handoff into its entry's submission, and makes that the base of those that are stacked on it.
+fn add_handoff(git: &Git, submissions: &mut Vec<Submission>, handoff: Handoff) -> Result<()> {
+    // A later entry for the same branch removed the handoff's own.
+    if !submissions.iter().any(|one| one.id == handoff.id)
+        && let Some(any) = submissions.first()
+    {
+        let (target, root) = (any.target.clone(), PathBuf::new());
+        let placeholder = Submission {
+            id: handoff.id.clone(),
+            state: State::Withdrawn(Withdrawal::Cancelled),
+            is_settled: true,
+            seen: Seen::Shown,
+            ..Submission::new(handoff.branch, handoff.tip.clone(), target, Options::default(), root)
+        };
+        submissions.insert(0, placeholder);
+    }
+
+    let has_commits = git.find_commit(handoff.tip.as_str())?.is_some();
+    for submission in submissions {
+        if submission.id == handoff.id {
+            submission.options.is_background = true;
+            submission.options.task = handoff.task.as_ref().map(|claim| claim.key.clone());
+            submission.claim.clone_from(&handoff.task);
+            submission.thread.clone_from(&handoff.thread);
+            if handoff.carrier != handoff.id {
+                let by = handoff.carrier.clone();
+                submission.state = State::Replaced { by };
+            }
+        } else if submission.id == handoff.carrier {
+            submission.thread = submission.thread.take().or(handoff.thread.clone());
+        } else if has_commits && submission.state.is_open() && git.is_ancestor(&handoff.tip, &submission.tip)? {
+            submission.bases.push(handoff.id.clone());
+        }
+    }
+    Ok(())
+}
+
+fn read(queue: &Queue) -> Result<Contents> {
+    Ok(state_file::read(&queue.dir.join(STATE_FILE))?.unwrap_or_default())
+}
+
+fn branch_dir(queue: &Queue, branch: &str) -> PathBuf {
+    queue.dir.join("branches").join(&digest([branch])[..16])
+}

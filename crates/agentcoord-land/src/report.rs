@@ -1,0 +1,270 @@
+//! Tells an agent what has become of the submissions that it didn't wait for, and how to fix a failure.
+
+use std::path::Path;
+use std::time::Duration;
+
+use agentcoord::core::ids::Token;
+use agentcoord_git::{Checkout, summarize_paths};
+use agentcoord_system::quote::shell_quote;
+
+use crate::branch::{find_free_name, find_way_back};
+use crate::error::Result;
+use crate::queue::Queue;
+use crate::submission::{Claim, Failure, Seen, State, Submission, Withdrawal};
+
+/// An agent that may have noticed a change to its task should hear why, so a worker that's settling gets this long.
+const SETTLE_WAIT: Duration = Duration::from_secs(2);
+
+/// Who is about to hear the outcomes.
+#[derive(Clone, Copy, Debug)]
+pub struct Listener<'a> {
+    /// The agent's names. There are none for a person, who hears of the landings that no agent queued from `root`.
+    pub names: &'a [&'a str],
+    /// The root of the checkout that it's in.
+    pub root: &'a Path,
+}
+
+/// The outcomes that one listener has yet to hear. Finding that there are none starts no git.
+#[derive(Debug)]
+pub struct Reports<'a> {
+    /// The queue.
+    pub queue: &'a Queue,
+    /// The listener.
+    pub listener: Listener<'a>,
+}
+
+impl Reports<'_> {
+    /// Returns whether one of the outcomes is a failure.
+    pub fn has_failure(&self) -> Result<bool> {
+        Ok(self.list_ready()?.iter().any(|one| !one.state.is_landed()))
+    }
+
+    /// Resolves once one of the listener's submissions has failed.
+    pub async fn wait_for_failure(&self) -> Result<()> {
+        // A later submission can fail first, so look again whenever the queue changes.
+        if self.list_unheard()?.is_empty() {
+            return std::future::pending().await;
+        }
+        let mut feed = self.queue.follow()?;
+        while !self.has_failure()? {
+            drop(feed.latest.changed().await);
+        }
+        Ok(())
+    }
+
+    /// Describes the outcomes, and marks them as heard. Concurrent callers never get the same one.
+    pub fn take(&self) -> Result<Vec<String>> {
+        let mut lines = Vec::new();
+
+        for submission in self.list_ready()? {
+            // Describe it first, so that an error doesn't lose it.
+            let report = self.describe(&submission)?;
+            if self.mark_heard(&submission)? {
+                lines.extend(report);
+            }
+        }
+        Ok(lines)
+    }
+
+    fn list_unheard(&self) -> Result<Vec<Submission>> {
+        let Listener { names, root } = self.listener;
+        let is_own = |one: &Submission| match &one.agent {
+            Some(agent) => names.contains(&agent.as_str()),
+            None => names.is_empty() && one.root == root,
+        };
+
+        let mut unheard = self.queue.submissions()?;
+        unheard.retain(|one| one.seen == Seen::Nothing && is_own(one));
+        Ok(unheard)
+    }
+
+    /// Lists the submissions that are settled, or whose worker was killed.
+    fn list_ready(&self) -> Result<Vec<Submission>> {
+        let mut ready = Vec::new();
+
+        for mut one in self.list_unheard()? {
+            if !one.is_settled {
+                if !one.state.is_open() {
+                    self.queue.block_on_worker(&one.id, SETTLE_WAIT);
+                }
+                // A submission is stored before its first worker starts.
+                if one.process == 0 || self.queue.has_worker(&one.id) {
+                    continue;
+                }
+                one = self.queue.get(&one.id)?;
+            }
+            if one.is_settled || !one.is_interruption_reported {
+                ready.push(one);
+            }
+        }
+        Ok(ready)
+    }
+
+    /// Returns false if someone else got there first.
+    fn mark_heard(&self, submission: &Submission) -> Result<bool> {
+        self.queue.update(|contents| match contents.find_mut(&submission.id) {
+            Some(stored) if !submission.is_settled => !std::mem::replace(&mut stored.is_interruption_reported, true),
+            Some(stored) if stored.seen == Seen::Nothing => {
+                stored.seen = Seen::Mentioned;
+                true
+            }
+            _ => false,
+        })
+    }
+
+    fn describe(&self, submission: &Submission) -> Result<Vec<String>> {
+        if !submission.is_settled {
+            return Ok(vec![format!(
+                "the landing of {} was interrupted, because its worker was killed or crashed. To resume it, run \
+                 `agentcoord land` in {}",
+                submission.branch,
+                submission.root.display()
+            )]);
+        }
+
+        let mut details = Vec::new();
+        if let State::Failed(Failure::CheckFailed(failure)) = &submission.state {
+            details.push(format!("its output is in {}", failure.log.display()));
+            details.extend(failure.notes.clone());
+        }
+        let merged = submission.auto_merged.iter().filter(|_| submission.state.is_landed());
+        details.extend(merged.map(|file| format!("auto-merged {}, keeping both additions", file.path)));
+        details.extend(submission.notes.clone());
+
+        let mut lines = vec![describe_outcome(submission)];
+        lines.extend(details.iter().map(|detail| format!("  {detail}")));
+        lines.extend(list_steps(self.listener.root, submission)?);
+        Ok(lines)
+    }
+}
+
+impl Queue {
+    /// Lists the tasks that `agent` has handed to the queue, each with the branch that's on its way.
+    pub fn queued_tasks(&self, agent: &str) -> Result<Vec<(Claim, String)>> {
+        let mut open = self.submissions()?;
+        open.retain(|one| !one.is_settled && one.agent.as_deref() == Some(agent));
+
+        let with_claim = |one: Submission| Some((one.claim?, one.branch));
+        Ok(open.into_iter().filter_map(with_claim).collect())
+    }
+
+    /// Finds the latest submission that was made under a claim.
+    pub fn find_by_claim(&self, task: &str, token: Token) -> Result<Option<Submission>> {
+        let is_same = |claim: &Claim| claim.key == task && claim.token == token;
+        let mut submissions = self.submissions()?.into_iter();
+        Ok(submissions.rfind(|one| one.claim.as_ref().is_some_and(is_same)))
+    }
+}
+
+/// Says in one line what has become of a submission.
+pub fn describe_outcome(submission: &Submission) -> String {
+    let Submission { branch, target, .. } = submission;
+    let onto = &target.branch;
+
+    let why = match &submission.state {
+        State::Queued | State::Checking { .. } | State::Delivering { .. } => {
+            return format!("{branch} hasn't landed yet");
+        }
+        State::Landed { commit, .. } => {
+            let task = submission
+                .claim
+                .as_ref()
+                .filter(|_| submission.completed_task.is_some());
+            let task = task.map(|task| format!(", which completed {}", task.label()));
+            return format!(
+                "{branch} has landed on {onto} as {}{}",
+                commit.short(),
+                task.unwrap_or_default()
+            );
+        }
+        State::Failed(Failure::Conflict(paths)) => format!("it conflicts with {onto} in {}", summarize_paths(paths)),
+        State::Failed(Failure::CheckFailed(failure)) if failure.is_target_broken => {
+            format!(
+                "the check failed ({}), and it fails on {onto} without the branch too",
+                failure.why
+            )
+        }
+        State::Failed(Failure::CheckFailed(failure)) => format!("the check failed ({})", failure.why),
+        State::Failed(Failure::Rewritten) => "it was amended or rebased while it waited".to_owned(),
+        State::Failed(Failure::Error(error)) => error.message.replace('\n', "; "),
+        State::Replaced { .. } => "a newer version has taken its place".to_owned(),
+        State::Withdrawn(Withdrawal::NothingToLand) => format!("{onto} already has the same changes"),
+        State::Withdrawn(Withdrawal::Cancelled) => "it was cancelled".to_owned(),
+        State::Withdrawn(Withdrawal::TaskCancelled) => "its task was cancelled".to_owned(),
+    };
+    format!("{branch} didn't land: {why}")
+}
+
+/// Lists the numbered steps that land a submission's work after all, for an agent in the checkout at `root`.
+pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
+    let Submission { options, tip, .. } = submission;
+    let action = match (&submission.state, &options.task) {
+        (State::Withdrawn(Withdrawal::NothingToLand), Some(key)) => {
+            return Ok(vec![format!(
+                "  if that finishes the task: `agentcoord tasks done {key}`"
+            )]);
+        }
+        _ if submission.has_broken_target() => "Once that's repaired, here or on another branch, queue it again",
+        // An amended commit would leave the branches on top of it with the broken version.
+        (State::Failed(Failure::CheckFailed(_)), _) => "Fix it in a new commit, then queue it again",
+        (State::Failed(Failure::Conflict(_)), _) => {
+            "Run this to get the conflicts, and again once you've resolved them"
+        }
+        (State::Failed(Failure::Error(_)), _) => "Once that's sorted out, queue it again",
+        (State::Failed(Failure::Rewritten), _) | (State::Withdrawn(Withdrawal::Cancelled), _) => "Queue it again",
+        _ => return Ok(Vec::new()),
+    };
+    let task = options.task.as_ref().map(|key| format!(" --task {key}"));
+    let retry = format!(
+        "{action}: `{} --no-wait{}`",
+        options.command(),
+        task.unwrap_or_default()
+    );
+
+    let directory = shell_quote(&submission.root.display().to_string()).to_string();
+    let mut steps = Vec::new();
+    match Checkout::open(&submission.root) {
+        Some(checkout) => {
+            if checkout.root != root {
+                steps.push(format!("Go to its worktree: `cd {directory}`"));
+            }
+            match find_way_back(&checkout, submission)? {
+                Some(arguments) => {
+                    // Work is only set aside from a branch of its own.
+                    let mut current = checkout.git.current_branch()?;
+                    if current
+                        .as_ref()
+                        .is_none_or(|branch| *branch == submission.target.branch)
+                    {
+                        let name = find_free_name(&checkout.git, "wip")?;
+                        steps.push(format!(
+                            "Put your current work on a branch: `git switch --create {name}`"
+                        ));
+                        current = Some(name);
+                    }
+                    steps.push(format!(
+                        "Go back to it, which sets your newer work aside: `agentcoord switch {arguments}`"
+                    ));
+                    steps.push(retry);
+                    steps.extend(current.map(|branch| format!("Return: `agentcoord switch {}`", shell_quote(&branch))));
+                }
+                None => steps.push(retry),
+            }
+        }
+        // The checkout that the agent has moved to may be someone else's, so leave it alone. Git needs `--force` if the
+        // directory was deleted without its knowledge.
+        None => steps.extend([
+            format!(
+                "Recreate its worktree: `git worktree add --force -b fix-{0} {directory} {0} && cd {directory}`",
+                tip.short()
+            ),
+            retry,
+        ]),
+    }
+
+    let numbered = steps
+        .iter()
+        .zip(1..)
+        .map(|(step, number)| format!("  {number}. {step}"));
+    Ok(numbered.collect())
+}

@@ -1,0 +1,8 @@
+//! A submission is a fact: these commits, from this branch, for this task, onto this target.
+
+mod record;
+mod state;
+
+pub use record::{CheckRun, Claim, Options, Seen, Submission};
+pub(crate) use state::Event;
+pub use state::{FailedCheck, Failure, State, Withdrawal, WorkerError};

@@ -1,0 +1,326 @@
+//! What the queue stores about one submission.
+
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use agentcoord::core::ids::{Id, Token};
+use agentcoord::core::task::Task;
+use agentcoord::escape::quote_excerpt;
+use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
+use serde::{Deserialize, Serialize};
+
+use super::state::{Event, FailedCheck, Failure, State};
+use crate::auto_merge::{AutoMerge, AutoMergeScope};
+use crate::error::Result;
+use crate::history::{LandedCommits, Lineage};
+use crate::target::{Delivery, Target};
+
+/// How long other branches leave the conflicted files alone, so that a resolution is still valid when it's submitted.
+const RESERVATION_PERIOD: Duration = Duration::from_secs(5 * 60);
+/// How many times one piece of work can reserve files, starting with its second conflict.
+const MAX_RESERVATIONS: u32 = 3;
+
+/// What the agent asked for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    /// Land as one commit.
+    pub is_squashed: bool,
+    /// Land through a pull request.
+    pub uses_pull_request: bool,
+    /// Whether the agent moves on to other work instead of waiting. The landing itself is the same either way.
+    pub is_background: bool,
+    /// The short ID of the task to complete.
+    pub task: Option<String>,
+    /// Which files may be auto-merged.
+    pub auto_merge: AutoMergeScope,
+}
+
+impl Options {
+    /// Returns the command that lands a branch in this way.
+    pub fn command(&self) -> String {
+        let squash = if self.is_squashed { " --squash" } else { "" };
+        let pull_request = if self.uses_pull_request { " --pr" } else { "" };
+        format!("agentcoord land{squash}{pull_request}")
+    }
+
+    /// Adds the flags of an earlier attempt to land the same work.
+    pub(crate) fn inherit(&mut self, earlier: &Self) {
+        self.is_squashed |= earlier.is_squashed;
+        self.uses_pull_request |= earlier.uses_pull_request;
+    }
+}
+
+/// One attempt to land some commits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Submission {
+    /// Identifies it.
+    pub id: Id,
+    /// The branch that it came from.
+    pub branch: String,
+    /// The commit to land. A ref pins it, whatever becomes of the branch.
+    pub tip: CommitId,
+    /// How many commits that adds to the target.
+    pub commits: usize,
+    /// Where it lands.
+    pub target: Target,
+    /// How it lands.
+    pub options: Options,
+    /// The worktree it came from, which supplies ignored files to the check.
+    #[serde(with = "raw_path")]
+    pub root: PathBuf,
+    /// The agent that it belongs to.
+    pub agent: Option<String>,
+    /// The claim on its task. A replacement for the same task takes this over.
+    pub claim: Option<Claim>,
+    /// When it joined the queue.
+    pub queued_at: SystemTime,
+
+    /// How far it has come.
+    pub state: State,
+    /// Whether everything that follows from its outcome has been done, such as completing the task.
+    pub is_settled: bool,
+    /// How much the agent has seen of the outcome.
+    pub seen: Seen,
+    /// What it's waiting for, if that isn't just its turn.
+    pub obstacle: Option<String>,
+    /// The files that were auto-merged.
+    pub auto_merged: Vec<AutoMerge>,
+    /// The check that let it land.
+    pub check: Option<CheckRun>,
+    /// The task that was completed.
+    pub completed_task: Option<String>,
+    /// Anything else the agent should know.
+    pub notes: Vec<String>,
+
+    /// The commit that the branch's own changes start from.
+    pub(crate) start: Option<CommitId>,
+    /// The submissions that it's stacked on, which have to land first.
+    pub(crate) bases: Vec<Id>,
+    /// Stands for the settings that the check runs with. Submissions share a check only if this is the same.
+    pub(crate) batch_key: String,
+    /// The build slots that the agent's command is waiting inside. The head of the queue may borrow them.
+    pub(crate) slot_tokens: Vec<Token>,
+    /// The checks that failed with this submission at the top of the batch.
+    pub(crate) failures: Vec<FailedCheck>,
+    /// Whether the submission that it replaces failed because the target was broken.
+    pub(crate) was_target_broken: bool,
+    /// How many times it and the submissions that it replaces have conflicted.
+    pub(crate) conflicts: u32,
+    pub(crate) reservation: Option<Reservation>,
+    /// The thread that tells people why it didn't land.
+    pub(crate) thread: Option<String>,
+    /// The ID of its latest worker's process, or 0 before the first.
+    pub(crate) process: u32,
+    /// Whether the agent has heard that this worker was killed.
+    pub(crate) is_interruption_reported: bool,
+    /// Whether the outcome is in the event log.
+    pub(crate) is_logged: bool,
+}
+
+/// How much an agent has seen of an outcome.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Seen {
+    /// Nothing yet.
+    Nothing,
+    /// Some other command or a hook has mentioned it.
+    Mentioned,
+    /// A `land` has waited for it and shown it.
+    Shown,
+}
+
+/// A claim on a task that came with a submission.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    /// The task's short ID.
+    pub key: String,
+    /// The task's title.
+    pub title: String,
+    pub(crate) token: Token,
+    /// The session that it came from.
+    pub(crate) agent_session: Id,
+    /// Whether that's the session of a task worker, rather than of an agent that could fix things.
+    #[serde(default)]
+    pub(crate) is_from_worker: bool,
+    /// The session that holds it while the submission is open, and the name of that session's agent.
+    pub(crate) holder: Id,
+    pub(crate) holder_name: String,
+}
+
+impl Claim {
+    /// Returns whether the merge queue holds `task` under this claim. A person may have cancelled or reassigned it.
+    pub fn holds(&self, task: &Task) -> bool {
+        task.key == self.key && task.session.as_ref() == Some(&self.holder)
+    }
+
+    /// Names the task within a sentence, by its ID and its quoted title.
+    pub fn label(&self) -> String {
+        format!("{} {}", self.key, quote_excerpt(&self.title))
+    }
+}
+
+/// Files that other submissions may not change for a while.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Reservation {
+    pub(crate) paths: Vec<RepoPath>,
+    pub(crate) until: SystemTime,
+}
+
+/// A check that passed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckRun {
+    /// The command.
+    pub command: String,
+    /// How long it took, including setup.
+    pub seconds: u64,
+    /// Whether the setup command ran first.
+    pub ran_setup: bool,
+    /// Whether the same tree had already passed, so that it didn't run.
+    #[serde(rename = "cached")]
+    pub is_cached: bool,
+    /// The last line of its output, which usually says how many tests ran or were skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_line: Option<String>,
+}
+
+impl Submission {
+    pub(crate) fn new(branch: String, tip: CommitId, target: Target, options: Options, root: PathBuf) -> Self {
+        Self {
+            id: Id::random(),
+            branch,
+            tip,
+            commits: 1,
+            target,
+            options,
+            root,
+            agent: None,
+            claim: None,
+            queued_at: SystemTime::now(),
+            state: State::Queued,
+            is_settled: false,
+            seen: Seen::Nothing,
+            obstacle: None,
+            auto_merged: Vec::new(),
+            check: None,
+            completed_task: None,
+            notes: Vec::new(),
+            start: None,
+            bases: Vec::new(),
+            batch_key: String::new(),
+            slot_tokens: Vec::new(),
+            failures: Vec::new(),
+            was_target_broken: false,
+            conflicts: 0,
+            reservation: None,
+            thread: None,
+            process: 0,
+            is_interruption_reported: false,
+            is_logged: false,
+        }
+    }
+
+    /// Applies an event. Returns false if it comes too late.
+    pub(crate) fn apply(&mut self, event: Event) -> bool {
+        let Some(next) = self.state.after(event) else {
+            return false;
+        };
+
+        match &next {
+            State::Failed(Failure::Conflict(paths)) => self.count_conflict(paths),
+            // A failed submission has been settled once already, but now there's a task to complete.
+            State::Landed { .. } => (self.is_settled, self.is_logged, self.seen) = (false, false, Seen::Nothing),
+            _ => {}
+        }
+        self.state = next;
+        true
+    }
+
+    fn count_conflict(&mut self, paths: &[RepoPath]) {
+        self.conflicts += 1;
+        self.reservation = (2..2 + MAX_RESERVATIONS)
+            .contains(&self.conflicts)
+            .then(|| Reservation {
+                paths: paths.to_vec(),
+                until: SystemTime::now() + RESERVATION_PERIOD,
+            });
+    }
+
+    /// Returns its reservation, while that's in force.
+    pub(crate) fn active_reservation(&self) -> Option<&Reservation> {
+        let is_on_its_way = self.state.is_open() || matches!(self.state, State::Failed(Failure::Conflict(_)));
+        let reservation = self.reservation.as_ref()?;
+        (is_on_its_way && reservation.until > SystemTime::now()).then_some(reservation)
+    }
+
+    /// Returns whether the agent has had the answer that it asked for. One that was waiting expects it from `land`.
+    pub fn is_reported(&self) -> bool {
+        self.seen == Seen::Shown || self.seen == Seen::Mentioned && self.options.is_background
+    }
+
+    /// Returns whether it's for this task.
+    pub fn is_for(&self, task: &str) -> bool {
+        self.options.task.as_deref() == Some(task)
+    }
+
+    /// Returns whether it failed a check that the target fails too.
+    pub fn has_broken_target(&self) -> bool {
+        matches!(&self.state, State::Failed(Failure::CheckFailed(failure)) if failure.is_target_broken)
+    }
+
+    /// Returns the name of the ref that keeps its commits from being garbage-collected.
+    pub(crate) fn pin(&self) -> String {
+        format!("refs/agentcoord/submitted/{}", self.id)
+    }
+
+    /// Opens the worktree that it came from, or returns `fallback` if that's been removed.
+    ///
+    /// Whatever depends on the agent's own git settings, hooks or dependencies has to run there.
+    pub(crate) fn open_worktree(&self, fallback: &Checkout) -> Checkout {
+        Checkout::open(&self.root).unwrap_or_else(|| fallback.clone())
+    }
+
+    /// Fetches the target, if it has a remote.
+    pub(crate) fn fetch_target(&self, fallback: &Checkout, interrupt: &Interrupt) -> Result<()> {
+        if self.target.delivery == Delivery::Local {
+            return Ok(());
+        }
+        self.target.fetch(&self.open_worktree(fallback).git, interrupt)
+    }
+
+    /// Asks git whether its commits are on the target, and returns the event that says so.
+    pub(crate) fn find_landing(&self, git: &Git) -> Result<Option<Event>> {
+        if git.find_commit(self.tip.as_str())?.is_none() {
+            return Ok(None);
+        }
+
+        let records = LandedCommits::load(git)?;
+        for target in self.target.tips(git)? {
+            if let Some(commit) = records.find_landed(git, &self.tip, &target)? {
+                let seconds = self.queued_at.elapsed().unwrap_or_default().as_secs();
+                return Ok(Some(Event::Land { commit, seconds }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Lists the files that its commits change.
+    pub(crate) fn changed_paths(&self, git: &Git) -> Result<Vec<RepoPath>> {
+        match &self.start {
+            Some(start) => Ok(git.changed_paths(start, &self.tip)?),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    /// Finds out what has become of its commits on its branch.
+    pub(crate) fn lineage(&self, checkout: &Checkout) -> Result<Lineage> {
+        Lineage::find(checkout, &self.branch, &self.tip, self.start.as_ref())
+    }
+
+    /// Returns whether one check may cover both submissions.
+    pub(crate) fn can_share_check_with(&self, other: &Self) -> bool {
+        // Pull requests are merged one at a time, so the target would pass through trees that were never checked.
+        let is_pull_request = matches!(self.target.delivery, Delivery::PullRequest(_));
+        !is_pull_request && self.target == other.target && self.batch_key == other.batch_key
+    }
+}

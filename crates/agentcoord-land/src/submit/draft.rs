@@ -1,0 +1,166 @@
+//! Stores a new submission: pins its commits, replaces its predecessors, and takes over its task.
+
+use std::time::Duration;
+
+use agentcoord::core::ids::Id;
+
+use super::intent::Intent;
+use crate::context::LandContext;
+use crate::custody::Custody;
+use crate::error::{LandError, Result};
+use crate::queue::Contents;
+use crate::submission::{Event, Seen, State, Submission};
+use crate::worker::{retire, settle};
+
+/// A submission that's ready to be stored.
+#[derive(Debug)]
+pub struct Draft {
+    pub(super) submission: Submission,
+    pub(super) intent: Intent,
+    pub(super) is_from_worker: bool,
+}
+
+impl Draft {
+    /// Returns the ID that the submission will have.
+    pub fn id(&self) -> &Id {
+        &self.submission.id
+    }
+
+    /// Lists what the agent should know about the submission.
+    pub fn notes(&self) -> &[String] {
+        &self.intent.notes
+    }
+
+    /// Adds the submission to the queue. The caller starts its [`Worker`](crate::Worker).
+    ///
+    /// The claim moves last. If this is interrupted, either nothing has changed, or a worker can take it from there.
+    pub async fn submit(self, context: LandContext<'_>) -> Result<Submission> {
+        self.submit_with(context, None).await
+    }
+
+    /// Stores the submission, with an outcome if it's already known to have one.
+    pub(super) async fn submit_with(mut self, context: LandContext<'_>, outcome: Option<Event>) -> Result<Submission> {
+        let git = &context.checkout.git;
+        git.update_refs([(self.submission.pin(), Some(&self.submission.tip))])?;
+
+        // A predecessor's worker may be giving the task back right now, or completing it.
+        let (submission, is_claim_new, retired) = loop {
+            let mut submission = self.submission.clone();
+            let key = submission.options.task.as_deref();
+            let task = match key {
+                Some(key) => context.find_task(key).await?,
+                None => None,
+            };
+
+            let is_holding = |one: &Submission| {
+                one.claim
+                    .as_ref()
+                    .zip(task.as_ref())
+                    .is_some_and(|(claim, task)| claim.holds(task))
+            };
+            let holding = context.queue.submissions()?.into_iter().find(is_holding);
+            let custody = Custody {
+                context,
+                submission: &self.submission,
+            };
+            if let Some(task) = task.filter(|_| holding.is_none()) {
+                submission.claim = custody.open_holder(&task, self.is_from_worker).await?;
+            }
+
+            let holding = holding.map(|one| one.id);
+            let is_claim_new = submission.claim.is_some();
+            let store =
+                |contents: &mut Contents| self.store(contents, &mut submission, holding.as_ref(), outcome.clone());
+            match context.queue.update(store)? {
+                Ok(retired) => break (submission, is_claim_new, retired),
+                Err(busy) => {
+                    if let Some(claim) = &submission.claim {
+                        custody.close_holder(claim).await?;
+                    }
+                    self.wait_for(context, &busy).await?;
+                }
+            }
+        };
+
+        // The submission is stored, so it needs its worker whatever happens here.
+        let custody = Custody {
+            context,
+            submission: &submission,
+        };
+        if let Some(claim) = submission
+            .claim
+            .as_ref()
+            .filter(|_| is_claim_new && submission.state.is_open())
+            && let Err(error) = custody.take(claim).await
+        {
+            tracing::warn!("the merge queue could not take over task {}: {error}", claim.key);
+        }
+        for earlier in &retired {
+            if let Err(error) = retire(context, earlier).await {
+                tracing::info!("an earlier failure may still be in the inbox: {error}");
+            }
+        }
+        context.queue.update(|contents| context.queue.prune(contents))?;
+        Ok(submission)
+    }
+
+    /// Puts the submission in the place of its predecessors, and takes the claim from `holding`. Returns the predecessors
+    /// that have no worker to clean up after them, or else the one that's too far along to be replaced.
+    fn store(
+        &self,
+        contents: &mut Contents,
+        submission: &mut Submission,
+        holding: Option<&Id>,
+        outcome: Option<Event>,
+    ) -> Result<Vec<Submission>, Id> {
+        let is_replaced = |one: &Submission| self.intent.replaced.iter().any(|replaced| replaced.id == one.id);
+        let is_busy = |one: &&Submission| is_replaced(one) && !one.is_settled && !one.state.is_waiting();
+        if let Some(busy) = contents.submissions.iter().find(is_busy) {
+            return Err(busy.id.clone());
+        }
+
+        // Those that are stacked on an open predecessor only wait for submissions ahead of them.
+        let mut earlier = contents.submissions.iter();
+        let place = earlier.position(|one| is_replaced(one) && one.state.is_open());
+
+        let mut retired = Vec::new();
+        for earlier in contents.submissions.iter_mut().filter(|one| is_replaced(one)) {
+            if holding == Some(&earlier.id) {
+                submission.claim = earlier.claim.take();
+            }
+            if earlier.state.is_failed() {
+                retired.push(earlier.clone());
+            }
+            submission.was_target_broken |= earlier.has_broken_target();
+            submission.conflicts = submission.conflicts.max(earlier.conflicts);
+            submission.reservation = earlier.active_reservation().cloned().or(submission.reservation.take());
+
+            if earlier.apply(Event::Replace {
+                by: submission.id.clone(),
+            }) {
+                earlier.seen = Seen::Shown;
+            }
+        }
+
+        if let Some(event) = outcome {
+            submission.apply(event);
+        }
+        let place = place.unwrap_or(contents.submissions.len());
+        contents.submissions.insert(place, submission.clone());
+        Ok(retired)
+    }
+
+    /// Waits until a predecessor is settled. If it has landed after all, it has also completed the task.
+    async fn wait_for(&mut self, context: LandContext<'_>, id: &Id) -> Result<()> {
+        context.queue.wait_for_worker(id).await;
+        settle(context, id, Duration::ZERO).await?;
+
+        let earlier = context.queue.get(id)?;
+        if matches!(earlier.state, State::Delivering { .. }) {
+            return Err(LandError::DeliveryInDoubt(earlier.branch));
+        }
+        let task = &mut self.submission.options.task;
+        task.take_if(|key| earlier.completed_task.as_ref() == Some(key));
+        Ok(())
+    }
+}

@@ -1,0 +1,303 @@
+//! Works out which task a branch is for, and how it relates to earlier submissions.
+//!
+//! Recorded facts come first: the task that was named, the task that the branch was started for, and what the branch was
+//! submitted for before. Only without those does the agent's one claim count. If that's ambiguous, no task is completed.
+
+use agentcoord::core::ids::Id;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord_caller::Caller;
+use agentcoord_git::CommitId;
+
+use crate::branch::{Binding, list_bindings};
+use crate::context::LandContext;
+use crate::error::{LandError, Result};
+use crate::history::{Lineage, Series};
+use crate::queue::Contents;
+use crate::submission::{Failure, Seen, State, Submission, Withdrawal};
+
+/// Which task a submission completes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TaskChoice {
+    /// The one that the branch is for, if that's clear.
+    Default,
+    /// The one with this short ID. It's an error if the caller hasn't claimed it.
+    Named(String),
+    /// The one that a task worker is running the caller for.
+    Assigned(String),
+    /// None.
+    NoTask,
+}
+
+/// What a new submission is for.
+#[derive(Debug, Default)]
+pub(super) struct Intent {
+    pub(super) task: Option<Task>,
+    /// The agent that it belongs to.
+    pub(super) agent: Option<String>,
+    /// The submissions whose place it takes.
+    pub(super) replaced: Vec<Submission>,
+    /// The open submissions that it's stacked on.
+    pub(super) bases: Vec<Id>,
+    pub(super) notes: Vec<String>,
+}
+
+/// An earlier submission from the same branch, whose work the branch may still have.
+struct Predecessor<'a> {
+    submission: &'a Submission,
+    /// Whether the branch was reset, so that it could have a new version of that work, or other work in the same files.
+    is_in_doubt: bool,
+}
+
+/// A branch that's about to be submitted.
+pub(super) struct Candidate<'a> {
+    pub(super) context: LandContext<'a>,
+    pub(super) contents: &'a Contents,
+    pub(super) caller: Option<&'a Caller>,
+    pub(super) branch: &'a str,
+    pub(super) series: &'a Series,
+}
+
+impl Candidate<'_> {
+    pub(super) async fn find_intent(&self, choice: &TaskChoice) -> Result<Intent> {
+        let bindings = list_bindings(&self.context.checkout.git)?;
+        let bound = bindings.iter().find(|binding| binding.branch == self.branch);
+        let predecessors = self.list_predecessors()?;
+        let mut intent = Intent {
+            agent: self.caller.map(|caller| caller.name.clone()),
+            ..Intent::default()
+        };
+
+        let key = match (choice, bound) {
+            (TaskChoice::NoTask, _) => None,
+            (TaskChoice::Named(key) | TaskChoice::Assigned(key), _) => Some(key.clone()),
+            (TaskChoice::Default, Some(binding)) => Some(binding.task.clone()),
+            (TaskChoice::Default, None) => self.infer_task(&predecessors, &bindings, &mut intent.notes).await?,
+        };
+        if let Some(key) = key {
+            let is_named = matches!(choice, TaskChoice::Named(_));
+            self.adopt_task(&key, is_named, &bindings, &mut intent).await?;
+        }
+
+        self.find_replaced(&predecessors, choice, &mut intent);
+        for old in intent.replaced.iter().filter(|one| one.state.is_open()) {
+            if !self.series.contains(&old.tip) {
+                let (branch, tip) = (&old.branch, old.tip.short());
+                intent
+                    .notes
+                    .push(format!("{branch} was rewritten, so its old version ({tip}) won't land"));
+            }
+        }
+        self.find_bases(&mut intent).await?;
+        Ok(intent)
+    }
+
+    fn list_predecessors(&self) -> Result<Vec<Predecessor<'_>>> {
+        let checkout = self.context.checkout;
+        let git = &checkout.git;
+        let mut predecessors = Vec::new();
+
+        for submission in self.contents.submissions.iter().filter(|one| one.branch == self.branch) {
+            // Once an agent has waited for its branch to land, the branch starts afresh.
+            match submission.state {
+                State::Replaced { .. } | State::Withdrawn(Withdrawal::NothingToLand) => continue,
+                State::Landed { .. } if submission.seen == Seen::Shown => continue,
+                _ if git.find_commit(submission.tip.as_str())?.is_none() => continue,
+                _ => {}
+            }
+
+            // A squash keeps the tree. Work that has no file in common is certainly something else.
+            let is_in_doubt = submission.lineage(checkout)? == Lineage::Left
+                && git.tree_of(&submission.tip)? != git.tree_of(&self.series.tip)?;
+            if is_in_doubt {
+                let changed = git.paths_touched_by(self.series.ids())?;
+                if !submission.changed_paths(git)?.iter().any(|path| changed.contains(path)) {
+                    continue;
+                }
+            }
+            predecessors.push(Predecessor {
+                submission,
+                is_in_doubt,
+            });
+        }
+        Ok(predecessors)
+    }
+
+    async fn infer_task(
+        &self,
+        predecessors: &[Predecessor<'_>],
+        bindings: &[Binding],
+        notes: &mut Vec<String>,
+    ) -> Result<Option<String>> {
+        let mut claims = match self.caller {
+            Some(caller) => {
+                self.context
+                    .invocation
+                    .store()
+                    .await?
+                    .tasks()
+                    .of_session(&caller.session)
+                    .await?
+            }
+            None => Vec::new(),
+        };
+        claims.retain(|task| !bindings.iter().any(|binding| binding.is_for_claim_on(task)));
+
+        for Predecessor {
+            submission,
+            is_in_doubt,
+        } in predecessors.iter().rev()
+        {
+            let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
+            let is_failed_task = submission.state.is_failed() && submission.options.task.is_some();
+            if *is_in_doubt && (submission.state.is_open() || is_failed_task && has_other_claim) {
+                return Err(LandError::AmbiguousReset {
+                    branch: self.branch.to_owned(),
+                    task: submission.options.task.clone(),
+                });
+            }
+
+            let Some(key) = &submission.options.task else { continue };
+            if has_other_claim {
+                notes.push(format!(
+                    "{} was submitted for task {key}, so these commits count as part of that. If they're for another \
+                     task, name it with --task",
+                    self.branch
+                ));
+            }
+            return Ok(Some(key.clone()).filter(|_| !submission.state.is_landed()));
+        }
+
+        // A task that has been submitted before is for this branch only if the branch has its commits, or if the agent
+        // has watched it fail and has no other.
+        let earlier = |task: &Task| self.contents.submissions.iter().rfind(|one| one.is_for(&task.key));
+        let is_retried =
+            |one: &Submission| self.series.contains(&one.tip) || one.seen == Seen::Shown && !one.options.is_background;
+        let fresh: Vec<&Task> = claims.iter().filter(|task| earlier(task).is_none()).collect();
+
+        match (fresh.as_slice(), claims.as_slice()) {
+            ([task], _) => return Ok(Some(task.key.clone())),
+            ([], [task]) if earlier(task).is_some_and(is_retried) => return Ok(Some(task.key.clone())),
+            (_, []) => {}
+            _ => {
+                let flags: Vec<String> = claims.iter().map(|task| format!("--task {}", task.key)).collect();
+                notes.push(format!(
+                    "this landing completes no task. To complete one, pass {}",
+                    flags.join(" or ")
+                ));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Makes a task the submission's, provided that the caller has it.
+    async fn adopt_task(&self, key: &str, is_named: bool, bindings: &[Binding], intent: &mut Intent) -> Result<()> {
+        let task = match self.context.find_task(key).await? {
+            Some(task) if task.status == TaskStatus::Cancelled => return Err(LandError::TaskCancelled(task.key)),
+            Some(task) if task.status != TaskStatus::Completed => task,
+            None if is_named => return Err(LandError::UnknownTask(key.to_owned())),
+            _ => {
+                intent
+                    .notes
+                    .push(format!("task {key} is already done, so this landing completes no task"));
+                return Ok(());
+            }
+        };
+
+        let is_bound_here = |binding: &Binding| binding.branch == self.branch && binding.task == task.key;
+        let is_bound_here = bindings.iter().any(is_bound_here);
+        if let Some(binding) = bindings.iter().find(|binding| binding.is_for_claim_on(&task))
+            && is_named
+            && !is_bound_here
+        {
+            let branch = binding.branch.clone();
+            return Err(LandError::BoundElsewhere { task: task.key, branch });
+        }
+
+        // The queue may be holding it for an agent.
+        let mut submissions = self.contents.submissions.iter();
+        let holding = submissions.find(|one| one.claim.as_ref().is_some_and(|claim| claim.holds(&task)));
+        let owner = holding.map_or(&task.name, |one| &one.agent);
+        let is_ours = match self.caller {
+            Some(caller) if holding.is_some() => owner.as_ref() == Some(&caller.name),
+            Some(caller) => task.session.as_ref() == Some(&caller.session),
+            None => is_bound_here && task.session.is_some(),
+        };
+
+        if is_ours {
+            intent.agent.clone_from(owner);
+            intent.task = Some(task);
+        } else if is_named {
+            return Err(LandError::NotClaimed(Box::new(task)));
+        } else {
+            intent.notes.push(format!(
+                "you have no claim on task {key}, so this landing doesn't complete it"
+            ));
+        }
+        Ok(())
+    }
+
+    fn find_replaced(&self, predecessors: &[Predecessor<'_>], choice: &TaskChoice, intent: &mut Intent) {
+        let key = intent.task.as_ref().map(|task| task.key.as_str());
+
+        let is_replaced = |one: &&Submission| {
+            let is_relabelled = one.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
+            let is_for_other_task = key.is_some() && one.options.task.is_some() && !is_relabelled;
+            let is_newer_version = |earlier: &Predecessor<'_>| {
+                earlier.submission.id == one.id
+                    && !(one.state.is_open() && (earlier.is_in_doubt || key.is_none() && one.claim.is_some()))
+            };
+
+            let is_over = one.state.is_landed() || matches!(one.state, State::Replaced { .. });
+            let is_same_work = key.is_some_and(|key| one.is_for(key))
+                || !is_for_other_task && predecessors.iter().any(is_newer_version);
+            !is_over && is_same_work
+        };
+        intent.replaced = self.contents.submissions.iter().filter(is_replaced).cloned().collect();
+    }
+
+    /// Finds the submissions whose commits the branch contains. It has to wait for the open ones, and may not bring along
+    /// an old version or another task's work.
+    async fn find_bases(&self, intent: &mut Intent) -> Result<()> {
+        for base in self
+            .contents
+            .submissions
+            .iter()
+            .filter(|one| self.series.contains(&one.tip))
+        {
+            let latest = self.contents.find_latest(&base.id);
+            if latest.is_some_and(|latest| intent.replaced.iter().any(|one| one.id == latest.id)) {
+                continue;
+            }
+            if latest.is_some_and(|latest| latest.state.is_open()) {
+                intent.bases.push(base.id.clone());
+                continue;
+            }
+
+            let is_foreign = match (&base.state, &base.options.task) {
+                // It has been taken off the target again.
+                (State::Landed { .. }, _) => false,
+                (State::Replaced { .. }, _) => !latest.is_some_and(|latest| self.series.contains(&latest.tip)),
+                (State::Failed(Failure::Rewritten), _) => true,
+                (_, Some(key)) => {
+                    let task = self.context.find_task(key).await?;
+                    task.is_some_and(|task| task.status != TaskStatus::Completed)
+                }
+                (_, None) => false,
+            };
+            if is_foreign {
+                return Err(LandError::stacked_on(base));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Lists the commits that a branch has landed as.
+pub(super) fn list_own_landings(contents: &Contents, branch: &str) -> Vec<CommitId> {
+    let landed_as = |one: &Submission| match &one.state {
+        State::Landed { commit, .. } if one.branch == branch => Some(commit.clone()),
+        _ => None,
+    };
+    contents.submissions.iter().filter_map(landed_as).collect()
+}

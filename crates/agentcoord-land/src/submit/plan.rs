@@ -1,0 +1,331 @@
+//! Decides what a worktree has to offer: a new submission, one that exists already, a conflict, or nothing.
+
+use std::time::Duration;
+
+use agentcoord::core::op::sha256;
+use agentcoord::settings::keys::{
+    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
+};
+use agentcoord_build_queue::BuildQueue;
+use agentcoord_caller::Caller;
+use agentcoord_check::Recipe;
+use agentcoord_git::{CommitId, RepoPath, TreeId, branch_ref};
+
+use super::committed::ensure_committed;
+use super::draft::Draft;
+use super::intent::{Candidate, TaskChoice, list_own_landings};
+use crate::auto_merge::AutoMerge;
+use crate::branch::has_work_set_aside;
+use crate::conflict::{self, Conflicts, Record};
+use crate::context::LandContext;
+use crate::deliver::record_later_merges;
+use crate::error::{LandError, Result};
+use crate::history::{LandedCommits, Lineage, Replay, Series, ensure_nothing_is_undone, replay};
+use crate::submission::{Event, Failure, Options, Seen, State, Submission, Withdrawal};
+use crate::target::Target;
+use crate::worker::settle;
+
+/// A rebase that goes through without the agent's help is followed by another attempt. The target could move each time.
+const MAX_ATTEMPTS: usize = 5;
+
+/// What the caller wants to land, and how.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The agent that's asking, if it's known.
+    pub caller: Option<Caller>,
+    /// Which task to complete.
+    pub task: TaskChoice,
+    /// How to land. The task is filled in later.
+    pub options: Options,
+    /// Whether the branch may undo landings that were made since it started.
+    pub may_revert: bool,
+    /// Whether the caller may only want to wait for earlier submissions, with its current work unfinished.
+    pub may_only_wait: bool,
+    /// How long to wait for the remote before continuing with what we last fetched.
+    pub max_fetch_time: Duration,
+}
+
+/// What a worktree has to offer.
+#[derive(Debug)]
+pub enum Plan {
+    /// The branch can be submitted.
+    Submit(Box<Draft>),
+    /// These commits have been submitted already.
+    Existing(Box<Submission>),
+    /// The target already has everything on this branch.
+    NothingToLand(String),
+    /// The current work can't be submitted, for this reason, but there are earlier submissions to wait for.
+    OnlyWait(LandError),
+    /// This branch is in the middle of a rebase or merge, and the agent has to resolve it.
+    Conflict(String, Conflicts),
+}
+
+impl LandContext<'_> {
+    /// Looks at the branch that's checked out. This continues a conflict that the agent has resolved, and starts a rebase
+    /// if there's a new one. Repeating a request submits nothing new.
+    ///
+    /// The caller holds [`Queue::lock_worktree`](crate::Queue::lock_worktree) until any new submission has its worker.
+    pub async fn plan(self, mut request: Request) -> Result<Plan> {
+        let checkout = self.checkout;
+        let mut auto_merged = Vec::new();
+
+        if let Some(mut record) = Record::load(checkout)? {
+            if let Some(conflicts) = conflict::resume(checkout, &mut record)? {
+                return Ok(Plan::Conflict(record.branch, conflicts));
+            }
+            request.options.inherit(&record.options);
+            request.options.task = record.options.task;
+            auto_merged = record.auto_merged;
+        }
+        if let Some(operation) = checkout.operation_in_progress() {
+            return Err(LandError::OperationInProgress(operation));
+        }
+
+        let branch = checkout.git.current_branch()?;
+        if let Some(existing) = self.find_existing(&request, branch.as_deref())? {
+            return Ok(Plan::Existing(Box::new(existing)));
+        }
+
+        let target = self.target(request.options.uses_pull_request)?;
+        match self.ensure_submittable(branch, &target) {
+            Ok(branch) => self.plan_branch(request, &branch, auto_merged).await,
+            Err(error) if request.may_only_wait && self.has_only_earlier_work(&target)? => Ok(Plan::OnlyWait(error)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Finds the submission that the request repeats, if it's still open or the agent has yet to see its outcome.
+    fn find_existing(self, request: &Request, branch: Option<&str>) -> Result<Option<Submission>> {
+        let git = &self.checkout.git;
+        let head = git.find_head()?;
+        let is_here = |one: &Submission| Some(one.branch.as_str()) == branch;
+
+        let mut submissions = self.queue.submissions()?;
+        submissions.retain(|one| Some(&one.tip) == head.as_ref() && (is_here(one) || one.root == self.checkout.root));
+        submissions.retain(|one| !matches!(one.state, State::Replaced { .. }));
+        let Some(existing) = submissions.pop() else {
+            return Ok(None);
+        };
+
+        // Other options make it a new version.
+        let mut options = existing.options.clone();
+        options.inherit(&request.options);
+        let is_same_request = options == existing.options
+            && match &request.task {
+                TaskChoice::Named(key) => existing.is_for(key),
+                TaskChoice::NoTask => existing.options.task.is_none(),
+                TaskChoice::Default | TaskChoice::Assigned(_) => true,
+            };
+
+        let is_repeated = match &existing.state {
+            state if state.is_open() => is_same_request || !is_here(&existing),
+            _ if existing.is_reported() => false,
+            State::Landed { commit, .. } => existing.target.contains(git, commit)?,
+            State::Failed(Failure::CheckFailed(_) | Failure::Error(_)) => is_same_request,
+            _ => false,
+        };
+        if is_repeated && !(request.may_only_wait && is_here(&existing)) {
+            ensure_committed(self.checkout)?;
+        }
+        Ok(is_repeated.then_some(existing))
+    }
+
+    fn ensure_submittable(self, branch: Option<String>, target: &Target) -> Result<String> {
+        let branch = branch.ok_or(LandError::DetachedHead)?;
+        if branch == target.branch {
+            return Err(LandError::OnTarget(branch));
+        }
+        if has_work_set_aside(&self.checkout.git, &branch)? {
+            return Err(LandError::WorkSetAside(branch));
+        }
+
+        ensure_committed(self.checkout)?;
+        Ok(branch)
+    }
+
+    /// Returns whether HEAD has no commits to land, while an earlier submission has an outcome to wait for or to show.
+    fn has_only_earlier_work(self, target: &Target) -> Result<bool> {
+        let git = &self.checkout.git;
+        let is_pending =
+            |one: &Submission| one.root == self.checkout.root && (!one.is_reported() || one.state.is_failed());
+
+        Ok(self.queue.submissions()?.iter().any(is_pending) && target.contains(git, &git.resolve_head()?)?)
+    }
+
+    async fn plan_branch(self, mut request: Request, branch: &str, auto_merged: Vec<AutoMerge>) -> Result<Plan> {
+        let checkout = self.checkout;
+        let git = &checkout.git;
+        let mut target = self.target(request.options.uses_pull_request)?;
+
+        // Don't make the agent resolve conflicts only to learn that there's no check.
+        self.recipe_for(&branch_ref(&target.branch))?;
+        let (mut base, mut series) = self.find_series(&target, &request)?;
+        if series.is_empty() {
+            return self.conclude_empty(branch).await;
+        }
+
+        // All of this comes before any rebase, which would hide where the commits came from.
+        let contents = self.queue.read()?;
+        if !request.may_revert {
+            let own_landings = list_own_landings(&contents, branch);
+            ensure_nothing_is_undone(git, branch, &target.branch, &series, &own_landings)?;
+        }
+        let candidate = Candidate {
+            context: self,
+            contents: &contents,
+            caller: request.caller.as_ref(),
+            branch,
+            series: &series,
+        };
+        let is_known = contents
+            .submissions
+            .iter()
+            .any(|one| one.branch == branch && one.state.is_failed());
+        let choice = match (request.task.clone(), request.options.task.take()) {
+            // Before an upgrade, only the record of the conflict had the task.
+            (TaskChoice::Default, Some(key)) if !is_known => TaskChoice::Assigned(key),
+            (choice, _) => choice,
+        };
+        let intent = candidate.find_intent(&choice).await?;
+
+        // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
+        let is_queued = |one: &Submission| one.state.is_open() && series.contains(&one.tip);
+        let is_stacked = !intent.bases.is_empty() || intent.replaced.iter().any(is_queued);
+
+        let mut submission = Submission::new(
+            branch.to_owned(),
+            series.tip.clone(),
+            target,
+            request.options.clone(),
+            checkout.root.clone(),
+        );
+        submission.options.task = intent.task.as_ref().map(|task| task.key.clone());
+        submission.agent.clone_from(&intent.agent);
+        submission.bases.clone_from(&intent.bases);
+        submission.auto_merged = auto_merged;
+        for earlier in intent.replaced.iter().filter(|one| is_continued_by_default(one)) {
+            submission.options.inherit(&earlier.options);
+        }
+        target = self.target(submission.options.uses_pull_request)?;
+        if target != submission.target {
+            (base, series) = self.find_series(&target, &request)?;
+            submission.target = target.clone();
+        }
+
+        let mut draft = Draft {
+            submission,
+            intent,
+            is_from_worker: matches!(request.task, TaskChoice::Assigned(_)),
+        };
+        for _ in 0..MAX_ATTEMPTS {
+            let Submission { options, .. } = &draft.submission;
+            let replayed = replay(checkout, &series, branch, options.is_squashed, options.auto_merge)?;
+            draft.submission.commits = if options.is_squashed { 1 } else { series.commits.len() };
+            draft.submission.tip = series.tip.clone();
+            draft.submission.start = series.start(git)?;
+
+            let paths = match replayed {
+                Replay::Done(replayed) if replayed.commit == base && !is_stacked => {
+                    return self.conclude_empty(branch).await;
+                }
+                Replay::Done(replayed) => return self.finish(draft, &replayed.tree),
+                Replay::Conflict(_) if is_stacked => return self.finish(draft, &git.tree_of(&series.tip)?),
+                Replay::Conflict(paths) => paths,
+            };
+
+            let Submission {
+                options, auto_merged, ..
+            } = draft.submission.clone();
+            let (record, conflicts) = conflict::begin(checkout, &series, branch, options, auto_merged)?;
+            if let Some(conflicts) = conflicts {
+                self.record_conflict(draft, paths).await?;
+                return Ok(Plan::Conflict(branch.to_owned(), conflicts));
+            }
+            draft.submission.auto_merged = record.auto_merged;
+            (base, series) = self.find_series(&target, &request)?;
+        }
+        Err(LandError::TargetKeepsMoving(target.branch))
+    }
+
+    /// Returns where the target is, and the commits from HEAD that it lacks.
+    fn find_series(self, target: &Target, request: &Request) -> Result<(CommitId, Series)> {
+        let git = &self.checkout.git;
+        // The worker fetches again, so a slow remote needn't hold up the command.
+        target.fetch_briefly(git, request.max_fetch_time, &self.time_limit())?;
+
+        let (base, tip) = (target.state(git)?.base, git.resolve("HEAD")?);
+        record_later_merges(git, target, [&base, &tip], &self.time_limit())?;
+        let upstream = target.upstream(git)?;
+        let series = Series::find(git, &LandedCommits::load(git)?, &tip, &base, upstream.as_ref())?;
+        Ok((base, series))
+    }
+
+    /// Adds the settings that a draft is checked with. `tree` is what would land if it went first.
+    fn finish(self, mut draft: Draft, tree: &TreeId) -> Result<Plan> {
+        let settings = self.settings();
+        let committed = self.read_committed_settings(tree.as_str())?;
+        Recipe::from_settings(settings, committed.as_ref())?.ok_or(LandError::NoCheck)?;
+
+        let unapproved = committed.iter().flat_map(|committed| committed.unapproved_commands());
+        for key in unapproved.filter(|key| !settings.is_set_by_variable(*key)) {
+            draft.intent.notes.push(format!(
+                "the `{key}` setting in the tree being landed isn't approved, so the working copy's settings apply; a \
+                 person can approve it with `agentcoord trust`"
+            ));
+        }
+
+        // One worker may land another's submission only if it would check and sign it in the same way.
+        let values = [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS]
+            .map(|key| (settings.value(key), settings.is_set_by_variable(key)));
+        let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP].map(|key| settings.list(key));
+        let signing = self.checkout.git.signing_settings()?;
+        draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}").as_bytes());
+
+        // A command that doesn't wait gives its build slots back when it exits.
+        if !draft.submission.options.is_background {
+            draft.submission.slot_tokens = BuildQueue::new(settings).enclosing_tokens();
+        }
+        Record::remove(self.checkout)?;
+        Ok(Plan::Submit(Box::new(draft)))
+    }
+
+    /// Stores a conflict that kept a branch out of the queue as a failed submission, unless a worker has found it first.
+    async fn record_conflict(self, mut draft: Draft, paths: Vec<RepoPath>) -> Result<()> {
+        let is_same = |one: &&Submission| {
+            one.tip == draft.submission.tip
+                && one.seen != Seen::Shown
+                && matches!(one.state, State::Failed(Failure::Conflict(_)))
+        };
+        if let Some(known) = draft.intent.replaced.iter().find(is_same) {
+            return self.queue.update_one(&known.id, |known| known.seen = Seen::Shown);
+        }
+
+        draft.submission.seen = Seen::Shown;
+        let failed = draft
+            .submit_with(self, Some(Event::Fail(Failure::Conflict(paths))))
+            .await?;
+        settle(self, &failed.id, Duration::ZERO).await
+    }
+
+    /// Withdraws the old versions of a branch that has turned out to add nothing.
+    async fn conclude_empty(self, branch: &str) -> Result<Plan> {
+        Record::remove(self.checkout)?;
+
+        for earlier in self.queue.submissions()? {
+            let is_unfinished = earlier.branch == branch && (earlier.state.is_open() || earlier.state.is_failed());
+            if is_unfinished && earlier.lineage(self.checkout)? == Lineage::Rewritten {
+                self.withdraw(&earlier.id, Withdrawal::NothingToLand).await?;
+            }
+        }
+        Ok(Plan::NothingToLand(branch.to_owned()))
+    }
+}
+
+/// Returns whether the flags of a submission carry over to its replacement. They don't if the agent has cancelled it or
+/// has seen an error, since leaving out a flag may be the fix.
+fn is_continued_by_default(earlier: &Submission) -> bool {
+    !matches!(
+        earlier.state,
+        State::Withdrawn(_) | State::Failed(Failure::Error(_) | Failure::CheckFailed(_))
+    )
+}

@@ -1,0 +1,180 @@
+//! Takes one submission from the queue to its outcome, and then settles it.
+
+mod recording;
+mod settle;
+mod turn;
+
+use std::time::Instant;
+
+use agentcoord::CoordinationClient;
+use agentcoord::core::ids::Id;
+use agentcoord::settings::keys::LAND_TIMEOUT;
+use agentcoord_build_queue::BuildQueue;
+use agentcoord_git::Interrupt;
+use agentcoord_system::locks::LockFile;
+
+pub use self::recording::to_landing_result;
+pub(crate) use self::settle::{retire, settle};
+use self::turn::Turn;
+use crate::batch::{Environment, conclude_delivery};
+use crate::context::LandContext;
+use crate::custody::Custody;
+use crate::deliver::INQUIRY_LIMIT;
+use crate::error::{LandError, Result};
+use crate::queue::Feed;
+use crate::submission::{Event, Failure, State, Submission, Withdrawal, WorkerError};
+
+/// The one worker of a submission. Dropping or killing it interrupts the landing, and a new worker resumes that.
+#[derive(Debug)]
+pub struct Worker<'a> {
+    context: LandContext<'a>,
+    id: Id,
+    _lock: LockFile,
+}
+
+impl<'a> Worker<'a> {
+    /// Becomes a submission's worker. Others can wait for it as soon as this returns.
+    pub fn start(context: LandContext<'a>, id: Id) -> Result<Self> {
+        let lock = context.queue.lock_worker(&id)?;
+        context.queue.update_one(&id, |submission| {
+            submission.process = std::process::id();
+            submission.is_interruption_reported = false;
+        })?;
+
+        Ok(Self {
+            context,
+            id,
+            _lock: lock,
+        })
+    }
+
+    /// Lands the submission if it's still open, and settles it. `explain` turns an error into its outcome.
+    ///
+    /// # Errors
+    /// Only if the queue can't be read or written.
+    pub async fn run(self, explain: impl Fn(LandError) -> WorkerError) -> Result<()> {
+        let Self { context, id, .. } = &self;
+        let started = Instant::now();
+        let submission = &context.queue.get(id)?;
+        let custody = Custody {
+            context: *context,
+            submission,
+        };
+
+        let mut client = None;
+        if submission.state.is_open() {
+            match custody.open_session().await {
+                Ok(session) => self.land(custody, client.insert(session), &explain).await?,
+                Err(error) => drop(context.queue.apply(id, Event::Fail(Failure::Error(explain(error))))?),
+            }
+        }
+        settle(*context, id, started.elapsed()).await?;
+
+        // The event log takes a session that ends before the outcome for an interrupted landing.
+        if let Some(client) = client
+            && let Err(error) = client.close().await
+        {
+            tracing::info!("could not close the worker's session: {error}");
+        }
+        Ok(())
+    }
+
+    async fn land(
+        &self,
+        custody: Custody<'_>,
+        client: &CoordinationClient,
+        explain: impl Fn(LandError) -> WorkerError,
+    ) -> Result<()> {
+        let (Self { context, id, .. }, submission) = (self, custody.submission);
+        let settings = context.settings();
+        recording::record_start(*context, client, submission).await;
+
+        let build_queue = BuildQueue::new(settings);
+        let slots = build_queue.open_build_slots(submission.slot_tokens.clone()).await;
+        let queue_lock = agentcoord::lock_path(&settings.root, &settings.cwd, &submission.target.lock_name())?;
+        let _loan = build_queue.lend_slots(submission.slot_tokens.clone(), &[queue_lock]);
+
+        // The agent may remove its worktree while the branch waits.
+        let main_checkout = context.checkout.main_checkout();
+        let feed = context.queue.follow()?;
+        let environment = Environment {
+            context: LandContext {
+                checkout: main_checkout.as_ref().unwrap_or(context.checkout),
+                ..*context
+            },
+            client,
+            slots: slots.as_ref(),
+            feed: &feed,
+            interrupt: &self.interrupt_on_withdrawal(&feed),
+        };
+
+        let withdraw_if_cancelled = async {
+            custody.wait_for_cancellation(client).await;
+            context.queue.apply(id, Event::Withdraw(Withdrawal::TaskCancelled))?;
+            std::future::pending().await
+        };
+        let result = tokio::select! {
+            result = advance(environment, id, explain) => result,
+            result = withdraw_if_cancelled => result,
+        };
+
+        if let Some(slots) = slots {
+            slots.close().await;
+        }
+        result
+    }
+
+    fn interrupt_on_withdrawal(&self, feed: &Feed) -> Interrupt {
+        let (latest, id) = (feed.latest.clone(), self.id.clone());
+        let is_withdrawn = move || !latest.borrow().find(&id).is_some_and(|own| own.state.is_wanted());
+        Interrupt::new(self.context.settings().duration(LAND_TIMEOUT), is_withdrawn)
+    }
+}
+
+/// Applies events to a submission until it has an outcome. Other processes apply theirs at any time, so each step
+/// starts from the stored state.
+async fn advance(environment: Environment<'_>, id: &Id, explain: impl Fn(LandError) -> WorkerError) -> Result<()> {
+    let queue = environment.context.queue;
+
+    loop {
+        let own = &queue.get(id)?;
+        let step = match &own.state {
+            State::Queued | State::Checking { .. } => Turn { environment, own }.take().await,
+            State::Delivering { by, .. } => wait_for_delivery(environment, own, by).await.map(|()| None),
+            _ => return Ok(()),
+        };
+
+        let event = match step {
+            Ok(event) => event,
+            Err(error) if error.is_cancellation() => None,
+            Err(error) => {
+                // If nobody can say what became of a delivery, it counts as failed until git shows otherwise.
+                if let State::Delivering { by, .. } = &own.state {
+                    queue.apply(id, Event::Requeue { by: by.clone() })?;
+                }
+                Some(Event::Fail(Failure::Error(explain(error))))
+            }
+        };
+        if let Some(event) = event {
+            queue.apply(id, event)?;
+        }
+    }
+}
+
+/// Waits for the worker that's moving the target. If that one has been killed, git says how far it got.
+async fn wait_for_delivery(environment: Environment<'_>, own: &Submission, by: &Id) -> Result<()> {
+    let LandContext { checkout, queue, .. } = environment.context;
+    let mut changes = environment.feed.latest.clone();
+
+    loop {
+        let has_deliverer = *by != own.id && queue.has_worker(by);
+        if queue.get(&own.id)?.state != own.state {
+            return Ok(());
+        }
+        if !has_deliverer {
+            own.fetch_target(checkout, &Interrupt::after(INQUIRY_LIMIT))?;
+            return conclude_delivery(environment.context, own, by);
+        }
+        drop(changes.changed().await);
+    }
+}

@@ -1,0 +1,179 @@
+//! Adds landings to the event log, for `log`, `report` and the timeline.
+//!
+//! A submission's own worker records its outcome, whichever worker moved the target. A missing line of history must
+//! never change a landing's result, so failures here are only logged.
+
+use std::time::Duration;
+
+use agentcoord::CoordinationClient;
+use agentcoord::core::op::Actor;
+use agentcoord::core::redact;
+use agentcoord::duration::millis;
+use agentcoord::outcome::{self, Landing, LandingResult, Outcome};
+use agentcoord_caller::person_name;
+use agentcoord_check::last_lines;
+
+use crate::context::LandContext;
+use crate::error::LandError;
+use crate::submission::{FailedCheck, Failure, State, Submission, Withdrawal};
+
+/// How long a landing waits for an unavailable backend before it gives up on a record.
+const MAX_RECORDING_WAIT: Duration = Duration::from_secs(5);
+
+/// What test runners and compilers put on the line that names a failure.
+const FAILURE_MARKERS: [&str; 12] = [
+    "FAIL", "not ok ", "✖", "✗", "✘", "×", "panicked", "error:", "error[", "error TS", "Error:", "ERROR",
+];
+/// How the lines start in which build tools only repeat that a command failed.
+const WRAPPER_PREFIXES: [&str; 7] = [
+    "npm ERR!",
+    "npm error",
+    "ELIFECYCLE",
+    "error Command failed",
+    "info Visit",
+    "make: ",
+    "make[",
+];
+
+impl LandContext<'_> {
+    /// Records that `agent`, or else the person at the terminal, was blocked on a branch's landing.
+    pub async fn record_wait(self, agent: Option<&str>, branch: &str, elapsed: Duration) {
+        let waited = Outcome::WaitedForLanding {
+            branch: branch.to_owned(),
+            millis: millis(elapsed),
+        };
+        record(self, &Actor::System, agent, waited).await;
+    }
+}
+
+/// Records that a worker has taken on a submission. If its session ends without an outcome, it was interrupted.
+pub(super) async fn record_start(context: LandContext<'_>, worker: &CoordinationClient, submission: &Submission) {
+    let actor = Actor::Session(worker.session_id().clone());
+    let started = Outcome::LandingStarted(submission.into());
+    record(context, &actor, submission.agent.as_deref(), started).await;
+}
+
+/// Records how a landing ended. Call this before the worker's session closes.
+pub(super) async fn record_finish(context: LandContext<'_>, submission: &Submission, elapsed: Duration) {
+    let Some(result) = to_landing_result(&submission.state) else {
+        return;
+    };
+    let finished = Outcome::LandingFinished {
+        landing: submission.into(),
+        result,
+        millis: millis(elapsed),
+    };
+    // A person has no session, and an agent's may have ended by now.
+    record(context, &Actor::System, submission.agent.as_deref(), finished).await;
+}
+
+async fn record(context: LandContext<'_>, actor: &Actor, agent: Option<&str>, outcome: Outcome) {
+    let write = async {
+        let who = match agent {
+            Some(name) => format!("agent:{name}"),
+            None => format!("human:{}", person_name(None, context.invocation.environment())?),
+        };
+        outcome::record(context.connection().await?, actor, &who, outcome).await;
+        Ok::<_, LandError>(())
+    };
+
+    let result = tokio::time::timeout(MAX_RECORDING_WAIT, write).await;
+    if !matches!(result, Ok(Ok(()))) {
+        tracing::info!("could not record the landing in the event log: {result:?}");
+    }
+}
+
+impl From<&Submission> for Landing {
+    fn from(submission: &Submission) -> Self {
+        Self {
+            branch: submission.branch.clone(),
+            target: submission.target.branch.clone(),
+            task: submission.options.task.clone(),
+        }
+    }
+}
+
+/// Converts an outcome to the form that the event log has, with secrets redacted. An open submission has none.
+pub fn to_landing_result(state: &State) -> Option<LandingResult> {
+    let withdrawn = |reason: &str| LandingResult::Withdrawn {
+        reason: reason.to_owned(),
+    };
+
+    Some(match state {
+        State::Queued | State::Checking { .. } | State::Delivering { .. } => return None,
+        State::Landed { commit, .. } => LandingResult::Landed {
+            commit: commit.to_string(),
+        },
+        State::Failed(Failure::Conflict(paths)) => LandingResult::Conflict {
+            paths: paths.iter().map(ToString::to_string).collect(),
+        },
+        State::Failed(Failure::CheckFailed(failure)) => LandingResult::CheckFailed {
+            reason: describe_failure(failure),
+        },
+        // The message may quote a remote's URL, or the output of a git hook.
+        State::Failed(Failure::Error(error)) => LandingResult::Error {
+            reason: redact::prose(&error.message).to_string(),
+        },
+        State::Failed(Failure::Rewritten) => withdrawn("the branch was rewritten while it waited"),
+        State::Replaced { .. } => withdrawn("replaced by a newer version"),
+        State::Withdrawn(Withdrawal::NothingToLand) => withdrawn("nothing was left to land"),
+        State::Withdrawn(Withdrawal::Cancelled) => withdrawn("cancelled"),
+        State::Withdrawn(Withdrawal::TaskCancelled) => withdrawn("its task was cancelled"),
+    })
+}
+
+fn describe_failure(failure: &FailedCheck) -> String {
+    let FailedCheck { command, why, log, .. } = failure;
+    if command.is_empty() {
+        return why.clone();
+    }
+
+    let summary = format!("`{}` failed ({why})", redact::command(command));
+    match find_telling_line(&last_lines(log)) {
+        Some(line) => format!("{summary}: {}", redact::prose(line)),
+        None => summary,
+    }
+}
+
+/// Picks the first line of a check's output that names a failure, or else the last line.
+fn find_telling_line(output: &[String]) -> Option<&str> {
+    let mut lines = output
+        .iter()
+        .map(|line| line.trim())
+        .filter(|line| line.contains(char::is_alphanumeric) && !line.starts_with(['=', '⎯']))
+        .filter(|line| !WRAPPER_PREFIXES.iter().any(|prefix| line.starts_with(prefix)));
+
+    let names_failure = |line: &&str| FAILURE_MARKERS.iter().any(|marker| line.contains(marker));
+    lines.clone().find(names_failure).or_else(|| lines.next_back())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn telling_line_names_the_failure_rather_than_the_wrapper() {
+        for (output, expected) in [
+            (
+                "ok 1 - a\nnot ok 2 - b\n# fail 1\nnpm error code 1",
+                Some("not ok 2 - b"),
+            ),
+            (
+                "=== FAILURES ===\nFAILED a.py::b\n=== 1 failed ===",
+                Some("FAILED a.py::b"),
+            ),
+            (
+                "test a ... ok\ntest b ... FAILED\nerror: test failed",
+                Some("test b ... FAILED"),
+            ),
+            (
+                "linting\n  a.c is too long\n\nmake: *** [lint] Error 1",
+                Some("a.c is too long"),
+            ),
+            ("\n---\n", None),
+        ] {
+            let lines: Vec<String> = output.lines().map(str::to_owned).collect();
+            assert_eq!(find_telling_line(&lines), expected);
+        }
+    }
+}

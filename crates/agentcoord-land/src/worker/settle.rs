@@ -1,0 +1,232 @@
+//! Does what follows from an outcome: deals with the task, the agent's locks, the inbox and the event log.
+//!
+//! The outcome stands whatever happens here, so problems only become notes. Every step can be repeated after a kill.
+
+use std::time::Duration;
+
+use agentcoord::Error;
+use agentcoord::attention::report_failed_landing;
+use agentcoord::core::board::{ThreadStatus, UpdateThread};
+use agentcoord::core::ids::Id;
+use agentcoord::core::op::Actor;
+use agentcoord_caller::{CallerError, IfUnknown};
+use agentcoord_commit::{AgentLocks, CommitCredits};
+use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, summarize_paths};
+
+use super::recording::record_finish;
+use crate::auto_merge::warn_of_moved_entries;
+use crate::context::LandContext;
+use crate::custody::Custody;
+use crate::error::Result;
+use crate::history::LandedCommits;
+use crate::report::describe_outcome;
+use crate::submission::{State, Submission};
+
+/// Settles a submission that has an outcome. `elapsed` is how long its worker took to get there.
+pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration) -> Result<()> {
+    let submission = &context.queue.get(id)?;
+    if submission.is_settled || submission.state.is_open() {
+        return Ok(());
+    }
+
+    // The agent may have removed its worktree.
+    let main_checkout = context.checkout.main_checkout();
+    let worktree = context.checkout;
+    let context = LandContext {
+        checkout: main_checkout.as_ref().unwrap_or(worktree),
+        ..context
+    };
+    let custody = Custody { context, submission };
+
+    let mut notes = Vec::new();
+    let mut completed_task = None;
+    let mut note = |problem: &str, result: Result<Vec<String>>| {
+        notes.extend(result.unwrap_or_else(|error| vec![format!("{problem}: {error}")]));
+    };
+
+    if let State::Landed { commit, .. } = &submission.state {
+        let released = release_locks(context, worktree, submission, commit).await;
+        note("your locks weren't released", released.map(|()| Vec::new()));
+        note("could not tidy up", tidy_up(context, submission, commit).await);
+
+        if let Some(key) = &submission.options.task {
+            let completed = custody.complete(key, commit).await;
+            completed_task = completed.as_ref().ok().cloned();
+            note("couldn't mark the task as done", completed.map(|_| Vec::new()));
+        }
+    }
+
+    // A kill may lose the line of history, but never repeats it.
+    if !submission.is_logged {
+        context.queue.update_one(id, |stored| stored.is_logged = true)?;
+        record_finish(context, submission, elapsed).await;
+    }
+
+    let concluded = match submission.state {
+        State::Failed(_) => report_failure(context, submission).await,
+        _ => retire(context, submission).await,
+    };
+    note("could not update the inbox", concluded.map(|()| Vec::new()));
+
+    if let Some(claim) = &submission.claim {
+        let released = async {
+            let whereabouts = match submission.state {
+                State::Landed { .. } => None,
+                _ => custody.give_back(claim).await?,
+            };
+            custody.close_holder(claim).await?;
+            Ok(Vec::from_iter(whereabouts))
+        };
+        note("the merge queue may still hold the task", released.await);
+    }
+
+    context.queue.update_one(id, |stored| {
+        stored.is_settled = true;
+        stored.completed_task = completed_task;
+        stored.notes.extend(notes);
+    })
+}
+
+/// Cleans up after a submission that needs no more attention: unpins its commits, and takes it out of the inbox.
+pub(crate) async fn retire(context: LandContext<'_>, submission: &Submission) -> Result<()> {
+    context.checkout.git.update_refs([(submission.pin(), None)])?;
+
+    let Some(thread) = submission.thread.clone() else {
+        return Ok(());
+    };
+    let request = UpdateThread::to(thread, ThreadStatus::Resolved);
+    match context.connection().await?.run(&Actor::System, request).await {
+        // A thread that has been pruned is out of the inbox too.
+        Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Leaves a message about a failure, which people see in their inbox if the agent stops before fixing it.
+async fn report_failure(context: LandContext<'_>, submission: &Submission) -> Result<()> {
+    // People hear of a broken target once, not from every branch that runs into it.
+    let needs_thread = submission.thread.is_none() && !submission.has_broken_target();
+    let Some(agent) = submission.agent.as_ref().filter(|_| needs_thread) else {
+        return Ok(());
+    };
+
+    let task = submission.claim.as_ref();
+    let text = format!(
+        "{}. {agent} has stopped without fixing it.{} To land it, fix {} in {} and run `agentcoord land`.",
+        describe_outcome(submission),
+        task.map(|task| format!(" It's for task {}.", task.label()))
+            .unwrap_or_default(),
+        submission.branch,
+        submission.root.display()
+    );
+    let thread = report_failed_landing(agent, "Failed landing".to_owned(), text);
+    let posted = context.connection().await?.run(&Actor::System, thread).await?;
+
+    let thread = Some(posted.thread);
+    context
+        .queue
+        .update_one(&submission.id, |stored| stored.thread = thread)
+}
+
+/// Releases the agent's locks on the files that landed, except those that it has changed again.
+async fn release_locks(
+    context: LandContext<'_>,
+    worktree: &Checkout,
+    submission: &Submission,
+    landed: &CommitId,
+) -> Result<()> {
+    let owner = match context.invocation.find_lock_owner(IfUnknown::Fail).await {
+        Ok(Some(owner)) => owner,
+        // An agent that has left has no locks.
+        Ok(None)
+        | Err(
+            CallerError::SessionEnded(_)
+            | CallerError::OwnerSessionEnded(_)
+            | CallerError::UnknownAgent { .. }
+            | CallerError::Backend(Error::Stale { .. }),
+        ) => return Ok(()),
+        Err(error) => return Err(error.into()),
+    };
+    let locks = AgentLocks::new(context.invocation, &owner);
+    if locks.file_paths().await?.is_empty() {
+        return Ok(());
+    }
+
+    let unfinished = list_unfinished_paths(worktree, &submission.tip, landed)?;
+    let mut paths = submission.changed_paths(&context.checkout.git)?;
+    paths.retain(|path| !unfinished.contains(path));
+    locks.release_files(worktree, &paths).await?;
+    Ok(())
+}
+
+/// Lists the files with changes that are uncommitted, or in commits other than the ones that landed.
+fn list_unfinished_paths(worktree: &Checkout, tip: &CommitId, landed: &CommitId) -> Result<Vec<RepoPath>> {
+    if !worktree.is_reachable() {
+        return Ok(Vec::new());
+    }
+
+    let git = &worktree.git;
+    let head = git.resolve_head()?;
+    let mut paths = git.uncommitted_files(&[])?;
+
+    // The agent may have continued on this branch, or started another one before or after the landing.
+    let is_continued = git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)?;
+    let start = if is_continued { tip } else { landed };
+    if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
+        paths.extend(git.changed_paths(fork, &head)?);
+    }
+    Ok(paths)
+}
+
+/// Updates the records that a landing affects, and returns notes about what landed.
+async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
+    let git = &context.checkout.git;
+    let state_dir = &context.settings().state_dir;
+
+    // A squashed commit is credited to the agent that made the last of the commits that it replaces.
+    let read = |commit: &CommitId| git.log_revisions(commit.as_str(), 1).map(|mut log| log.pop());
+    if submission.options.is_squashed
+        && let Some((tip, squashed)) = read(&submission.tip)?.zip(read(landed)?)
+        && let Some(agent) = CommitCredits::read(state_dir).find_agent(&tip)
+    {
+        CommitCredits::record(state_dir, &squashed, agent);
+    }
+
+    // A fix may have landed from another branch, and brought the failed commits along.
+    for other in context.queue.submissions()? {
+        if other.state.is_failed() && other.thread.is_some() && git.is_ancestor(&other.tip, &submission.tip)? {
+            retire(context, &other).await?;
+        }
+    }
+
+    LandedCommits::load(git)?.prune(git)?;
+    review(context.checkout, submission, landed)
+}
+
+/// Points out how what landed differs from the branch in ways that no check would notice.
+fn review(checkout: &Checkout, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
+    let Submission { tip, start, .. } = submission;
+    let git = &checkout.git;
+    let Some(start) = start.as_ref().filter(|_| tip != landed) else {
+        return Ok(Vec::new());
+    };
+    let mut differing = git.changed_paths(tip, landed)?;
+
+    let mut notes = Vec::new();
+    if git.find_object(landed, &RepoPath::new(".gitmodules"))?.is_some() {
+        let mut moved = git.list_tree(landed)?;
+        moved.retain(|entry| entry.mode == Mode::Submodule && differing.contains(&entry.path));
+        let moved: Vec<RepoPath> = moved.into_iter().map(|entry| entry.path).collect();
+        if !moved.is_empty() {
+            let moved = summarize_paths(&moved);
+            notes.push(format!(
+                "these submodules have moved, so run `git submodule update`: {moved}"
+            ));
+        }
+    }
+
+    let own = submission.changed_paths(git)?;
+    differing.retain(|path| own.contains(path));
+    notes.extend(warn_of_moved_entries(git, &differing, [start, tip, landed]));
+    Ok(notes)
+}

@@ -1,0 +1,117 @@
+//! Waits until a submission is at the head of the queue, and has it landed from there.
+
+use std::time::{Duration, Instant};
+
+use crate::batch::{Environment, Head, replay_on};
+use crate::context::LandContext;
+use crate::error::{LandError, Result};
+use crate::history::LandedCommits;
+use crate::submission::{Event, Submission};
+
+/// Every holder of the lock has limits of its own, but a person can also take it to pause the queue.
+const MAX_QUEUE_WAIT: Duration = Duration::from_secs(24 * 3_600);
+/// How often a waiting branch asks git whether a person has moved the target. It hears of other landings at once.
+const TARGET_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) struct Turn<'a> {
+    pub(super) environment: Environment<'a>,
+    pub(super) own: &'a Submission,
+}
+
+impl Turn<'_> {
+    /// Returns the event that ends the submission, or `None` if its state has to be read again.
+    pub(super) async fn take(&self) -> Result<Option<Event>> {
+        let Self { environment, own } = *self;
+        if !self.wait_for_precedence().await? {
+            return Ok(None);
+        }
+
+        tracing::info!("waiting in the merge queue for {}", own.target.branch);
+        let request = environment.client.lock_file(own.target.lock_name());
+        let lock = tokio::select! {
+            lock = request.intent(format!("land {}", own.branch)).wait(MAX_QUEUE_WAIT) => match lock {
+                Err(agentcoord::Error::Held { .. }) => return Err(LandError::QueueStalled(own.target.branch.clone())),
+                lock => lock?,
+            },
+            early = self.watch_while_waiting() => return early,
+        };
+
+        let head = Head {
+            environment,
+            lock: &lock,
+            own,
+        };
+        let result = tokio::time::timeout(MAX_QUEUE_WAIT, head.land()).await;
+        if let Err(error) = lock.release().await {
+            tracing::info!("the queue's lock was no longer held: {error}");
+        }
+        result.unwrap_or_else(|_| Err(LandError::QueueStalled(own.target.branch.clone())))
+    }
+
+    /// Waits for the submissions that this one is stacked on, and for those that have reserved its files. Returns false
+    /// if it has stopped waiting in the meantime, as when it joins the batch of its base.
+    async fn wait_for_precedence(&self) -> Result<bool> {
+        let Self { environment, own } = *self;
+        let LandContext { checkout, queue, .. } = environment.context;
+        let mut changes = environment.feed.latest.clone();
+
+        loop {
+            let contents = queue.read()?;
+            let Some(stored) = contents.find(&own.id).filter(|stored| stored.state.is_waiting()) else {
+                return Ok(false);
+            };
+
+            let reservation = contents.find_reservation(&checkout.git, own)?;
+            if reservation != stored.obstacle {
+                queue.update_one(&own.id, |stored| stored.obstacle.clone_from(&reservation))?;
+            }
+
+            // Only waiting for those ahead rules out a deadlock.
+            let bases = own.bases.iter().filter_map(|base| contents.find_latest(base));
+            let bases: Vec<_> = bases.map(|base| &base.id).collect();
+            let mut ahead = contents.submissions.iter().take_while(|other| other.id != own.id);
+            if reservation.is_none() && !ahead.any(|other| bases.contains(&&other.id) && queue.is_active(other)) {
+                return Ok(true);
+            }
+            drop(changes.changed().await);
+        }
+    }
+
+    /// Resolves if there's no more point in waiting, so that the agent doesn't hear of it only at the head of the queue.
+    async fn watch_while_waiting(&self) -> Result<Option<Event>> {
+        let Self { environment, own } = *self;
+        let git = &environment.context.checkout.git;
+        let mut changes = environment.feed.latest.clone();
+        let mut deliveries = changes.borrow().deliveries;
+        let mut looked_at = Instant::now();
+        let mut seen = Vec::new();
+
+        loop {
+            drop(changes.changed().await);
+            let contents = environment.context.queue.read()?;
+            if !contents.find(&own.id).is_some_and(|stored| stored.state.is_open()) {
+                return Ok(None);
+            }
+            if contents.deliveries == deliveries && looked_at.elapsed() < TARGET_POLL_INTERVAL {
+                continue;
+            }
+            (deliveries, looked_at) = (contents.deliveries, Instant::now());
+
+            let tips = own.target.tips(git)?;
+            if tips == seen {
+                continue;
+            }
+            seen = tips;
+
+            if let Some(landing) = own.find_landing(git)? {
+                return Ok(Some(landing));
+            }
+            // The local and the remote branch can disagree for a moment. The head of the queue reports it if that lasts.
+            let Ok(state) = own.target.state(git) else { continue };
+            let (records, upstream) = (LandedCommits::load(git)?, own.target.upstream(git)?);
+            if let Err(event) = replay_on(environment.context, own, &state.base, &records, upstream.as_ref())? {
+                return Ok(Some(event));
+            }
+        }
+    }
+}
