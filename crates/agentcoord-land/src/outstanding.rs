@@ -37,14 +37,15 @@ impl LandContext<'_> {
         let git = &self.checkout.git;
         let is_ours = |one: &Submission| one.root == self.checkout.root || !one.root.exists();
 
-        // A failed submission's commits may have reached the target after all, which completes its task.
+        // A failed submission's commits may have reached the target after all, and a worker has to finish that.
         for failed in self.queue.submissions()? {
             if failed.state.is_failed()
                 && failed.is_settled
                 && failed.root == self.checkout.root
-                && let Some(landing) = failed.find_landing(git).ok().flatten()
+                && matches!(failed.find_landing(git), Ok(Some(_)))
             {
-                self.queue.apply(&failed.id, landing)?;
+                let by = failed.id.clone();
+                self.queue.apply(&failed.id, Event::Deliver { by })?;
             }
         }
 

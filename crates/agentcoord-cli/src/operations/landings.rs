@@ -84,7 +84,7 @@ pub(crate) async fn wait_for_failed_landing(context: &Context, agent: &str) {
 
     // A queue that can't be read says nothing about failures, so the wait continues.
     if (Reports { queue, listener }).wait_for_failure().await.is_err() {
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 }
 

@@ -1,14 +1,14 @@
 //! Lands a stack that has passed the check.
 
 use agentcoord::core::ids::Id;
-use agentcoord_git::{CommitId, summarize_paths};
+use agentcoord_git::{CommitId, Interrupt, summarize_paths};
 
 use super::checking::Pass;
 use super::environment::{Environment, PEOPLE};
 use super::stack::Stacked;
 use crate::context::LandContext;
 use crate::custody::Custody;
-use crate::deliver::{Detached, FastForward, PullRequest, ensure_movable, push};
+use crate::deliver::{Detached, FastForward, INQUIRY_LIMIT, PullRequest, ensure_movable, push};
 use crate::error::Result;
 use crate::history::{LandedCommits, Lineage, sign};
 use crate::queue::Notice;
@@ -16,8 +16,26 @@ use crate::reinstall::record_dependency_changes;
 use crate::submission::{Event, Submission, Withdrawal};
 use crate::target::{Delivery, TargetState};
 
+/// Finishes a delivery whose worker was killed or lost contact with the remote.
+pub(crate) async fn recover_delivery(environment: Environment<'_>, own: &Submission, by: &Id) -> Result<()> {
+    let checkout = environment.context.checkout;
+    own.fetch_target(checkout, &Interrupt::after(INQUIRY_LIMIT))?;
+
+    if own.find_landing(&checkout.git)?.is_some() {
+        let state = &own.target.state(&checkout.git)?;
+        Deliverer {
+            environment,
+            own,
+            state,
+        }
+        .tidy_up(true)
+        .await?;
+    }
+    conclude_delivery(environment.context, own, by)
+}
+
 /// Ends a submission's part in the delivery by `by`, with whatever git says has become of it.
-pub(crate) fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id) -> Result<()> {
+fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id) -> Result<()> {
     let landing = submission.find_landing(&context.checkout.git)?;
 
     context.queue.update(|contents| {
@@ -64,8 +82,19 @@ impl Deliverer<'_> {
         moved.map(drop)
     }
 
+    /// Does what a killed worker may have left undone: sends its messages, and updates the local target after a push.
+    pub(super) async fn tidy_up(&self, has_landed: bool) -> Result<()> {
+        let mut notes = self.send_notices().await?;
+        if has_landed && self.state.local != self.state.base {
+            self.catch_up(&self.state.base, "land: catch up", &mut notes).await;
+        }
+
+        let queue = self.environment.context.queue;
+        queue.update_one(&self.own.id, |own| own.notes.extend(notes))
+    }
+
     /// Brings the local target up to the remote one. The change has already landed, so a failure only becomes a note.
-    pub(super) async fn catch_up(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) {
+    async fn catch_up(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) {
         let branch = &self.own.target.branch;
         let git = &self.environment.context.checkout.git;
 
@@ -245,7 +274,7 @@ impl Deliverer<'_> {
     }
 
     /// Tells people about the checkouts that have been detached, and returns the messages.
-    pub(super) async fn send_notices(&self) -> Result<Vec<String>> {
+    async fn send_notices(&self) -> Result<Vec<String>> {
         let LandContext { checkout, queue, .. } = self.environment.context;
         let client = self.environment.client;
         let branch = &self.own.target.branch;

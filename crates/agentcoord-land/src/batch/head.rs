@@ -62,14 +62,7 @@ impl Head<'_> {
             state,
         };
 
-        // A killed worker may have left a message unsent, or pushed without updating the local branch.
-        let mut notes = deliverer.send_notices().await?;
-        if landing.is_some() && state.local != state.base {
-            deliverer.catch_up(&state.base, "land: catch up", &mut notes).await;
-        }
-        if !notes.is_empty() {
-            queue.update_one(&own.id, |own| own.notes.extend(notes))?;
-        }
+        deliverer.tidy_up(landing.is_some()).await?;
         if landing.is_some() {
             return Ok(landing);
         }

@@ -9,7 +9,7 @@ mod environment;
 mod head;
 mod stack;
 
-pub(crate) use delivery::conclude_delivery;
+pub(crate) use delivery::recover_delivery;
 pub(crate) use environment::Environment;
 pub(crate) use head::Head;
 pub(crate) use stack::replay_on;

@@ -255,8 +255,10 @@ fn exists(git: &Git, branch: &str) -> Result<bool> {
 /// Makes a name such as `add-a-login-page-3223e425`.
 fn name_branch(task: &Task) -> String {
     let title = task.title.to_lowercase();
-    let words = title.split(|letter: char| !letter.is_ascii_alphanumeric());
-    let words = words.filter(|word| (1..20).contains(&word.len())).take(MAX_NAME_WORDS);
+    let words = title.split(|letter: char| !letter.is_alphanumeric());
+    let words = words
+        .filter(|word| word.is_ascii() && (1..20).contains(&word.len()))
+        .take(MAX_NAME_WORDS);
     words.chain([task.key.as_str()]).collect::<Vec<_>>().join("-")
 }
 

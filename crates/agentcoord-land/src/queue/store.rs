@@ -205,7 +205,7 @@ pub(super) fn lock_file(path: &Path) -> Result<LockFile> {
             match locks::try_lock(&file) {
                 Ok(()) => return Ok(file),
                 Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_WAIT => {
-                    std::thread::sleep(LOCK_POLL_INTERVAL)
+                    std::thread::sleep(LOCK_POLL_INTERVAL);
                 }
                 Err(TryLockError::WouldBlock) => return Err(std::io::Error::other("another landing is holding it")),
                 Err(TryLockError::Error(error)) => return Err(error),

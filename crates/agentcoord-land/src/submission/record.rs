@@ -228,8 +228,8 @@ impl Submission {
 
         match &next {
             State::Failed(Failure::Conflict(paths)) => self.count_conflict(paths),
-            // A failed submission has been settled once already, but now there's a task to complete.
-            State::Landed { .. } => (self.is_settled, self.is_logged, self.seen) = (false, false, Seen::Nothing),
+            // A failed submission has been settled once already, but is about to get another outcome.
+            State::Delivering { .. } => (self.is_settled, self.is_logged, self.seen) = (false, false, Seen::Nothing),
             _ => {}
         }
         self.state = next;

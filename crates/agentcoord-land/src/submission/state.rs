@@ -3,7 +3,8 @@
 //! ```text
 //! queued ⇄ checking → delivering → landed
 //! queued, checking → failed, replaced or withdrawn
-//! failed → replaced, withdrawn or landed
+//! failed → replaced, withdrawn or delivering
+//! withdrawn → replaced
 //! ```
 
 use std::path::PathBuf;
@@ -84,9 +85,10 @@ impl State {
 
         Some(match (self, event) {
             (Queued | Checking { .. }, Event::Check { by, since }) => Checking { by, since },
-            (Queued | Checking { .. }, Event::Deliver { by }) => Delivering { by, withdrawal: None },
+            // A failed submission's commits can still reach the target, as when a push succeeds without saying so.
+            (Queued | Checking { .. } | Failed(_), Event::Deliver { by }) => Delivering { by, withdrawal: None },
             (Queued | Checking { .. }, Event::Fail(failure)) => Failed(failure),
-            (Queued | Checking { .. } | Failed(_), Event::Replace { by }) => Self::Replaced { by },
+            (Queued | Checking { .. } | Failed(_) | Self::Withdrawn(_), Event::Replace { by }) => Self::Replaced { by },
             (Queued | Checking { .. } | Failed(_), Event::Withdraw(reason)) => Self::Withdrawn(reason),
 
             (Checking { by, .. }, Event::Requeue { by: ended }) if *by == ended => Queued,
@@ -98,8 +100,7 @@ impl State {
                 withdrawal: Some(reason),
             },
 
-            // A failed submission's commits can still reach the target, as when a push succeeds without saying so.
-            (Queued | Checking { .. } | Delivering { .. } | Failed(_), Event::Land { commit, seconds }) => {
+            (Queued | Checking { .. } | Delivering { .. }, Event::Land { commit, seconds }) => {
                 Self::Landed { commit, seconds }
             }
             _ => return None,
@@ -237,12 +238,12 @@ mod tests {
                     since: None,
                 },
             ),
-            ("DD------", Event::Deliver { by: by.clone() }),
+            ("DD---D--", Event::Deliver { by: by.clone() }),
             ("-QQW----", Event::Requeue { by: by.clone() }),
             ("--------", Event::Requeue { by: other.clone() }),
-            ("LLLL-L--", Event::Land { commit, seconds: 0 }),
+            ("LLLL----", Event::Land { commit, seconds: 0 }),
             ("FF------", Event::Fail(Failure::Rewritten)),
-            ("RR---R--", Event::Replace { by: other }),
+            ("RR---R-R", Event::Replace { by: other }),
             ("WWdd-W--", Event::Withdraw(Withdrawal::Cancelled)),
         ];
 

@@ -80,8 +80,9 @@ impl Candidate<'_> {
         }
 
         self.find_replaced(&predecessors, choice, &mut intent);
-        for old in intent.replaced.iter().filter(|one| one.state.is_open()) {
-            if !self.series.contains(&old.tip) {
+        for old in &intent.replaced {
+            let is_news = old.state.is_open() || old.state == State::Failed(Failure::Rewritten);
+            if is_news && !self.series.contains(&old.tip) {
                 let (branch, tip) = (&old.branch, old.tip.short());
                 intent
                     .notes
@@ -101,7 +102,10 @@ impl Candidate<'_> {
             // Once an agent has waited for its branch to land, the branch starts afresh.
             match submission.state {
                 State::Replaced { .. } | State::Withdrawn(Withdrawal::NothingToLand) => continue,
-                State::Landed { .. } if submission.seen == Seen::Shown => continue,
+                State::Landed { .. } if submission.seen == Seen::Shown => {
+                    predecessors.retain(|earlier: &Predecessor<'_>| earlier.submission.state.is_open());
+                    continue;
+                }
                 _ if git.find_commit(submission.tip.as_str())?.is_none() => continue,
                 _ => {}
             }
@@ -149,8 +153,8 @@ impl Candidate<'_> {
         } in predecessors.iter().rev()
         {
             let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
-            let is_failed_task = submission.state.is_failed() && submission.options.task.is_some();
-            if *is_in_doubt && (submission.state.is_open() || is_failed_task && has_other_claim) {
+            let is_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
+            if *is_in_doubt && (submission.state.is_open() || is_unlanded_task && has_other_claim) {
                 return Err(LandError::AmbiguousReset {
                     branch: self.branch.to_owned(),
                     task: submission.options.task.clone(),
@@ -160,8 +164,8 @@ impl Candidate<'_> {
             let Some(key) = &submission.options.task else { continue };
             if has_other_claim {
                 notes.push(format!(
-                    "{} was submitted for task {key}, so these commits count as part of that. If they're for another \
-                     task, name it with --task",
+                    "{} was submitted for task {key}, so these commits complete no other task unless you name it \
+                     with --task",
                     self.branch
                 ));
             }

@@ -16,10 +16,9 @@ use agentcoord_system::locks::LockFile;
 pub use self::recording::to_landing_result;
 pub(crate) use self::settle::{retire, settle};
 use self::turn::Turn;
-use crate::batch::{Environment, conclude_delivery};
+use crate::batch::{Environment, recover_delivery};
 use crate::context::LandContext;
 use crate::custody::Custody;
-use crate::deliver::INQUIRY_LIMIT;
 use crate::error::{LandError, Result};
 use crate::queue::Feed;
 use crate::submission::{Event, Failure, State, Submission, Withdrawal, WorkerError};
@@ -33,7 +32,7 @@ pub struct Worker<'a> {
 }
 
 impl<'a> Worker<'a> {
-    /// Becomes a submission's worker. Others can wait for it as soon as this returns.
+    /// Becomes a submission's worker. Others can wait for it from now on, until it's dropped.
     pub fn start(context: LandContext<'a>, id: Id) -> Result<Self> {
         let lock = context.queue.lock_worker(&id)?;
         context.queue.update_one(&id, |submission| {
@@ -52,8 +51,8 @@ impl<'a> Worker<'a> {
     ///
     /// # Errors
     /// Only if the queue can't be read or written.
-    pub async fn run(self, explain: impl Fn(LandError) -> WorkerError) -> Result<()> {
-        let Self { context, id, .. } = &self;
+    pub async fn run(&self, explain: impl Fn(LandError) -> WorkerError) -> Result<()> {
+        let Self { context, id, .. } = self;
         let started = Instant::now();
         let submission = &context.queue.get(id)?;
         let custody = Custody {
@@ -163,7 +162,7 @@ async fn advance(environment: Environment<'_>, id: &Id, explain: impl Fn(LandErr
 
 /// Waits for the worker that's moving the target. If that one has been killed, git says how far it got.
 async fn wait_for_delivery(environment: Environment<'_>, own: &Submission, by: &Id) -> Result<()> {
-    let LandContext { checkout, queue, .. } = environment.context;
+    let queue = environment.context.queue;
     let mut changes = environment.feed.latest.clone();
 
     loop {
@@ -172,8 +171,7 @@ async fn wait_for_delivery(environment: Environment<'_>, own: &Submission, by: &
             return Ok(());
         }
         if !has_deliverer {
-            own.fetch_target(checkout, &Interrupt::after(INQUIRY_LIMIT))?;
-            return conclude_delivery(environment.context, own, by);
+            return recover_delivery(environment, own, by).await;
         }
         drop(changes.changed().await);
     }

@@ -121,7 +121,7 @@ fn land_all(agent: usize, dir: &Path, checks: &Path, way: Way<'_>, tasks: &[&Tas
     let mut times = Vec::new();
     for (number, task) in tasks.iter().enumerate() {
         thread::sleep(CHECK * 3 + CHECK * u32::try_from(random.below(6))?);
-        // These are two steps, as in `agentcoord help agents`, because `git switch --create NAME main` races with landings.
+        // These are two steps, because `git switch --create NAME main` races with landings.
         git(dir, &["switch", "--quiet", "--detach", "main"])?;
         git(dir, &["switch", "--quiet", "--create", &format!("b{agent}-{number}")])?;
         task.files.iter().try_for_each(|file| file.edit(dir))?;

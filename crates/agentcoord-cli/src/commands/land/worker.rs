@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::landings::Repository;
+use crate::operations::locks::committed::committed_locks;
 use crate::output;
 
 /// Which submission to land. The queue has everything else.
@@ -38,6 +39,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     output::print("ready\n");
 
     worker.run(explain).await?;
+
+    // Hooks' locks on committed files are released once they're in someone's way, but `locks` would list them until then.
+    committed_locks(context).await?.release_all().await?;
     Ok(Exit::Done)
 }
 

@@ -86,6 +86,19 @@ fn unrelated_branch_does_not_complete_the_task_of_one_that_failed_unseen() {
 }
 
 #[test]
+fn long_lived_branch_completes_each_new_task_after_a_cancelled_landing() {
+    let (project, _gate) = queue_first_task("");
+
+    project.sh("ann", "agentcoord land --cancel; land");
+    project.sh(
+        "ann",
+        "agentcoord tasks add second; agentcoord tasks claim; change g g; land",
+    );
+
+    assert_eq!(list_claimed(&project), [""; 0]);
+}
+
+#[test]
 fn task_can_be_named_later() {
     let (project, gate) = queue_first_task("");
     project.expect(

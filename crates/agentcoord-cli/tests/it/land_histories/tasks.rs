@@ -26,12 +26,16 @@ fn tasks_are_completed_exactly_when_their_own_work_lands() {
     for seed in first..first + count.unwrap_or(size::pick(2, 60)) {
         let mut story = Story::new(seed);
         if catch_unwind(AssertUnwindSafe(|| story.run())).is_err() {
-            eprintln!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n"));
-            failed.push(seed);
+            failed.push(format!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n")));
         }
         story.resume();
     }
-    assert_eq!(failed, [0; 0], "these seeds failed");
+    assert!(
+        failed.is_empty(),
+        "{} histories failed\n\n{}",
+        failed.len(),
+        failed.join("\n\n")
+    );
 }
 
 /// One task, and what its agent has done for it.
