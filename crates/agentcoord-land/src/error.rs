@@ -10,8 +10,6 @@ use agentcoord_check::CheckError;
 use agentcoord_commit::CommitError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath, summarize_paths};
 
-use crate::submission::Submission;
-
 /// The result of a step of a landing.
 pub type Result<T, E = LandError> = std::result::Result<T, E>;
 
@@ -184,16 +182,6 @@ impl LandError {
         match self {
             Self::Check(error) => error.is_cancellation(),
             _ => matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. })),
-        }
-    }
-
-    /// Creates the error for a branch that has the commits of `base`, which hasn't landed.
-    pub(crate) fn stacked_on(base: &Submission) -> Self {
-        Self::StackedOnUnlanded {
-            branch: base.branch.clone(),
-            tip: base.tip.clone(),
-            task: base.options.task.clone(),
-            onto: base.target.branch.clone(),
         }
     }
 

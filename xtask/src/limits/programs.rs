@@ -31,7 +31,7 @@ const LIMITS: &str = "
 /// Maximum age of unmerged changes that are checked for conflicts with other worktrees.
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
 /// Number of recent commits that `agentcoord log` can attribute to an agent.
--hooks/src/state/commit_credits.rs MAX_CREDITS;
+-commit/src/credits.rs MAX_CREDITS;
 /// Maximum individual file locks per directory for a shell command. If the command changes more files than this, the
 /// whole directory is locked instead.
 -shell/src/summary.rs MAX_FILES_PER_DIR;

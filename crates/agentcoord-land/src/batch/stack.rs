@@ -4,7 +4,7 @@ use agentcoord_check::Recipe;
 use agentcoord_git::CommitId;
 
 use crate::context::LandContext;
-use crate::error::{LandError, Result};
+use crate::error::Result;
 use crate::history::{LandedCommits, Lineage, Replay, Replayed, Series, replay};
 use crate::queue::MAX_BATCH;
 use crate::submission::{Event, Failure, Submission, Withdrawal};
@@ -99,7 +99,7 @@ pub(crate) fn replay_on(
     for base in &submission.bases {
         let base = queue.get(base)?;
         if series.contains(&base.tip) {
-            return Err(LandError::stacked_on(&base));
+            return Err(base.stacking_error());
         }
     }
 

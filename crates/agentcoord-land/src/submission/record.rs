@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::state::{Event, FailedCheck, Failure, State};
 use crate::auto_merge::{AutoMerge, AutoMergeScope};
-use crate::error::Result;
+use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Lineage};
 use crate::target::{Delivery, Target};
 
@@ -266,6 +266,16 @@ impl Submission {
     /// Returns whether it failed a check that the target fails too.
     pub fn has_broken_target(&self) -> bool {
         matches!(&self.state, State::Failed(Failure::CheckFailed(failure)) if failure.is_target_broken)
+    }
+
+    /// Creates the error for a branch that has its commits, although they haven't landed.
+    pub(crate) fn stacking_error(&self) -> LandError {
+        LandError::StackedOnUnlanded {
+            branch: self.branch.clone(),
+            tip: self.tip.clone(),
+            task: self.options.task.clone(),
+            onto: self.target.branch.clone(),
+        }
     }
 
     /// Returns the name of the ref that keeps its commits from being garbage-collected.

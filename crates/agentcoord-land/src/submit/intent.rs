@@ -290,7 +290,7 @@ impl Candidate<'_> {
                 (_, None) => false,
             };
             if is_foreign {
-                return Err(LandError::stacked_on(base));
+                return Err(base.stacking_error());
             }
         }
         Ok(())

@@ -8,7 +8,7 @@ use agentcoord_land::{
     TaskChoice, describe_outcome,
 };
 
-use super::Args;
+use super::args::Args;
 use super::follow::Follower;
 use super::spawn::{resume_interrupted, start_worker};
 use super::view::View;

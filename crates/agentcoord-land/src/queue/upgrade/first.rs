@@ -7,7 +7,7 @@ use agentcoord_git::{Checkout, CommitId, RepoPath, checkout_roots, git_dir_of, s
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::OlderWorker;
+use super::older_worker::OlderWorker;
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::history::LandedCommits;

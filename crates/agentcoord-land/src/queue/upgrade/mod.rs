@@ -4,29 +4,20 @@
 //! exited, and then removed. The import can be repeated, so a kill loses nothing.
 
 mod first;
+mod older_worker;
 mod second;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_git::{Checkout, Git, common_dir_of};
 use agentcoord_system::files::real;
 
+pub use self::older_worker::OlderWorker;
 use super::store::Queue;
 use crate::error::Result;
 use crate::submission::Submission;
-
-/// A worker that was started before an upgrade, and is still running.
-#[derive(Clone, Debug)]
-pub struct OlderWorker {
-    /// The branch that it's landing.
-    pub branch: String,
-    /// The worktree that the branch came from.
-    pub root: PathBuf,
-    /// Its process ID. SIGTERM cancels its landing.
-    pub process: u32,
-}
 
 impl Queue {
     /// Opens the queue of the checkout at `root`. This doesn't start git, unless there's something to import.

@@ -8,7 +8,7 @@ use agentcoord_check::digest;
 use agentcoord_git::{CommitId, Git, raw_path, state_file};
 use serde::Deserialize;
 
-use super::OlderWorker;
+use super::older_worker::OlderWorker;
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::queue::store::{Notice, Queue, lock_file};
