@@ -64,17 +64,15 @@ pub(super) async fn land(
             }
             Ok(Plan::OnlyWait(reason)) => {
                 drop(lock);
+                let nothing = View::nothing(String::new(), onto(queue)?);
+                let view = wait_for_rest(context, queue, nothing, false, follower).await?;
+                if view.exit() == Exit::Done && !view.has_landed_or_is_queued() {
+                    return Err(reason.into());
+                }
                 if matches!(reason, LandError::Uncommitted { .. } | LandError::WorkSetAside(_)) {
                     context.note(&format!("the current branch wasn't queued, because {reason}"));
                 }
-                return wait_for_rest(
-                    context,
-                    queue,
-                    View::nothing("HEAD".to_owned(), onto(queue)?),
-                    false,
-                    follower,
-                )
-                .await;
+                return Ok(view);
             }
             Err(LandError::NoCheck) => return Err(missing_check_error(queue.checkout)),
             Err(error) => return Err(error.into()),

@@ -183,6 +183,14 @@ fn cancel_is_heard_while_a_filter_hangs_in_the_checkout_of_main() {
 }
 
 #[test]
+fn abandoned_failure_does_not_make_uncommitted_work_pass_for_landed() {
+    let project = Project::new(ANN).with_check("test ! -e x");
+    project.land("ann", 8);
+
+    project.expect("ann", 5, "git reset -q --hard main; put y y; land");
+}
+
+#[test]
 fn success_of_an_earlier_branch_does_not_stand_in_for_one_that_was_refused() {
     let project = Project::new("branch ann").with_check(Gate::WAIT);
     let gate = Gate::new(&project);
