@@ -17,7 +17,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Coordinate work",
         &["locks", "tasks", "board", "approvals", "audit", "agents", "me", "run"],
     ),
-    ("Test, commit and merge", &["try", "commit", "land"]),
+    ("Test, commit and merge", &["try", "commit", "switch", "land"]),
     ("Manage the workspace", &["config", "trust", "store", "export"]),
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
 ];
