@@ -62,9 +62,7 @@ pub enum LandError {
     #[error("task {task} was started on {branch}, and only that branch completes it")]
     BoundElsewhere { task: String, branch: String },
 
-    #[error(
-        "{branch} was reset after it was submitted, and its new commits change the same files, so they could be a new version or other work"
-    )]
+    #[error("{branch} was reset after it was submitted, so its new commits could be a new version or other work")]
     AmbiguousReset { branch: String, task: Option<String> },
 
     #[error("`{0}` isn't a valid name for a branch")]

@@ -71,7 +71,10 @@ impl Candidate<'_> {
         let key = match (choice, bound) {
             (TaskChoice::NoTask, _) => None,
             (TaskChoice::Named(key) | TaskChoice::Assigned(key), _) => Some(key.clone()),
-            (TaskChoice::Default, Some(binding)) => Some(binding.task.clone()),
+            (TaskChoice::Default, Some(binding)) => {
+                self.ensure_not_reused(&binding.task, &bindings).await?;
+                Some(binding.task.clone())
+            }
             (TaskChoice::Default, None) => self.infer_task(&predecessors, &bindings, &mut intent.notes).await?,
         };
         if let Some(key) = key {
@@ -127,12 +130,8 @@ impl Candidate<'_> {
         Ok(predecessors)
     }
 
-    async fn infer_task(
-        &self,
-        predecessors: &[Predecessor<'_>],
-        bindings: &[Binding],
-        notes: &mut Vec<String>,
-    ) -> Result<Option<String>> {
+    /// Lists the caller's claims that have no branch of their own.
+    async fn list_unbound_claims(&self, bindings: &[Binding]) -> Result<Vec<Task>> {
         let mut claims = match self.caller {
             Some(caller) => {
                 self.context
@@ -146,6 +145,37 @@ impl Candidate<'_> {
             None => Vec::new(),
         };
         claims.retain(|task| !bindings.iter().any(|binding| binding.is_for_claim_on(task)));
+        Ok(claims)
+    }
+
+    /// Fails if a task's branch was reset after it was submitted, and the agent has another task that it may be for now.
+    async fn ensure_not_reused(&self, key: &str, bindings: &[Binding]) -> Result<()> {
+        let is_unlanded = |one: &&Submission| one.state.is_open() || one.state.is_failed();
+        let mut submissions = self.contents.submissions.iter().filter(is_unlanded);
+
+        if let Some(earlier) = submissions.find(|one| one.branch == self.branch && one.is_for(key))
+            && earlier.lineage(self.context.checkout)? == Lineage::Left
+            && self
+                .list_unbound_claims(bindings)
+                .await?
+                .iter()
+                .any(|task| task.key != key)
+        {
+            return Err(LandError::AmbiguousReset {
+                branch: self.branch.to_owned(),
+                task: Some(key.to_owned()),
+            });
+        }
+        Ok(())
+    }
+
+    async fn infer_task(
+        &self,
+        predecessors: &[Predecessor<'_>],
+        bindings: &[Binding],
+        notes: &mut Vec<String>,
+    ) -> Result<Option<String>> {
+        let claims = self.list_unbound_claims(bindings).await?;
 
         for Predecessor {
             submission,

@@ -149,6 +149,26 @@ fn reset_branch_with_changes_to_the_same_files_has_to_say_what_they_are() {
 }
 
 #[test]
+fn task_branch_that_is_reset_for_another_task_does_not_replace_its_submission() {
+    let project = with_tasks(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch; change a a; agentcoord land --no-wait",
+    );
+
+    project.expect(
+        "ann",
+        5,
+        "agentcoord tasks claim; git reset -q --hard main; change b b; land",
+    );
+    gate.open();
+    project.sh("ann", "land --task $TWO");
+
+    assert_eq!(statuses(&project), "completed completed pending");
+}
+
+#[test]
 fn repeating_next_claims_one_task_and_uncommitted_work_is_never_taken_as_queued() {
     let project = with_tasks(Gate::WAIT);
     let gate = Gate::new(&project);
