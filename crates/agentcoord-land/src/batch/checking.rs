@@ -109,7 +109,7 @@ impl Checker<'_> {
             failure.log.display()
         );
 
-        // The agent is told as well.
+        // The agent's own report names the broken target too.
         if let Err(error) = self.environment.client.post_thread(title, &text).to(PEOPLE).await {
             tracing::info!("the inbox couldn't be reached: {error}");
         }

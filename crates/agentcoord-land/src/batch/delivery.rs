@@ -56,7 +56,7 @@ pub(super) struct Deliverer<'a> {
 
 impl Deliverer<'_> {
     /// Moves the target to the top of the stack. Nothing happens if someone else has moved it, or if one of the
-    /// submissions may no longer land.
+    /// submissions isn't allowed to land.
     pub(super) async fn deliver(&self, stack: &[Stacked], pass: Pass) -> Result<()> {
         let context = self.environment.context;
         for Stacked { submission, .. } in stack {

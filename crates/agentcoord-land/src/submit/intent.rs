@@ -148,7 +148,7 @@ impl Candidate<'_> {
         Ok(claims)
     }
 
-    /// Fails if a task's branch was reset after it was submitted, and the agent has another task that it may be for now.
+    /// Fails if a task's branch was reset after it was submitted, while the agent has another task.
     async fn ensure_not_reused(&self, key: &str, bindings: &[Binding]) -> Result<()> {
         let is_unlanded = |one: &&Submission| one.state.is_open() || one.state.is_failed();
         let mut submissions = self.contents.submissions.iter().filter(is_unlanded);

@@ -32,7 +32,7 @@ pub struct Worker<'a> {
 }
 
 impl<'a> Worker<'a> {
-    /// Becomes a submission's worker. Others can wait for it from now on, until it's dropped.
+    /// Becomes a submission's worker. Others can wait for it until it's dropped.
     pub fn start(context: LandContext<'a>, id: Id) -> Result<Self> {
         let lock = context.queue.lock_worker(&id)?;
         context.queue.update_one(&id, |submission| {

@@ -476,7 +476,7 @@ impl Render for View {
                 ));
                 if *target_fails {
                     page.line(format!(
-                        "The check fails on {onto} itself too, without your branch. A person has been told."
+                        "The check fails on {onto} itself too, without your branch, so it may not be yours to fix."
                     ));
                 }
                 if !check.command.is_empty() {
