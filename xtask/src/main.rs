@@ -12,6 +12,7 @@ mod command;
 mod dist;
 mod docs;
 mod github;
+mod installers;
 mod limits;
 mod lint;
 mod lua;

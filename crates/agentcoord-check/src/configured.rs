@@ -7,7 +7,7 @@ use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS
 use agentcoord::settings::{CommittedSettings, Settings, SettingsError};
 use agentcoord_system::{machine, programs};
 
-use crate::recipe::Recipe;
+use crate::recipe::{Recipe, Setup};
 use crate::scratch::ScratchSettings;
 
 impl Recipe {
@@ -22,7 +22,10 @@ impl Recipe {
         let Some(check) = settings.approved_command(CHECK, committed)? else {
             return Ok(None);
         };
-        let setup = settings.approved_command(SETUP, committed)?;
+        let setup = settings.approved_command(SETUP, committed)?.map(|command| Setup {
+            command,
+            inputs: settings.setup_inputs(committed),
+        });
         Ok(Some(Self { check, setup }))
     }
 }

@@ -1,5 +1,7 @@
 //! Why a check couldn't run.
 
+use std::path::{Path, PathBuf};
+
 use agentcoord_git::{GitError, RepoPath};
 
 /// The result of preparing or running a check.
@@ -22,7 +24,7 @@ pub enum CheckError {
     NeedsSetup {
         path: RepoPath,
         reason: &'static str,
-        suggestion: String,
+        root: PathBuf,
     },
 }
 
@@ -33,7 +35,7 @@ impl CheckError {
     }
 
     /// Returns a function for `map_err` that says what was being done to which file.
-    pub(crate) fn io(action: &'static str, path: &std::path::Path) -> impl FnOnce(std::io::Error) -> Self {
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Self {
         move |source| GitError::io(action, path)(source).into()
     }
 }

@@ -12,6 +12,7 @@ mod configured;
 mod digest;
 mod error;
 mod log;
+mod manifest;
 mod recipe;
 mod runner;
 mod scratch;
@@ -20,8 +21,7 @@ pub use configured::find_shell;
 pub use digest::digest;
 pub use error::{CheckError, Result};
 pub use log::last_lines;
-pub use recipe::Recipe;
-pub use runner::{CheckOutput, CheckRunner, Failure, Step, Verdict};
-pub use scratch::{
-    Contents, PreparedWorktree, Purpose, ScratchSettings, is_requirements_file, is_suggested_setup, suggest_setup,
-};
+pub use manifest::{Ecosystem, Manifest};
+pub use recipe::{Recipe, Setup, Step};
+pub use runner::{CheckOutput, CheckRunner, Failure, Verdict};
+pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings};

@@ -5,13 +5,13 @@ use std::fs::File;
 use std::path::Path;
 use std::pin::{Pin, pin};
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord_system::signals::{self, GroupGuard, Signal};
 use tokio::process::{Child, Command};
 
 use crate::error::{CheckError, Result};
-use crate::recipe::Recipe;
+use crate::recipe::{Recipe, Step};
 use crate::scratch::PreparedWorktree;
 
 /// How long a command gets to exit after it's asked to.
@@ -24,15 +24,6 @@ pub enum CheckOutput<'a> {
     Log(&'a Path),
     /// To our terminal, where the check can also ask questions.
     Terminal,
-}
-
-/// One of a recipe's commands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// Installing the dependencies.
-    Setup,
-    /// The check itself.
-    Check,
 }
 
 /// How a command failed.
@@ -94,27 +85,26 @@ impl CheckRunner<'_> {
             CheckOutput::Terminal => None,
         };
 
-        if let Some(setup) = recipe.setup.as_ref().filter(|_| worktree.needs_setup()) {
-            match self
-                .run_step(worktree, Step::Setup, setup, log.as_ref(), stop.as_mut())
-                .await?
-            {
-                Verdict::Passed => worktree.record_setup()?,
+        if worktree.needs_setup() {
+            let started = Instant::now();
+            let setup = self.run_step(worktree, recipe, Step::Setup, log.as_ref(), stop.as_mut());
+            match setup.await? {
+                Verdict::Passed => worktree.record_setup(started.elapsed())?,
                 verdict => return Ok(verdict),
             }
         }
-        self.run_step(worktree, Step::Check, &recipe.check, log.as_ref(), stop)
-            .await
+        self.run_step(worktree, recipe, Step::Check, log.as_ref(), stop).await
     }
 
     async fn run_step(
         &self,
         worktree: &PreparedWorktree,
+        recipe: &Recipe,
         step: Step,
-        script: &str,
         log: Option<&File>,
         stop: Pin<&mut dyn Future<Output = ()>>,
     ) -> Result<Verdict> {
+        let script = recipe.command(step);
         tracing::info!("running `{script}`");
         let mut child = self
             .spawn(worktree, script, log)

@@ -141,6 +141,9 @@ pub enum LandError {
     #[error("{0} keeps moving, so no check has stayed valid long enough to land")]
     TargetKeepsMoving(String),
 
+    #[error("no checkout has the dependencies that these branches need together")]
+    NoDependenciesForBatch,
+
     #[error("gave up waiting for the merge queue for {0}")]
     QueueStalled(String),
 

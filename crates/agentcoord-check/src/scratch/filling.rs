@@ -1,27 +1,33 @@
 //! Fills a scratch worktree: the tree first, and then the ignored files or the installation that it needs.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsString;
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree, state_file, summarize_paths};
 use agentcoord_system::files;
 use serde::{Deserialize, Serialize};
 
+use super::copies::{find_unmatched_manifests, why_not_relocatable};
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
+use super::installation::{Installation, hash_inputs};
 use super::mirror::Mirror;
 use super::python;
-use super::relocate::{Relocator, search_path};
+use super::relocate::Relocator;
 use super::settings::{Contents, Purpose, ScratchSettings};
-use super::setup::{self, Installation, suggest_setup};
 use super::tracked::TrackedFiles;
+use super::variables::{Overrides, choose_overrides};
 use crate::digest::digest;
 use crate::error::{CheckError, Result};
+use crate::manifest::Manifest;
 
 const INVENTORY_FILE: &str = "inventory.json";
 /// Smaller files are simply copied again each time.
 const MIN_KEPT_FILE_BYTES: u64 = 1 << 20;
+/// A setup that takes this long is worth skipping.
+const SLOW_SETUP: Duration = Duration::from_secs(5);
+
+const SETUP_ADVICE: &str = "add a `setup` command to .agentcoord/config.toml; `agentcoord init` can suggest one";
 
 /// What the last run put into a scratch worktree.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -43,10 +49,12 @@ pub(super) struct Filling {
     inventory: Inventory,
     ignored: Vec<IgnoredEntry>,
     has_setup: bool,
-    /// The hash of the setup command's inputs, if it has to run.
-    pub(super) pending_setup: Option<String>,
-    /// The environment variables to override.
-    pub(super) variables: BTreeMap<OsString, OsString>,
+    /// The hash of the setup command's inputs, if the project lists them.
+    setup_inputs: Option<String>,
+    manifests: Vec<(Manifest, RepoPath)>,
+    /// The manifests that the copied dependencies may not have been installed for.
+    pub(super) unmatched_manifests: Vec<RepoPath>,
+    pub(super) variables: Overrides,
     notes: Vec<String>,
 }
 
@@ -78,18 +86,18 @@ impl Filling {
         tracked.write(contents, interrupt)?;
         let (submodules, notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
 
-        let inputs = contents
-            .setup
-            .map(|command| setup::hash_inputs(command, &tracked.entries));
-        let installation = previous.installation.filter(|installation| {
-            inputs
-                .as_ref()
-                .is_some_and(|inputs| installation.is_current(&worktree.root, inputs))
-        });
+        let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
+        let is_current = |installation: &Installation| installation.is_current(&worktree.root, setup_inputs.as_deref());
+        let installation = previous.installation.filter(is_current);
+
+        let paths = tracked.entries.iter().map(|file| &file.path);
+        let manifests = paths.filter_map(|path| Some((Manifest::recognize(path)?, path.clone())));
         let mut filling = Self {
             settings: settings.clone(),
             relocator,
-            pending_setup: inputs.filter(|_| installation.is_none()),
+            setup_inputs,
+            manifests: manifests.collect(),
+            unmatched_manifests: Vec::new(),
             inventory: Inventory {
                 filters,
                 submodules,
@@ -98,7 +106,7 @@ impl Filling {
             },
             ignored: Vec::new(),
             has_setup: contents.setup.is_some(),
-            variables: BTreeMap::new(),
+            variables: Overrides::new(),
             notes,
         };
 
@@ -118,9 +126,8 @@ impl Filling {
         )?;
         filling.provide_ignored(&previous.sources, interrupt)?;
         filling.variables = filling.redirect_variables(&tracked);
-
-        if matches!(purpose, Purpose::Landing(_)) {
-            filling.warn_of_outdated_dependencies(checkout, contents)?;
+        if filling.needs_setup() {
+            filling.touch_python_projects()?;
         }
 
         state_file::write(&inventory_file, &filling.inventory)?;
@@ -130,6 +137,13 @@ impl Filling {
     pub(super) fn notes(&self) -> Vec<String> {
         let mut notes = self.notes.clone();
 
+        if !self.unmatched_manifests.is_empty() {
+            notes.push(format!(
+                "the check used the worktree's dependencies, which may not match {}. To install them for each check, \
+                 {SETUP_ADVICE}",
+                summarize_paths(&self.unmatched_manifests)
+            ));
+        }
         let linked = self.paths_where(|entry| entry.treatment == Treatment::Link);
         if !linked.is_empty() {
             notes.push(format!(
@@ -148,13 +162,9 @@ impl Filling {
     }
 
     pub(super) fn describe_skipped(&self) -> Option<String> {
-        if !self.has_setup
-            && !self.has_copied_dependencies()
-            && let Some(setup) = suggest_setup(&self.relocator.scratch)
-        {
+        if !self.has_setup && !self.manifests.is_empty() && !self.ignored.iter().any(IgnoredEntry::is_dependency) {
             return Some(format!(
-                "your worktree has no dependencies to copy. If they're needed, install them there, or add \
-                 `setup = \"{setup}\"` to .agentcoord/config.toml"
+                "your worktree has no dependencies to copy. If they're needed, install them there, or {SETUP_ADVICE}"
             ));
         }
 
@@ -172,10 +182,21 @@ impl Filling {
         self.paths_where(|entry| entry.treatment != Treatment::Skip)
     }
 
+    pub(super) fn needs_setup(&self) -> bool {
+        self.has_setup && self.inventory.installation.is_none()
+    }
+
     /// Records what the setup command has just installed, so that the next run can keep it.
-    pub(super) fn record_setup(&mut self, worktree: &ScratchWorktree) -> Result<()> {
+    pub(super) fn record_setup(&mut self, worktree: &ScratchWorktree, duration: Duration) -> Result<()> {
         let root = &worktree.root;
-        let Some(inputs) = self.pending_setup.take() else {
+        let Some(inputs) = self.setup_inputs.clone() else {
+            if duration >= SLOW_SETUP {
+                self.notes.push(format!(
+                    "`setup` took {}s, and runs before every check. To skip it until a file that it depends on \
+                     changes, list those files in the setting `setup_inputs`",
+                    duration.as_secs()
+                ));
+            }
             return Ok(());
         };
 
@@ -191,19 +212,6 @@ impl Filling {
         }
         let provided = self.provided_paths();
         paths.retain(|path| !ignored::is_cache(&self.settings, path) && !provided.contains(path));
-
-        // Anything that was made from the sources would be stale on the next branch, so such a setup runs every time.
-        let is_made_from_sources = |path: &RepoPath| {
-            let made = path.under(root);
-            if ignored::is_dependency(path, &made) {
-                python::has_installed_snapshot(&made, &self.relocator) || setup::has_local_package_copies(&made)
-            } else {
-                ignored::is_build_output(path, &made) || ignored::find_code(&made).next().is_some()
-            }
-        };
-        if paths.iter().any(is_made_from_sources) {
-            return Ok(());
-        }
 
         self.inventory.installation = Some(Installation::record(root, inputs, paths));
         Ok(state_file::write(
@@ -240,12 +248,7 @@ impl Filling {
         );
         lenders.remove(&checkout.root);
         for root in lenders {
-            let theirs = classifier.list(&root, &top)?;
-            entries.extend(
-                theirs
-                    .into_iter()
-                    .filter(|entry| entry.treatment == Treatment::Dependency),
-            );
+            entries.extend(classifier.list_dependencies(&root)?);
         }
 
         // Files such as `.env` usually exist only in the main checkout.
@@ -260,28 +263,62 @@ impl Filling {
             let is_covered = entry.path.parents().any(|dir| provided.contains(&dir)) || tracked.occupies(&entry.path);
             !is_covered && (entry.treatment == Treatment::Skip || provided.insert(entry.path.clone()))
         });
+
+        if matches!(purpose, Purpose::Landing(_)) && !self.has_setup && !self.manifests.is_empty() {
+            let (own, mut others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
+            let mut dependencies = self.find_matching_dependencies(&classifier, &own).unwrap_or(own);
+            dependencies.retain(|entry| !tracked.occupies(&entry.path));
+            self.unmatched_manifests = find_unmatched_manifests(&dependencies, &self.manifests, &self.relocator);
+
+            others.retain(|entry| !dependencies.iter().any(|dir| entry.path.starts_with(&dir.path)));
+            entries = [dependencies, others].concat();
+        }
         self.ignored = entries;
         Ok(())
     }
 
+    /// Finds dependencies that were installed for the tree's manifests: the agent's `own`, or another checkout's.
+    fn find_matching_dependencies(
+        &self,
+        classifier: &Classifier<'_>,
+        own: &[IgnoredEntry],
+    ) -> Option<Vec<IgnoredEntry>> {
+        let is_usable = |entry: &IgnoredEntry| why_not_relocatable(entry, &self.relocator).is_none();
+        let can_replace_own = |theirs: &Vec<IgnoredEntry>| {
+            let has_counterpart = |entry: &IgnoredEntry| theirs.iter().any(|other| other.path == entry.path);
+            own.iter().all(has_counterpart) && theirs.iter().all(is_usable)
+        };
+        let is_match = |dependencies: &Vec<IgnoredEntry>| {
+            !dependencies.is_empty()
+                && find_unmatched_manifests(dependencies, &self.manifests, &self.relocator).is_empty()
+        };
+
+        // A checkout that can't be read has nothing to offer.
+        let others = self.relocator.roots().iter();
+        let others = others.filter_map(|root| classifier.list_dependencies(root).ok());
+        std::iter::once(own.to_vec())
+            .chain(others.filter(can_replace_own))
+            .find(is_match)
+    }
+
     fn ensure_relocatable(&self, checkout: &Checkout) -> Result<()> {
-        for entry in self
-            .ignored
-            .iter()
-            .filter(|entry| entry.treatment == Treatment::Dependency)
-        {
-            let has_copies = setup::has_local_package_copies(&entry.source);
-            let reason = has_copies.then_some("it holds copies of the checkout's own packages");
-            if let Some(reason) = reason.or_else(|| python::why_not_relocatable(&entry.source, &self.relocator)) {
-                let path = entry.path.clone();
-                let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
-                let suggestion = suggest_setup(&checkout.root).unwrap_or_else(with_pip);
-                return Err(CheckError::NeedsSetup {
-                    path,
-                    reason,
-                    suggestion,
-                });
+        for entry in self.ignored.iter().filter(|entry| entry.is_dependency()) {
+            if let Some(reason) = why_not_relocatable(entry, &self.relocator) {
+                let (path, root) = (entry.path.clone(), checkout.root.clone());
+                return Err(CheckError::NeedsSetup { path, reason, root });
             }
+        }
+        Ok(())
+    }
+
+    /// uv reuses the wheel that it built from a directory for as long as the `pyproject.toml` there looks the same.
+    fn touch_python_projects(&self) -> Result<()> {
+        let paths = self
+            .manifests
+            .iter()
+            .map(|(_, path)| path.under(&self.relocator.scratch));
+        for file in paths.filter(|file| file.ends_with("pyproject.toml") && file.is_file() && !file.is_symlink()) {
+            files::set_modified(&file, SystemTime::now()).map_err(CheckError::io("touch", &file))?;
         }
         Ok(())
     }
@@ -321,9 +358,7 @@ impl Filling {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => return Err(CheckError::Cancelled),
                 // Such as files that a container has written as another user.
-                Err(error)
-                    if error.kind() == ErrorKind::PermissionDenied && entry.treatment != Treatment::Dependency =>
-                {
+                Err(error) if error.kind() == ErrorKind::PermissionDenied && !entry.is_dependency() => {
                     self.notes
                         .push(format!("the check ran without all of {}: {error}", entry.path));
                 }
@@ -336,36 +371,12 @@ impl Filling {
         Ok(())
     }
 
-    fn warn_of_outdated_dependencies(&mut self, checkout: &Checkout, contents: Contents<'_>) -> Result<()> {
-        if !self.has_copied_dependencies() {
-            return Ok(());
-        }
-
-        let mut manifests = checkout.git.changed_paths("HEAD", contents.tree)?;
-        manifests.retain(setup::is_manifest);
-        if !manifests.is_empty() {
-            let example = suggest_setup(&checkout.root).unwrap_or_else(|| "COMMAND".to_owned());
-            self.notes.push(format!(
-                "the check used the worktree's dependencies, which may not match {}. To install them for each check, add \
-                 `setup = \"{example}\"` to .agentcoord/config.toml",
-                summarize_paths(&manifests)
-            ));
-        }
-        Ok(())
-    }
-
     fn paths_where(&self, is_wanted: impl Fn(&IgnoredEntry) -> bool) -> Vec<RepoPath> {
         self.ignored
             .iter()
             .filter(|entry| is_wanted(entry))
             .map(|entry| entry.path.clone())
             .collect()
-    }
-
-    fn has_copied_dependencies(&self) -> bool {
-        self.ignored
-            .iter()
-            .any(|entry| entry.treatment == Treatment::Dependency)
     }
 
     fn hash_copied_code(&self) -> String {
@@ -383,32 +394,22 @@ impl Filling {
         )
     }
 
-    fn redirect_variables(&self, tracked: &TrackedFiles<'_>) -> BTreeMap<OsString, OsString> {
-        let mut overrides = self.relocator.relocate_variables(&self.settings.variables);
-
-        if !tracked
+    fn redirect_variables(&self, tracked: &TrackedFiles<'_>) -> Overrides {
+        let variables = &self.settings.variables;
+        let has_python = tracked
             .entries
             .iter()
-            .any(|file| file.path.as_bytes().ends_with(b".py"))
-        {
-            return overrides;
-        }
+            .any(|file| file.path.as_bytes().ends_with(b".py"));
 
         let is_environment =
             |entry: &&IgnoredEntry| entry.treatment == Treatment::Link || python::is_virtual_env(&entry.source);
-        let provided = self
-            .ignored
-            .iter()
-            .filter(is_environment)
-            .map(|entry| entry.source.as_path());
-        let shadows = python::shadow_installs(&self.settings.variables, provided, &self.relocator);
-        if !shadows.is_empty() {
-            let own = search_path(&self.settings.variables, "PYTHONPATH").into_iter();
-            let own = own.map(|dir| self.relocator.relocate_path(&dir).unwrap_or(dir));
-            let entries: Vec<PathBuf> = own.chain(shadows).collect();
-            overrides.extend(std::env::join_paths(entries).map(|value| ("PYTHONPATH".into(), value)));
-        }
-        overrides
+        let provided = self.ignored.iter().filter(is_environment);
+        let python_paths = if has_python {
+            python::shadow_installs(variables, provided.map(|entry| entry.source.as_path()), &self.relocator)
+        } else {
+            Vec::new()
+        };
+        choose_overrides(variables, &self.relocator, &python_paths, self.has_setup)
     }
 }
 

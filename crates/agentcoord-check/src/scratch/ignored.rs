@@ -95,6 +95,12 @@ pub(super) struct IgnoredEntry {
     pub(super) treatment: Treatment,
 }
 
+impl IgnoredEntry {
+    pub(super) fn is_dependency(&self) -> bool {
+        self.treatment == Treatment::Dependency
+    }
+}
+
 /// Sorts a checkout's ignored files by how they should be treated.
 pub(super) struct Classifier<'a> {
     pub(super) settings: &'a ScratchSettings,
@@ -138,6 +144,13 @@ impl Classifier<'_> {
         Ok(units.into_iter().filter_map(entry).collect())
     }
 
+    /// Lists the dependencies that are installed in the checkout at `root`.
+    pub(super) fn list_dependencies(&self, root: &Path) -> Result<Vec<IgnoredEntry>> {
+        let mut entries = self.list(root, &RepoPath::default())?;
+        entries.retain(IgnoredEntry::is_dependency);
+        Ok(entries)
+    }
+
     /// Returns `None` for what isn't worth mentioning.
     fn classify(&self, path: &RepoPath, source: &Path) -> Option<Treatment> {
         let settings = self.settings;
@@ -173,7 +186,7 @@ pub(super) fn is_cache(settings: &ScratchSettings, path: &RepoPath) -> bool {
     matches(settings.cache_patterns(), path) || matches(["__pycache__"], path)
 }
 
-pub(super) fn is_dependency(path: &RepoPath, source: &Path) -> bool {
+fn is_dependency(path: &RepoPath, source: &Path) -> bool {
     matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source)
 }
 
@@ -192,7 +205,7 @@ pub(super) fn find_code(source: &Path) -> impl Iterator<Item = PathBuf> + use<> 
         .filter(is_code)
 }
 
-pub(super) fn is_build_output(path: &RepoPath, source: &Path) -> bool {
+fn is_build_output(path: &RepoPath, source: &Path) -> bool {
     let name = path.file_name();
     let has_extension = source
         .extension()
@@ -244,7 +257,8 @@ pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<I
     let listing = checkout
         .git
         .command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
-    let named = listing.arg(patterns).list_paths()?;
+    let named = listing.arg(&patterns).list_paths()?;
+    let patterns = std::fs::read_to_string(&patterns).unwrap_or_default();
     let ignored: BTreeSet<RepoPath> = checkout.git.ignored_paths()?.into_iter().collect();
 
     let is_ignored = |path: &RepoPath| ignored.contains(path) || path.parents().any(|dir| ignored.contains(&dir));
@@ -253,11 +267,19 @@ pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<I
         path,
         treatment: Treatment::Copy,
     };
-    // A pattern such as `.env` also matches inside dependencies, and part of an installation is worse than none.
+    // A pattern such as `.env` also matches inside dependencies, and part of an installation is worse than none. So it
+    // has to name both the directory and something in it.
+    let reaches_into = |dir: &RepoPath| {
+        let mut rests = patterns
+            .lines()
+            .filter_map(|line| line.split_once(&format!("{}/", dir.file_name())));
+        rests.any(|(_, rest)| !rest.trim().trim_matches(['*', '/']).is_empty())
+    };
     let is_in_dependency = |path: &RepoPath| {
         path.parents().any(|dir| {
             (is_ignored(&dir) || ignored.contains(&dir.join(".gitignore")))
                 && is_dependency(&dir, &dir.under(&checkout.root))
+                && !reaches_into(&dir)
         })
     };
 

@@ -3,17 +3,18 @@
 //! The goal is that a command there sees one tree and nothing else: no files from an agent's checkout except its
 //! dependencies, no leftovers from another branch except build caches, and no path that leads back into a checkout.
 
+mod copies;
 mod filling;
 mod ignored;
+mod installation;
 mod mirror;
 mod python;
 mod relocate;
 mod settings;
-mod setup;
 mod submodules;
 mod tracked;
+mod variables;
 mod worktree;
 
 pub use settings::{Contents, Purpose, ScratchSettings};
-pub use setup::{is_requirements_file, is_suggested_setup, suggest_setup};
 pub use worktree::PreparedWorktree;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agentcoord_git::{Git, Interrupt};
+use url::Url;
 use walkdir::WalkDir;
 
 use super::relocate::{Relocator, search_path};
@@ -36,11 +37,6 @@ pub(super) fn why_not_relocatable(venv: &Path, relocator: &Relocator) -> Option<
     let has_launchers = venv.join("Scripts").is_dir();
     (has_launchers && !editable_paths(&packages, relocator).is_empty())
         .then_some("its launchers point to an editable install of the checkout")
-}
-
-/// Returns whether an environment has a non-editable install of something in the repository.
-pub(super) fn has_installed_snapshot(venv: &Path, relocator: &Relocator) -> bool {
-    !installed_snapshots(&site_packages(venv), relocator).is_empty()
 }
 
 /// Lists the directories to put on `PYTHONPATH`, so that the scratch worktree's code overrides what's installed from a
@@ -151,13 +147,9 @@ fn installed_snapshots(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathB
     let source_of = |dist_info: PathBuf| {
         let json = std::fs::read(dist_info.join("direct_url.json")).ok()?;
         let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
-        let source = PathBuf::from(origin["url"].as_str()?.strip_prefix("file://")?.replace("%20", " "));
+        let source = Url::parse(origin["url"].as_str()?).ok()?.to_file_path().ok()?;
 
-        let source = if source.starts_with(&relocator.scratch) {
-            source
-        } else {
-            relocator.relocate_path(&source)?
-        };
+        let source = relocator.relocate_path(&source)?;
         (origin["dir_info"]["editable"] != true && source.is_dir()).then_some(source)
     };
     packages

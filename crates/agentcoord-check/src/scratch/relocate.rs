@@ -8,14 +8,7 @@ use agentcoord_git::{Checkout, checkout_roots};
 use agentcoord_system::files::real;
 
 /// The variables through which tools find code.
-const SEARCH_PATHS: [&str; 6] = [
-    "PATH",
-    "PYTHONPATH",
-    "NODE_PATH",
-    "VIRTUAL_ENV",
-    "UV_PROJECT_ENVIRONMENT",
-    "CARGO_TARGET_DIR",
-];
+const SEARCH_PATHS: [&str; 4] = ["PATH", "PYTHONPATH", "NODE_PATH", "VIRTUAL_ENV"];
 
 #[derive(Debug)]
 pub(super) struct Relocator {
@@ -94,23 +87,21 @@ impl Relocator {
         (copied_up_to > 0).then(|| [&relocated, &text[copied_up_to..]].concat())
     }
 
-    /// Returns the new value of each search path that has an entry in a checkout.
-    pub(super) fn relocate_variables(&self, variables: &BTreeMap<OsString, OsString>) -> BTreeMap<OsString, OsString> {
-        let relocate = |name: &str| {
-            let old = search_path(variables, name);
-            let new: Vec<PathBuf> = old
-                .iter()
-                .map(|dir| self.relocate_path(dir).unwrap_or(dir.clone()))
-                .collect();
-            let value = std::env::join_paths(&new).ok()?;
-            (new != old).then(|| (name.into(), value))
-        };
-        SEARCH_PATHS.into_iter().filter_map(relocate).collect()
+    /// Returns the entries of each search path, with those in a checkout replaced.
+    pub(super) fn relocate_search_paths(&self, variables: &BTreeMap<OsString, OsString>) -> [(&str, Vec<PathBuf>); 4] {
+        SEARCH_PATHS.map(|name| {
+            let entries = search_path(variables, name).into_iter();
+            (
+                name,
+                entries.map(|dir| self.relocate_path(&dir).unwrap_or(dir)).collect(),
+            )
+        })
     }
 
     /// Lists the checkouts that search paths lead into.
     pub(super) fn checkouts_in_variables(&self, variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
-        let entries = SEARCH_PATHS.into_iter().flat_map(|name| search_path(variables, name));
+        let names = SEARCH_PATHS.into_iter().chain(["UV_PROJECT_ENVIRONMENT"]);
+        let entries = names.flat_map(|name| search_path(variables, name));
         entries.filter_map(|dir| Some(self.split(&dir)?.0.to_owned())).collect()
     }
 }

@@ -7,6 +7,8 @@ use std::path::PathBuf;
 use agentcoord_git::{CommitId, RepoPath, TreeId};
 use glob::{MatchOptions, Pattern};
 
+use crate::recipe::Setup;
+
 /// Build caches that stay from one run to the next. Each belongs to a tool that notices when its inputs have changed.
 pub(super) const DEFAULT_CACHES: [&str; 19] = [
     "target",
@@ -97,8 +99,8 @@ pub struct Contents<'a> {
     pub head: &'a str,
     /// The files.
     pub tree: &'a TreeId,
-    /// The command that installs dependencies. Without one, they're copied from the checkout.
-    pub setup: Option<&'a str>,
+    /// How to install dependencies. Without this, they're copied from the checkout.
+    pub setup: Option<&'a Setup>,
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::process::Command;
+use std::time::Duration;
 
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 
@@ -63,7 +64,12 @@ impl PreparedWorktree {
     /// Returns a command that runs in the worktree, with search paths that lead there rather than into a checkout.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = self.worktree.git.program(program);
-        command.envs(&self.filling.variables);
+        for (name, value) in &self.filling.variables {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
         command
     }
 
@@ -89,10 +95,15 @@ impl PreparedWorktree {
 
     /// Returns whether the setup command has to run before the check.
     pub fn needs_setup(&self) -> bool {
-        self.filling.pending_setup.is_some()
+        self.filling.needs_setup()
     }
 
-    pub(crate) fn record_setup(&mut self) -> Result<()> {
-        self.filling.record_setup(&self.worktree)
+    /// Returns whether it has copies of dependencies that may have been installed for other manifests.
+    pub fn has_unmatched_dependencies(&self) -> bool {
+        !self.filling.unmatched_manifests.is_empty()
+    }
+
+    pub(crate) fn record_setup(&mut self, duration: Duration) -> Result<()> {
+        self.filling.record_setup(&self.worktree, duration)
     }
 }

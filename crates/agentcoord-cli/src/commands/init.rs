@@ -1,7 +1,7 @@
 //! `init`: sets up this repository for coding agents, or removes that setup.
 
 use agentcoord::Workspace;
-use agentcoord::settings::{Channel, Settings};
+use agentcoord::settings::{Channel, REPOSITORY_FILE, Settings};
 use agentcoord_hooks::install::{self, ChangeKind, Edited, FileChange, Gap, Plan, Protection, Report};
 use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
 use serde::Serialize;
@@ -190,6 +190,11 @@ impl Render for View {
         }
         if !report.skipped.is_empty() {
             page.toned(Tone::Faint, "run `agentcoord init` again once you've fixed that");
+        }
+
+        let has_new_check = report.changed_files().any(|change| change.file == REPOSITORY_FILE);
+        if has_new_check && report.written && !self.is_removal {
+            page.line("To make sure that the check works in a fresh checkout, run `agentcoord try --head`.");
         }
 
         for gap in &self.gaps {

@@ -2,6 +2,7 @@
 
 use agentcoord_caller::IfUnknown;
 use agentcoord_commit::{Candidate, CommitError};
+use agentcoord_git::{Checkout, RepoPath};
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -21,10 +22,18 @@ pub(crate) struct Args {
     /// Only check the changes in these files and directories [default: the files you've locked]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
+    /// Check the last commit without any changes, to find out whether the check itself works
+    #[arg(long, conflicts_with = "paths")]
+    head: bool,
 }
 
 /// Checks the last commit together with the agent's changes.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
+    if args.head {
+        let checkout = Checkout::discover(&context.settings().cwd)?;
+        return check(context, &checkout, &[]).await;
+    }
+
     let owner = context.invocation().find_lock_owner(IfUnknown::Register).await?;
     let selection = match select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await {
         Err(CommitError::NoChanges(reason)) => {
@@ -34,17 +43,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         selection => selection?,
     };
 
-    let exit = match run_check(context, selection.checkout(), Candidate::Files(selection.files())).await? {
+    check(context, selection.checkout(), selection.files()).await
+}
+
+async fn check(context: &Context, checkout: &Checkout, files: &[RepoPath]) -> Result<Fact, CliError> {
+    let exit = match run_check(context, checkout, Candidate::Files(files)).await? {
         Checked::Passed(_) => Exit::Done,
         Checked::Failed(exit) => exit,
     };
 
-    let files: Vec<String> = selection.files().iter().map(ToString::to_string).collect();
+    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
     let passed = exit == Exit::Done;
     let verdict = if passed { "passed" } else { "failed" };
-    let line = format!(
-        "check {verdict} on the last commit plus your changes to {}",
-        files.join(", ")
-    );
+    let mut line = format!("check {verdict} on the last commit");
+    if !files.is_empty() {
+        line = format!("{line} plus your changes to {}", files.join(", "));
+    }
     Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
 }

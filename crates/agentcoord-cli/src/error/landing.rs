@@ -4,6 +4,7 @@ use agentcoord::core::task::Task;
 use agentcoord::escape::quote_excerpt;
 use agentcoord_check::CheckError;
 use agentcoord_git::GitError;
+use agentcoord_hooks::install::detect_setup;
 use agentcoord_land::LandError;
 use agentcoord_system::quote::shell_quote;
 use serde_json::json;
@@ -92,12 +93,17 @@ impl From<CheckError> for CliError {
             CheckError::Git(error) => error.into(),
             CheckError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
             CheckError::UnpublishedSubmodule { .. } => Self::new(Exit::Refused, "REFUSED", message),
-            CheckError::NeedsSetup { suggestion, .. } => Self::new(Exit::Refused, "REFUSED", message)
-                .next(
-                    "add a line like this to .agentcoord/config.toml",
-                    format!("setup = \"{suggestion}\""),
-                )
-                .next("have a person approve the settings", "agentcoord trust"),
+            CheckError::NeedsSetup { path, root, .. } => {
+                let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
+                let setup = detect_setup(&root).map_or_else(with_pip, |setup| setup.command);
+
+                Self::new(Exit::Refused, "REFUSED", message)
+                    .next(
+                        "add a line like this to .agentcoord/config.toml",
+                        format!("setup = \"{setup}\""),
+                    )
+                    .next("have a person approve the settings", "agentcoord trust")
+            }
         }
     }
 }
@@ -237,7 +243,9 @@ impl From<LandError> for CliError {
                 .retryable()
                 .next("try again once its owner has finished", "agentcoord land"),
             LandError::TargetKeepsMoving(_) => refused.retryable().next("try again", "agentcoord land"),
-            LandError::QueueStalled(_) => refused.retryable().next("show who holds the lock", "agentcoord locks"),
+            LandError::NoDependenciesForBatch | LandError::QueueStalled(_) => {
+                refused.retryable().next("show who holds the lock", "agentcoord locks")
+            }
             LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
                 refused.next("see what's only here", format!("git log {remote}/{branch}..{branch}"))
             }

@@ -9,7 +9,7 @@ use agentcoord::duration;
 use agentcoord::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord_build_queue::{BuildQueue, Slot};
-use agentcoord_check::{Failure, Recipe, Step, last_lines};
+use agentcoord_check::{Failure, Recipe, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::detect_check;
@@ -144,13 +144,7 @@ async fn run_under_check_lock(
 async fn record_check(context: &Context, recipe: &Recipe, result: &CheckResult, elapsed: Duration) {
     let failure = match result {
         CheckResult::Passed(_) => None,
-        CheckResult::Failed(step, failure) => {
-            let command = match step {
-                Step::Setup => recipe.setup.as_deref().unwrap_or_default(),
-                Step::Check => &recipe.check,
-            };
-            Some(format!("`{}` ({failure})", redact::command(command)))
-        }
+        CheckResult::Failed(step, failure) => Some(format!("`{}` ({failure})", redact::command(recipe.command(*step)))),
         // An interrupted check says nothing about the changes.
         CheckResult::Stopped => return,
     };

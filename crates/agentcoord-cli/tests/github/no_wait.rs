@@ -55,7 +55,7 @@ fn stacked_commits_land_once_in_a_squash_only_repository() {
     let project = Project::new("branch first; append first first; branch topic; append log one");
     project.github.state().only_method = Some("SQUASH");
 
-    // All three are queued before the first of them is merged.
+    // Everything is queued before the first merge, so the second submission of `topic` replaces the first.
     project.sh(
         "first",
         "pause_landing --pr
@@ -70,6 +70,6 @@ fn stacked_commits_land_once_in_a_squash_only_repository() {
     assert_eq!(project.on_server("git show main:log"), "start one two three");
     assert_eq!(
         project.list_pull_requests(),
-        ["first", "topic", "topic-2", "stacked"].map(|branch| format!("{branch} into main: merged"))
+        ["first", "topic", "stacked"].map(|branch| format!("{branch} into main: merged"))
     );
 }

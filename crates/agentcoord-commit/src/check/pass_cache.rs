@@ -25,26 +25,20 @@ impl PassCache {
     }
 
     pub(super) fn contains(&self, tree: &TreeId, recipe: &Recipe) -> bool {
-        cache_file::read::<Vec<String>>(&self.file).contains(&pass_key(tree, recipe))
+        cache_file::read::<Vec<String>>(&self.file).contains(&recipe.key_for(tree))
     }
 
     pub(super) fn insert(&self, tree: &TreeId, recipe: &Recipe) {
         cache_file::update(&self.file, |passes: &mut Vec<String>| {
-            passes.push(pass_key(tree, recipe));
+            passes.push(recipe.key_for(tree));
             passes.drain(..passes.len().saturating_sub(MAX_PASSES));
         });
     }
 }
 
-fn pass_key(tree: &TreeId, Recipe { check, setup }: &Recipe) -> String {
-    match setup {
-        Some(setup) => format!("{tree} {check}\0{setup}"),
-        None => format!("{tree} {check}"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use agentcoord_check::Setup;
     use agentcoord_system::files::create_private_directories;
 
     use super::*;
@@ -56,7 +50,10 @@ mod tests {
     fn recipe(check: &str, setup: Option<&str>) -> Recipe {
         Recipe {
             check: check.to_owned(),
-            setup: setup.map(str::to_owned),
+            setup: setup.map(|command| Setup {
+                command: command.to_owned(),
+                inputs: Vec::new(),
+            }),
         }
     }
 

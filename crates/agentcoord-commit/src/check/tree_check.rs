@@ -154,7 +154,7 @@ impl<'a> TreeCheck<'a> {
         let contents = Contents {
             head: head.as_str(),
             tree,
-            setup: self.recipe.setup.as_deref(),
+            setup: self.recipe.setup.as_ref(),
         };
 
         let scratch = ScratchSettings::from_settings(self.settings);

@@ -2,7 +2,7 @@
 
 use std::future::{pending, ready};
 
-use agentcoord_check::{Failure, Recipe, Step};
+use agentcoord_check::{Failure, Recipe, Setup, Step};
 use agentcoord_git::RepoPath;
 
 use super::repository::Repository;
@@ -50,7 +50,10 @@ async fn a_failed_setup_is_reported_after_its_log() -> Result<()> {
     let repository = Repository::new();
     let settings = repository.settings();
     let recipe = Recipe {
-        setup: Some("exit 3".to_owned()),
+        setup: Some(Setup {
+            command: "exit 3".to_owned(),
+            inputs: Vec::new(),
+        }),
         ..recipe("true")
     };
     let check = TreeCheck::new(&settings, &repository.checkout, recipe, Candidate::Files(&[]))?;

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use agentcoord::settings::keys::{CHECK, SETUP};
+use agentcoord::settings::keys::{CHECK, SETUP, SETUP_INPUTS};
 use agentcoord::settings::{Key, Origin, REPOSITORY_FILE, Settings};
-use agentcoord_check::{is_suggested_setup, suggest_setup};
+
+use super::edit::CommandSetting;
+use super::project_setup::{detect_setup, is_detected_input, is_detected_setup, read_or_empty};
 
 /// Every check that can be detected. Any other value in the settings was written by a person, and is never removed.
-const KNOWN_CHECKS: [&str; 10] = [
+const KNOWN_CHECKS: [&str; 12] = [
     "make check",
     "make test",
     "npm test",
@@ -16,6 +18,8 @@ const KNOWN_CHECKS: [&str; 10] = [
     "bun run test",
     "cargo test",
     "python3 -m pytest",
+    ".venv/bin/python -m pytest",
+    "venv/bin/python -m pytest",
     "uv run pytest",
     "poetry run pytest",
 ];
@@ -31,15 +35,20 @@ const JAVASCRIPT_RUNNERS: [(&str, &str); 4] = [
     ("bun.lockb", "bun run test"),
 ];
 
-/// The lockfiles of Python package managers, with the command that runs the tests.
-const PYTHON_RUNNERS: [(&str, &str); 2] = [("uv.lock", "uv run pytest"), ("poetry.lock", "poetry run pytest")];
+/// The lockfiles of Python package managers and the usual virtual environments, with the command that runs the tests.
+const PYTHON_RUNNERS: [(&str, &str); 4] = [
+    ("uv.lock", "uv run pytest"),
+    ("poetry.lock", "poetry run pytest"),
+    (".venv/bin/python", ".venv/bin/python -m pytest"),
+    ("venv/bin/python", "venv/bin/python -m pytest"),
+];
 
 const PYTEST_CONFIG_FILES: [&str; 4] = ["pyproject.toml", "tox.ini", "setup.cfg", "pytest.ini"];
 
 /// Identifies the test script in a new `package.json`, which always fails.
 const NPM_PLACEHOLDER_TEST: &str = "no test specified";
 
-/// A value for the `check` or `setup` setting.
+/// A value for `check`, `setup` or `setup_inputs`. The names in a list are separated by spaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProjectCommand {
     pub(super) key: Key,
@@ -53,10 +62,10 @@ impl ProjectCommand {
 
     /// Returns whether `init` could have proposed this, for the project as it is now or as it once was.
     pub(super) fn is_generated(&self) -> bool {
-        if self.key == SETUP {
-            is_suggested_setup(&self.line)
-        } else {
-            KNOWN_CHECKS.contains(&self.line.as_str())
+        match self.key {
+            SETUP => is_detected_setup(&self.line),
+            SETUP_INPUTS => self.line.split(' ').all(is_detected_input),
+            _ => KNOWN_CHECKS.contains(&self.line.as_str()),
         }
     }
 }
@@ -71,8 +80,13 @@ pub fn propose_commands(settings: &Settings, root: &Path) -> Vec<ProjectCommand>
 
     let mut commands = Vec::new();
     // A setup command is only of use before a check.
-    if check.is_some() || is_check_set {
-        commands.extend(suggest_setup(root).map(|setup| ProjectCommand::new(SETUP, setup)));
+    if let Some(setup) = detect_setup(root).filter(|_| check.is_some() || is_check_set) {
+        // Another command may read other files.
+        let existing = settings.setting(SETUP).and_then(|setting| setting.value.as_ref());
+        if !setup.inputs.is_empty() && existing.is_none_or(|existing| *existing == setup.command) {
+            commands.push(ProjectCommand::new(SETUP_INPUTS, setup.inputs.join(" ")));
+        }
+        commands.push(ProjectCommand::new(SETUP, setup.command));
     }
     commands.extend(check.map(|check| ProjectCommand::new(CHECK, check)));
 
@@ -88,10 +102,10 @@ fn is_set_by_user(settings: &Settings, key: Key) -> bool {
 /// Lists the settings in the repository that `init` could have added, with their current values.
 pub(super) fn find_installed_commands(root: &Path) -> Vec<ProjectCommand> {
     // An invalid file has no settings that we could recognise.
-    let settings: toml::Table = read_or_empty(root, REPOSITORY_FILE).parse().unwrap_or_default();
-    let find = |key: Key| Some(ProjectCommand::new(key, settings.get(key.name)?.as_str()?));
+    let settings: toml_edit::DocumentMut = read_or_empty(root, REPOSITORY_FILE).parse().unwrap_or_default();
+    let find = |key: Key| Some(ProjectCommand::new(key, CommandSetting::read(&settings, key)?));
 
-    [CHECK, SETUP].into_iter().filter_map(find).collect()
+    [CHECK, SETUP, SETUP_INPUTS].into_iter().filter_map(find).collect()
 }
 
 /// Works out how the project at `root` runs its tests.
@@ -162,12 +176,6 @@ fn find_runner(root: &Path, runners: &[(&str, &'static str)]) -> Option<&'static
     Some(command)
 }
 
-/// Reads one of the project's files. For detection, one that can't be read is as good as empty.
-fn read_or_empty(root: &Path, name: &str) -> String {
-    let bytes = agentcoord::read_named("project", &root.join(name)).unwrap_or_default();
-    String::from_utf8(bytes).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -211,11 +219,17 @@ mod tests {
                 Some("python3 -m pytest"),
             ),
             (&[("pyproject.toml", "pytest"), ("uv.lock", "")], Some("uv run pytest")),
+            (
+                &[("pyproject.toml", "pytest"), (".venv/bin/python", "")],
+                Some(".venv/bin/python -m pytest"),
+            ),
             (&[("pyproject.toml", "[project]")], None),
         ] {
             let root = tempfile::tempdir().expect("a directory");
             for (name, text) in files {
-                std::fs::write(root.path().join(name), text).expect("a file");
+                let file = root.path().join(name);
+                std::fs::create_dir_all(file.parent().expect("a parent")).expect("a directory");
+                std::fs::write(file, text).expect("a file");
             }
 
             assert_eq!(detect_check(root.path()), check, "{files:?}");

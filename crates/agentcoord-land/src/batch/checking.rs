@@ -198,7 +198,7 @@ impl Checker<'_> {
         let contents = Contents {
             head: commit.as_str(),
             tree,
-            setup: recipe.setup.as_deref(),
+            setup: recipe.setup.as_ref(),
         };
         let purpose = Purpose::Landing(self.base.clone());
         let scratch = ScratchSettings::from_settings(settings);
@@ -210,6 +210,10 @@ impl Checker<'_> {
             }
             worktree => worktree?,
         };
+        if batch.len() > 1 && worktree.has_unmatched_dependencies() {
+            worktree.release();
+            return Err(LandError::NoDependenciesForBatch);
+        }
 
         let mut variables = lock_variables(client, self.lock.number(), self.lock.token());
         variables.push(slot.variable());
@@ -242,7 +246,7 @@ impl Checker<'_> {
                 Ok(Ok(Pass { run, notes }))
             }
             Verdict::Failed(Step::Setup, how) => {
-                let setup = recipe.setup.as_deref().unwrap_or_default();
+                let setup = recipe.command(Step::Setup);
                 Ok(Err(failure(setup, format!("setup: {how}"), notes)))
             }
             Verdict::Failed(Step::Check, how) => {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use agentcoord_check::{Ecosystem, Manifest};
 use agentcoord_git::{CommitId, Git, ObjectId, RepoPath};
 use agentcoord_system::quote::shell_quote;
 use serde::{Deserialize, Serialize};
 
-use super::manifest::{Ecosystem, Manifest};
 use crate::error::Result;
 
 /// The most installs that are kept for one landing, and the most files that are kept for each.

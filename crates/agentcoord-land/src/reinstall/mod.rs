@@ -5,7 +5,6 @@
 //! there pass on a [`notice`].
 
 mod installs;
-mod manifest;
 mod notice;
 mod pending;
 

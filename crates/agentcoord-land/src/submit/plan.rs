@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::op::sha256;
 use agentcoord::settings::keys::{
-    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
+    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP, SETUP_INPUTS,
 };
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::Caller;
@@ -277,7 +277,8 @@ impl LandContext<'_> {
         // One worker may land another's submission only if it would check and sign it in the same way.
         let values = [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS]
             .map(|key| (settings.value(key), settings.is_set_by_variable(key)));
-        let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP].map(|key| settings.list(key));
+        let lists =
+            [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
         let signing = self.checkout.git.signing_settings()?;
         draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}").as_bytes());
 

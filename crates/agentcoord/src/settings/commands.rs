@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::error::SettingsError;
 use super::file::{REPOSITORY_FILE, SettingsFile};
-use super::keys::{CHECK, Key, SETUP};
+use super::keys::{CHECK, Key, SETUP, SETUP_INPUTS};
 use super::resolved::Settings;
 use super::trust::Trust;
 use crate::workspace::Workspace;
@@ -44,15 +44,25 @@ impl Settings {
         key: Key,
         committed: Option<&CommittedSettings>,
     ) -> Result<Option<String>, SettingsError> {
-        if !self.is_set_by_variable(key)
-            && let Some(committed) = committed
-            && committed.trust.covers(key)
-            && let Some(command) = committed.file.value(key)
-        {
+        if let Some(command) = committed.and_then(|committed| self.committed_command(key, committed)) {
             return Ok(Some(command));
         }
 
         self.require_approval(|other| other == key)?;
         Ok(self.value(key).map(str::to_owned))
+    }
+
+    /// Looks up [`SETUP_INPUTS`]. The list describes one command, so it comes from `committed` if the command does.
+    #[must_use]
+    pub fn setup_inputs(&self, committed: Option<&CommittedSettings>) -> Vec<String> {
+        match committed.filter(|committed| self.committed_command(SETUP, committed).is_some()) {
+            Some(committed) => committed.file.list(SETUP_INPUTS),
+            None => self.list(SETUP_INPUTS).to_vec(),
+        }
+    }
+
+    fn committed_command(&self, key: Key, committed: &CommittedSettings) -> Option<String> {
+        let applies = !self.is_set_by_variable(key) && committed.trust.covers(key);
+        committed.file.value(key).filter(|_| applies)
     }
 }

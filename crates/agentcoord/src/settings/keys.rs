@@ -154,6 +154,8 @@ keys! {
         "submodules and git-ignored files to leave out of the scratch worktree";
     SETUP = "setup", NeedsApproval, Text("a command"),
         "the command that installs dependencies before the check runs";
+    SETUP_INPUTS = "setup_inputs", AnyFile, Patterns,
+        "all the files that `setup` depends on, so that it's skipped until one of them changes";
     SIGNING_KEY = "signing_key", UserFile, Text("a file"),
         "the SSH key to sign your votes with";
     STATE_DIR = "state_dir", NeedsApproval, Text("a directory"),

@@ -1,6 +1,6 @@
 //! Without `setup`, ignored files come from the agent's checkout, but never lead back to its sources.
 
-use super::fixture::Project;
+use super::fixture::{Gate, Project};
 
 /// A Python project in which main renames `lib.old` to `lib.new` after ann has branched off.
 const PYTHON_PROJECT: &str = "put .gitignore .venv __pycache__; put pyproject.toml '[project]' 'name = \"lib\"'
@@ -72,7 +72,7 @@ fn installed_snapshot_of_the_project_is_refused_with_a_setup_line() {
     let project = Project::new(&format!(
         r#"{PYTHON_PROJECT}; change test.py 'import lib'; python3 -m venv --without-pip .venv
         cd .venv/lib/*/site-packages; cp -R $TOP/ann/src/lib .
-        put lib-1.dist-info/direct_url.json '{{"dir_info": {{}}, "url": "file://'$TOP'/ann"}}'
+        put lib-1.dist-info/direct_url.json '{{"dir_info": {{}}, "url": "file://'$TOP'/%61nn"}}'
         put lib-1.dist-info/METADATA 'Name: lib' 'Version: 1'; put lib-1.dist-info/RECORD lib/__init__.py,,"#
     ))
     .with_check(".venv/bin/python test.py");
@@ -84,6 +84,66 @@ fn installed_snapshot_of_the_project_is_refused_with_a_setup_line() {
         "export AGENTCOORD_SETUP=true AGENTCOORD_CHECK='test ! -e .venv'; land",
     );
     assert_eq!(project.show("test.py"), "import lib");
+}
+
+#[test]
+fn dependencies_that_would_not_work_as_copies_are_refused() {
+    for install in [
+        r#"put .pnp.cjs '"packageLocation": "../cache/tax-1.zip/node_modules/tax/"'"#,
+        "put node_modules/.pnpm/lock.yaml 'core@file:core:'",
+    ] {
+        let project = Project::new("put .gitignore node_modules .pnp.cjs; change pnpm-lock.yaml; branch ann");
+
+        let refused = project.expect("ann", 5, &format!("{install}; change x x; land"));
+        refused.assert_mentions(&[r#"setup = "pnpm install"#]);
+    }
+}
+
+/// A project whose check fails if the version of its dependency is the one in the file `incompatible`.
+fn create_project_with_lockfile() -> Project {
+    Project::new(
+        "put .gitignore node_modules; put incompatible 0; change yarn.lock 1
+        for name in ann ben cid; do branch $name; put ../$name/node_modules/version 1; done",
+    )
+    .with_check(&format!("{}; ! cmp node_modules/version incompatible", Gate::WAIT))
+}
+
+const UPGRADE: &str = "change yarn.lock 2; put node_modules/version 2";
+
+#[test]
+fn check_uses_the_checkout_that_has_installed_the_trees_dependencies() {
+    let project = create_project_with_lockfile();
+    project.sh(".", "touch gate");
+    project.sh("ann", &format!("{UPGRADE}; land"));
+
+    // Ben has the old lockfile, and Cid has the new one but hasn't reinstalled.
+    project.expect("ben", 8, "change incompatible 2; land");
+    project.expect("cid", 8, "git merge --quiet main; change incompatible 2; land");
+
+    project.sh("ann", "rm -r node_modules");
+    project.land("cid", 0).assert_mentions(&["may not match yarn.lock"]);
+}
+
+#[test]
+fn branches_are_not_checked_together_with_dependencies_that_match_neither() {
+    let project = create_project_with_lockfile();
+    let gate = Gate::new(&project);
+    project.sh("ann", "change x x; agentcoord land --no-wait");
+    gate.wait_for_arrival();
+
+    project.sh(
+        "ben",
+        &format!("change incompatible 2; {UPGRADE}; agentcoord land --no-wait"),
+    );
+    project.sh(
+        "cid",
+        "change requirements.txt tax; touch node_modules/version; agentcoord land --no-wait",
+    );
+    gate.open();
+
+    project.land("ben", 8);
+    project.land("cid", 0);
+    assert_eq!(project.show("yarn.lock"), "1");
 }
 
 #[test]

@@ -6,7 +6,8 @@ use super::fixture::Project;
 fn create_project_with_setup() -> Project {
     Project::new(
         "put install.sh 'echo >> $TOP/setups; mkdir -p node_modules; cp package-lock.json node_modules/dep'
-        put package.json {}; put package-lock.json 1; change .gitignore node_modules .env other; branch ann",
+        put package.json {}; put package-lock.json 1; change .gitignore node_modules .env other; branch ann
+        settings 'setup_inputs = [\"package*.json\", \"install.sh\"]'",
     )
     .with_variable("AGENTCOORD_SETUP", "sh install.sh")
     .with_check("cmp package-lock.json node_modules/dep")
@@ -26,6 +27,62 @@ fn setup_runs_again_only_when_its_inputs_change() {
         project.sh("ann", &format!("echo >> {file}; save {file}; land"));
         assert_eq!(project.count_lines("setups"), setups, "after changing {file}");
     }
+}
+
+#[test]
+fn setup_starts_afresh_for_every_tree_unless_its_inputs_are_listed() {
+    for list in ["[]", r#"["misspelled"]"#] {
+        let project = Project::new(&format!(
+            "put .gitignore node_modules; change schema old; branch ann; settings 'setup_inputs = {list}'"
+        ))
+        .with_variable(
+            "AGENTCOORD_SETUP",
+            "mkdir node_modules && cat schem? > node_modules/client",
+        )
+        .with_check("grep old node_modules/client");
+
+        project.sh("ann", "change x x; land; change y y; land");
+        project.expect("ann", 8, "change schema broken; land");
+    }
+}
+
+#[test]
+fn setup_inputs_come_from_the_tree_that_is_checked() {
+    let commands = r#"'setup = "cp schema client"' 'check = "grep old client"'"#;
+    let project = Project::without_check(&format!(
+        r#"put schema old; change .agentcoord/config.toml {commands} 'setup_inputs = ["f"]'; branch ann; branch ben
+        change .agentcoord/config.toml {commands}"#
+    ));
+    project.trust("repo");
+    project.sh("ann", "change x x; land");
+
+    project.expect("ben", 8, "change schema broken; land");
+}
+
+#[test]
+fn slow_setup_suggests_listing_its_inputs() {
+    let project = Project::new("branch ann").with_variable("AGENTCOORD_SETUP", "sleep 5");
+
+    project
+        .expect("ann", 0, "change x x; land")
+        .assert_mentions(&["`setup_inputs`"]);
+}
+
+#[test]
+fn setup_and_check_have_no_way_to_a_shared_environment() {
+    let record = r#"echo "$VIRTUAL_ENV$CONDA_PREFIX" $UV_PROJECT_ENVIRONMENT $CARGO_TARGET_DIR $CARGO_BUILD_TARGET_DIR |
+        sed "s,$(pwd -P),.,g" >> $TOP/seen"#;
+    let project = Project::new("branch ann; put $HOME/.cargo/config.toml 'build.target-dir = \"/shared\"'")
+        .with_variable("AGENTCOORD_SETUP", record)
+        .with_check(record);
+
+    project.sh(
+        "ann",
+        "export VIRTUAL_ENV=$TOP/a CONDA_PREFIX=$TOP/b UV_PROJECT_ENVIRONMENT=$TOP/c CARGO_TARGET_DIR=../d
+        change x x; land",
+    );
+
+    assert_eq!(project.sh(".", "uniq seen"), " ./.venv ./target ./target");
 }
 
 #[test]
@@ -206,13 +263,59 @@ fn init_proposes_a_setup_for_each_package_manager() {
 }
 
 #[test]
-fn setup_that_generates_code_runs_every_time() {
-    let project = Project::new("put .gitignore lib; change source.js old; branch ann")
-        .with_variable("AGENTCOORD_SETUP", "mkdir lib; cat *.js > lib/index.js")
-        .with_check("grep old lib/index.js");
-    project.sh("ann", "change x x; land");
+fn init_lists_the_inputs_only_if_the_setup_reads_no_sources() {
+    let npm = r#"["package.json", "package-lock.json"]"#;
 
-    project.expect("ann", 8, "change source.js broken; land");
+    for (project, expected) in [
+        ("", npm),
+        ("put package.json '{\"scripts\": {\"postinstall\": \"x\"}}'", ""),
+        ("put package-lock.json '{\"hasInstallScript\": true}'", ""),
+        ("change core/package.json {}", ""),
+        ("put uv.lock 'source = { directory = \"core\" }'", ""),
+        ("put .agentcoord/config.toml 'setup = \"make deps\"'", ""),
+    ] {
+        let project = Project::without_check(&format!("touch package-lock.json; put Makefile test:\n{project}"));
+        let list = |command: &str| {
+            let print = "cat .agentcoord/config.toml | sed -n 's/^setup_inputs = //p'";
+            project.sh("repo", &format!("agentcoord {command} > /dev/null; {print}"))
+        };
+
+        assert_eq!(list("init -y --host claude-code"), expected);
+        assert_eq!(list("init -y --remove"), "");
+    }
+}
+
+#[test]
+fn init_proposes_the_test_extras_and_offers_to_try_its_commands() {
+    let project = Project::without_check(
+        r#"touch uv.lock; program $TOP/bin/uv 'echo "$@" >> $TOP/calls'
+        change pyproject.toml '[project.optional-dependencies]' 'gpu = ["torch"]' 'test = ["pytest>=8"]' \
+            '"a; b" = ["pytest"]' '[dependency-groups]' 'dev = ["pytest"]' 'cover = ["pytest-cov"]'"#,
+    );
+
+    let said = project.person("repo").run(&["init", "-y", "--host", "claude-code"]);
+    assert!(said.stdout.contains("`agentcoord try --head`"), "{}", said.stdout);
+
+    assert_eq!(
+        project.sh(
+            "repo",
+            "PATH=$TOP/bin:$PATH agentcoord try --head > /dev/null; cat ../calls"
+        ),
+        "sync --locked --extra test --group cover\nrun pytest"
+    );
+    project.sh("repo", "agentcoord init -y --remove; test ! -e .agentcoord/config.toml");
+}
+
+#[test]
+fn included_file_is_copied_out_of_a_dependency_that_its_pattern_names() {
+    let project = Project::new(
+        "put .gitignore vendor; change .worktreeinclude 'vendor/**/config.json'; branch ann
+        put vendor/keys/config.json x; put vendor/other x",
+    )
+    .with_variable("AGENTCOORD_SETUP", "true")
+    .with_check("test -f vendor/keys/config.json && test ! -e vendor/other");
+
+    project.expect("ann", 0, "change x x; land");
 }
 
 #[test]

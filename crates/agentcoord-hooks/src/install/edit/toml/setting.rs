@@ -1,9 +1,9 @@
-//! The `check` and `setup` commands, in the repository's AgentCoord settings.
+//! The `check` and `setup` commands and `setup_inputs`, in the repository's AgentCoord settings.
 
 use std::ops::Range;
 
 use agentcoord::settings::Key;
-use agentcoord::settings::keys::SETUP;
+use agentcoord::settings::keys::{SETUP, SETUP_INPUTS};
 use toml_edit::Table;
 
 use super::syntax::{content_start, delete_ranges, has_comment, key_value_span, line_start, parse, whole_lines};
@@ -12,8 +12,10 @@ use crate::install::error::ConfigError;
 
 const CHECK_COMMENT: &str = "# `agentcoord try` runs this on the changes of one agent alone.";
 const SETUP_COMMENT: &str = "# Installs the dependencies in the scratch worktree, before the check runs there.";
+const INPUTS_COMMENT: &str =
+    "# `setup` only reruns when these change. Remove this if you add install scripts or local packages.";
 
-/// A setting that holds a command, below a comment that explains it. An existing value is never replaced.
+/// A setting that holds a command or a list of file names, below a comment that explains it. An existing value is never replaced.
 ///
 /// The comment is also how we know that the setting is ours, since the user could have chosen the same command.
 pub(in crate::install) struct CommandSetting<'a> {
@@ -27,16 +29,34 @@ impl<'a> CommandSetting<'a> {
     }
 
     fn comment(&self) -> &'static str {
-        if self.key == SETUP {
-            SETUP_COMMENT
-        } else {
-            CHECK_COMMENT
+        match self.key {
+            SETUP => SETUP_COMMENT,
+            SETUP_INPUTS => INPUTS_COMMENT,
+            _ => CHECK_COMMENT,
+        }
+    }
+
+    /// Reads a setting, with the names in a list separated by spaces.
+    pub(in crate::install) fn read(root: &Table, key: Key) -> Option<String> {
+        let value = root.get(key.name)?;
+        let Some(list) = value.as_array() else {
+            return value.as_str().map(str::to_owned);
+        };
+
+        let names: Option<Vec<&str>> = list.iter().map(toml_edit::Value::as_str).collect();
+        Some(names?.join(" "))
+    }
+
+    fn to_toml(&self) -> String {
+        match self.key {
+            SETUP_INPUTS => format!("{:?}", self.command.split(' ').collect::<Vec<_>>()),
+            _ => format!("{:?}", self.command),
         }
     }
 
     /// Finds our comment and the setting below it, unless the user has changed the value or commented on it.
     fn find_our_lines(&self, text: &str, root: &Table) -> Option<Range<usize>> {
-        if root.get(self.key.name)?.as_str()? != self.command {
+        if Self::read(root, self.key)? != self.command {
             return None;
         }
         let setting = whole_lines(text, key_value_span(root, self.key.name)?);
@@ -53,7 +73,10 @@ impl<'a> CommandSetting<'a> {
 
 impl Edit for CommandSetting<'_> {
     fn command(&self) -> String {
-        self.command.to_owned()
+        match self.key {
+            SETUP_INPUTS => format!("{} = {}", self.key, self.to_toml()),
+            _ => self.command.to_owned(),
+        }
     }
 
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
@@ -64,7 +87,7 @@ impl Edit for CommandSetting<'_> {
 
         // It goes first, because a key below a table header would belong to that table.
         let (byte_order_mark, rest) = text.split_at(content_start(text));
-        let lines = format!("{}\n{} = \"{}\"\n", self.comment(), self.key, self.command);
+        let lines = format!("{}\n{} = {}\n", self.comment(), self.key, self.to_toml());
         Ok([byte_order_mark, &lines, rest].concat())
     }
 
@@ -102,6 +125,7 @@ mod tests {
         for text in SAMPLE_FILES {
             assert_round_trip(&MAKE_TEST, Some(text));
             assert_round_trip(&CommandSetting::new(SETUP, "npm ci"), Some(text));
+            assert_round_trip(&CommandSetting::new(SETUP_INPUTS, "package.json .npmrc"), Some(text));
         }
     }
 

@@ -2,7 +2,6 @@
 //!
 //! Cargo, Go, Gradle and the like are absent, because they fetch what a build needs by themselves.
 
-use agentcoord_check::is_requirements_file;
 use agentcoord_git::RepoPath;
 use serde_json::Value;
 
@@ -39,7 +38,8 @@ const COMPOSER_FIELDS: &[&str] = &["/require", "/require-dev", "/repositories", 
 
 /// A family of package managers that read the same manifests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ecosystem {
+#[expect(missing_docs, reason = "the names say it all")]
+pub enum Ecosystem {
     Node,
     Python,
     /// A requirements file, which is installed by name.
@@ -68,13 +68,15 @@ enum Format {
 
 /// A manifest or lockfile.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Manifest {
-    pub(super) ecosystem: Ecosystem,
+pub struct Manifest {
+    /// Which package managers read it.
+    pub ecosystem: Ecosystem,
     format: Format,
 }
 
 impl Manifest {
-    pub(super) fn recognize(path: &RepoPath) -> Option<Self> {
+    /// Identifies a manifest or lockfile by its path.
+    pub fn recognize(path: &RepoPath) -> Option<Self> {
         if path
             .parents()
             .any(|dir| FOREIGN_DIRS.contains(&dir.file_name().as_str()))
@@ -110,7 +112,10 @@ impl Manifest {
     }
 
     /// Returns whether two versions of the file may call for different dependencies. `old` is `None` for a new file.
-    pub(super) fn has_changed(self, old: Option<&[u8]>, new: &[u8]) -> bool {
+    pub fn has_changed(self, old: Option<&[u8]>, new: &[u8]) -> bool {
+        if old == Some(new) {
+            return false;
+        }
         let old = old.map_or(Some(Vec::new()), |old| self.extract(old));
 
         // A file that can't be parsed could mean anything.
@@ -157,6 +162,13 @@ impl Manifest {
             }
         })
     }
+}
+
+fn is_requirements_file(path: &RepoPath) -> bool {
+    let name = path.file_name();
+    let is_in_requirements = path.parents().any(|dir| dir.file_name() == "requirements");
+
+    name.ends_with(".txt") && (name.contains("requirements") || name.contains("constraints") || is_in_requirements)
 }
 
 fn select(document: &Value, fields: &[&'static str]) -> Vec<(&'static str, Value)> {

@@ -1,0 +1,69 @@
+//! Tells whether a copy of a checkout's dependencies would do for the tree that's being checked.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::RepoPath;
+use agentcoord_system::files::real;
+
+use super::ignored::IgnoredEntry;
+use super::installation::list_installed_files;
+use super::python;
+use super::relocate::Relocator;
+use crate::manifest::Manifest;
+
+/// The files in `node_modules` in which pnpm and Yarn say where each package came from.
+const PACKAGE_LISTS: [&str; 3] = [".pnpm/lock.yaml", ".yarn-integrity", ".yarn-state.yml"];
+
+/// Explains why a copy of a dependency directory would be broken, or would still run a checkout's code.
+pub(super) fn why_not_relocatable(dependency: &IgnoredEntry, relocator: &Relocator) -> Option<&'static str> {
+    let source = &dependency.source;
+    let has_line = |file: &Path, is_wanted: fn(&str) -> bool| {
+        std::fs::read_to_string(file).is_ok_and(|text| text.lines().any(is_wanted))
+    };
+    let is_local_directory = |line: &str| line.contains("@file:") && !line.contains(".tgz");
+    let is_in_global_cache = |line: &str| line.contains(r#""packageLocation": "../"#) && line.contains(".zip/");
+
+    let mut lists = PACKAGE_LISTS.iter().map(|list| source.join(list));
+    if lists.any(|list| has_line(&list, is_local_directory)) {
+        Some("it holds copies of the checkout's own packages")
+    } else if has_line(source, is_in_global_cache) {
+        Some("it names Yarn's cache by a relative path")
+    } else {
+        python::why_not_relocatable(source, relocator)
+    }
+}
+
+/// Lists the scratch worktree's manifests that these dependencies may not have been installed for. Either the checkout
+/// that they're in has another version, or nothing has been installed there since it got this one.
+pub(super) fn find_unmatched_manifests(
+    dependencies: &[IgnoredEntry],
+    manifests: &[(Manifest, RepoPath)],
+    relocator: &Relocator,
+) -> Vec<RepoPath> {
+    // A link may lead to another checkout's dependencies.
+    let mut by_checkout: BTreeMap<&Path, Vec<PathBuf>> = BTreeMap::new();
+    for dependency in dependencies {
+        let dir = real(&dependency.source).unwrap_or_default();
+        if let Some((root, _)) = relocator.split(&dir).or_else(|| relocator.split(&dependency.source)) {
+            by_checkout.entry(root).or_default().push(dir);
+        }
+    }
+
+    let is_unmatched = |manifest: Manifest, path: &RepoPath| {
+        let wanted = std::fs::read(path.under(&relocator.scratch)).unwrap_or_default();
+
+        by_checkout.iter().any(|(root, dirs)| {
+            let theirs = path.under(root);
+            let written = theirs.metadata().and_then(|file| file.modified()).ok();
+            let mut installed = dirs.iter().flat_map(|dir| list_installed_files(dir));
+
+            manifest.has_changed(std::fs::read(&theirs).ok().as_deref(), &wanted)
+                || manifest.has_changed(None, &wanted) && !installed.any(|(.., time)| Some(time) >= written)
+        })
+    };
+    let unmatched = manifests
+        .iter()
+        .filter(|(manifest, path)| is_unmatched(*manifest, path));
+    unmatched.map(|(_, path)| path.clone()).collect()
+}

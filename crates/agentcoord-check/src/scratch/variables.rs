@@ -1,0 +1,81 @@
+//! Keeps the environment of a command in a scratch worktree from leading to anything that a checkout uses.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use super::relocate::{Relocator, normalize, search_path};
+
+/// The variables that say where a tool writes what it builds or installs, each with the tool's usual place.
+const DESTINATIONS: [(&str, &str); 3] = [
+    ("CARGO_TARGET_DIR", "target"),
+    ("CARGO_BUILD_TARGET_DIR", "target"),
+    ("UV_PROJECT_ENVIRONMENT", ".venv"),
+];
+
+/// What makes installers create an environment in the project, instead of using the active one or a shared one.
+const FOR_SETUP: [(&str, Option<&str>); 6] = [
+    ("VIRTUAL_ENV", None),
+    ("CONDA_PREFIX", None),
+    ("PIPENV_VENV_IN_PROJECT", Some("1")),
+    ("POETRY_VIRTUALENVS_CREATE", Some("true")),
+    ("POETRY_VIRTUALENVS_IN_PROJECT", Some("true")),
+    // Poetry prefers an environment that it has already made for the same path.
+    ("POETRY_VIRTUALENVS_PATH", Some(".venvs")),
+];
+
+/// The variables to change. Those without a value are removed.
+pub(super) type Overrides = BTreeMap<OsString, Option<OsString>>;
+
+/// Decides how to change the caller's `variables`. `python_paths` go at the end of `PYTHONPATH`.
+pub(super) fn choose_overrides(
+    variables: &BTreeMap<OsString, OsString>,
+    relocator: &Relocator,
+    python_paths: &[PathBuf],
+    has_setup: bool,
+) -> Overrides {
+    let scratch = &relocator.scratch;
+    let mut overrides = Overrides::new();
+    let mut set = |name: &str, value: Option<OsString>| overrides.insert(name.into(), value);
+
+    for (name, mut paths) in relocator.relocate_search_paths(variables) {
+        if name == "PYTHONPATH" {
+            paths.extend(python_paths.iter().cloned());
+        }
+        if paths != search_path(variables, name) {
+            set(name, std::env::join_paths(paths).ok());
+        }
+    }
+
+    for (name, usual) in DESTINATIONS {
+        let is_outside = |dir: &PathBuf| !normalize(&scratch.join(dir)).starts_with(scratch);
+        if let Some(dir) = search_path(variables, name).into_iter().find(is_outside) {
+            let dir = relocator.relocate_path(&dir).unwrap_or_else(|| scratch.join(usual));
+            set(name, Some(dir.into()));
+        }
+    }
+    if has_shared_cargo_target(variables) {
+        set("CARGO_BUILD_TARGET_DIR", Some(scratch.join("target").into()));
+    }
+
+    for (name, value) in FOR_SETUP.into_iter().filter(|_| has_setup) {
+        set(name, value.map(OsString::from));
+    }
+    overrides
+}
+
+/// Returns whether the user's Cargo settings give all projects the same target directory.
+fn has_shared_cargo_target(variables: &BTreeMap<OsString, OsString>) -> bool {
+    let sets_target = |cargo_home: &Path| {
+        let text = std::fs::read_to_string(cargo_home.join("config.toml")).ok()?;
+        text.parse::<toml::Table>()
+            .ok()?
+            .get("build")?
+            .get("target-dir")
+            .cloned()
+    };
+
+    let mut homes = search_path(variables, "CARGO_HOME");
+    homes.extend(search_path(variables, "HOME").iter().map(|home| home.join(".cargo")));
+    homes.iter().any(|home| sets_target(home).is_some())
+}
