@@ -8,6 +8,7 @@ use agentcoord_git::{Checkout, Git, RepoPath};
 use walkdir::WalkDir;
 
 use super::python::is_virtual_env;
+use super::relocate::Relocator;
 use super::settings::{ScratchSettings, matches};
 use crate::error::Result;
 
@@ -104,8 +105,7 @@ impl IgnoredEntry {
 /// Sorts a checkout's ignored files by how they should be treated.
 pub(super) struct Classifier<'a> {
     pub(super) settings: &'a ScratchSettings,
-    /// The roots of all the repository's checkouts.
-    pub(super) roots: &'a [PathBuf],
+    pub(super) relocator: &'a Relocator,
     /// With a setup command, only what the settings name is provided.
     pub(super) has_setup: bool,
     /// Whether small build output is copied. Hooks may need a downloaded or built tool, and they prove nothing about
@@ -167,7 +167,8 @@ impl Classifier<'_> {
             return None;
         }
 
-        let holds_checkout = source.join(".git").exists() || self.roots.iter().any(|root| root.starts_with(source));
+        let holds_checkout =
+            source.join(".git").exists() || self.relocator.roots().iter().any(|root| root.starts_with(source));
         let is_unwanted_output = is_build_output(path, source) && !(self.allows_build_output && is_small(source));
         Some(if is_dependency(path, source) {
             Treatment::Dependency

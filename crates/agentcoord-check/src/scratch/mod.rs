@@ -6,6 +6,7 @@
 mod copies;
 mod filling;
 mod ignored;
+mod imports;
 mod installation;
 mod mirror;
 mod python;

@@ -3,14 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use agentcoord_git::{Checkout, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
+use agentcoord_system::files;
 
 use super::mirror;
 use super::settings::{Contents, DEFAULT_CACHES, Purpose, ScratchSettings};
 use super::submodules::{Submodules, Superproject};
 use crate::digest::digest;
 use crate::error::{CheckError, Result};
+use crate::manifest::Manifest;
 
 /// The settings that each worktree has for itself, such as which part of the repository it contains.
 const WORKTREE_SETTINGS: [&str; 2] = ["config.worktree", "info/sparse-checkout"];
@@ -62,6 +65,23 @@ impl<'a> TrackedFiles<'a> {
             .range(path..)
             .take_while(|(own, _)| own.as_bytes().starts_with(path.as_bytes()));
         similar.any(|(own, _)| own.starts_with(path))
+    }
+
+    pub(super) fn list_manifests(&self) -> Vec<(Manifest, RepoPath)> {
+        let recognize = |path: &RepoPath| Some((Manifest::recognize(path)?, path.clone()));
+        self.modes.keys().filter_map(recognize).collect()
+    }
+
+    /// Makes each `pyproject.toml` look new. Until it does, uv reuses the wheel that it last built from that directory.
+    pub(super) fn touch_python_projects(&self) -> Result<()> {
+        for (path, mode) in &self.modes {
+            let file = path.under(&self.worktree.root);
+            // A sparse checkout may lack it.
+            if mode.is_file() && file.ends_with("pyproject.toml") && file.exists() {
+                files::set_modified(&file, SystemTime::now()).map_err(CheckError::io("touch", &file))?;
+            }
+        }
+        Ok(())
     }
 
     /// Hashes what determines how files are written, beyond their own content.
@@ -208,7 +228,7 @@ impl<'a> TrackedFiles<'a> {
         git.with_env("GIT_LFS_SKIP_SMUDGE", if self.has_lfs_content() { "0" } else { "1" })
     }
 
-    fn is_landing(&self) -> bool {
+    pub(super) fn is_landing(&self) -> bool {
         matches!(self.purpose, Purpose::Landing(_))
     }
 

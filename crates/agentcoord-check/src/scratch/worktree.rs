@@ -75,17 +75,17 @@ impl PreparedWorktree {
 
     /// Lists the ignored files and directories that were brought over from a checkout.
     pub fn provided_paths(&self) -> Vec<RepoPath> {
-        self.filling.provided_paths()
+        self.filling.imports.provided_paths()
     }
 
     /// Describes what the worktree has besides the tree, where that could affect the result of a check.
     pub fn notes(&self) -> Vec<String> {
-        self.filling.notes()
+        self.filling.notes.clone()
     }
 
     /// Describes what was left out, which may explain a failure.
     pub fn describe_skipped(&self) -> Option<String> {
-        self.filling.describe_skipped()
+        self.filling.imports.describe_skipped()
     }
 
     /// Keeps the worktree for the next run. Call this once every process that was started there has exited.
@@ -95,12 +95,12 @@ impl PreparedWorktree {
 
     /// Returns whether the setup command has to run before the check.
     pub fn needs_setup(&self) -> bool {
-        self.filling.needs_setup()
+        self.filling.needs_setup
     }
 
     /// Returns whether it has copies of dependencies that may have been installed for other manifests.
     pub fn has_unmatched_dependencies(&self) -> bool {
-        !self.filling.unmatched_manifests.is_empty()
+        !self.filling.imports.unmatched_manifests.is_empty()
     }
 
     pub(crate) fn record_setup(&mut self, duration: Duration) -> Result<()> {

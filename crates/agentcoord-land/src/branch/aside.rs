@@ -3,13 +3,31 @@
 //! The work is stored in the format of a stash, but not on the stack of stashes. All worktrees share that, so another
 //! agent could pop it.
 
-use agentcoord_git::{Checkout, Commit, Git, GitError};
+use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, branch_ref};
 
 use crate::error::{LandError, Result};
 
 /// Returns whether a branch has work that was set aside and hasn't been restored.
 pub(crate) fn has_work_set_aside(git: &Git, branch: &str) -> Result<bool> {
-    Ok(git.find_commit(&aside_ref(branch))?.is_some())
+    Ok(find_work(git, branch)?.is_some())
+}
+
+/// Finds a branch's work and the ref that has it, which is named after what the branch was called at the time.
+fn find_work(git: &Git, branch: &str) -> Result<Option<(String, CommitId)>> {
+    let mut names = vec![branch.to_owned()];
+    for (_, reason) in git.reflog(&branch_ref(branch))? {
+        let renamed = reason.strip_prefix("Branch: renamed refs/heads/");
+        names.extend(renamed.and_then(|names| names.split(' ').next()).map(str::to_owned));
+    }
+
+    for name in names {
+        if let Some(work) = git.find_commit(&aside_ref(&name))?
+            && (name == branch || git.find_commit(&branch_ref(&name))?.is_none())
+        {
+            return Ok(Some((aside_ref(&name), work)));
+        }
+    }
+    Ok(None)
 }
 
 /// Moves the uncommitted work on the current branch into its ref, untracked files included.
@@ -39,8 +57,7 @@ pub(super) fn set_aside(checkout: &Checkout, branch: &str) -> Result<()> {
 /// Brings back the current branch's work. Returns whether there was any.
 pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
     let git = &checkout.git.without_hooks();
-    let name = aside_ref(branch);
-    let Some(work) = git.find_commit(&name)? else {
+    let Some((name, work)) = find_work(git, branch)? else {
         return Ok(false);
     };
 

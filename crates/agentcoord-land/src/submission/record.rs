@@ -334,3 +334,31 @@ impl Submission {
         !is_pull_request && self.target == other.target && self.batch_key == other.batch_key
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_reserved_from_the_second_conflict_for_a_limited_time_and_number_of_times() {
+        let target = Target {
+            branch: "main".to_owned(),
+            delivery: Delivery::Local,
+        };
+        let tip = CommitId::parse("a".repeat(40)).expect("a commit ID");
+        let mut submission = Submission::new("ann".to_owned(), tip, target, Options::default(), PathBuf::new());
+
+        let mut has_reserved = Vec::new();
+        for _ in 0..6 {
+            submission.state = State::Queued;
+            submission.apply(Event::Fail(Failure::Conflict(vec![RepoPath::new("f")])));
+            has_reserved.push(submission.active_reservation().is_some());
+
+            if let Some(reservation) = &mut submission.reservation {
+                reservation.until -= RESERVATION_PERIOD;
+            }
+            assert_eq!(submission.active_reservation(), None);
+        }
+        assert_eq!(has_reserved, [false, true, true, true, false, false]);
+    }
+}

@@ -93,7 +93,13 @@ impl Draft {
             .filter(|_| is_claim_new && submission.state.is_open())
             && let Err(error) = custody.take(claim).await
         {
-            tracing::warn!("the merge queue could not take over task {}: {error}", claim.key);
+            let note = format!(
+                "task {} stayed with you while the branch was queued: {error}",
+                claim.key
+            );
+            context
+                .queue
+                .update_one(&submission.id, |stored| stored.notes.push(note))?;
         }
         for earlier in &retired {
             if let Err(error) = retire(context, earlier).await {

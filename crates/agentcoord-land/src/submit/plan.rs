@@ -13,7 +13,7 @@ use agentcoord_git::{CommitId, RepoPath, TreeId, branch_ref};
 
 use super::committed::ensure_committed;
 use super::draft::Draft;
-use super::intent::{Candidate, TaskChoice, list_own_landings};
+use super::intent::{Candidate, Intent, TaskChoice, list_own_landings};
 use crate::auto_merge::AutoMerge;
 use crate::branch::has_work_set_aside;
 use crate::conflict::{self, Conflicts, Record};
@@ -153,9 +153,7 @@ impl LandContext<'_> {
     }
 
     async fn plan_branch(self, mut request: Request, branch: &str, auto_merged: Vec<AutoMerge>) -> Result<Plan> {
-        let checkout = self.checkout;
-        let git = &checkout.git;
-        let mut target = self.target(request.options.uses_pull_request)?;
+        let target = self.target(request.options.uses_pull_request)?;
 
         // Don't make the agent resolve conflicts only to learn that there's no check.
         self.recipe_for(&branch_ref(&target.branch))?;
@@ -164,85 +162,106 @@ impl LandContext<'_> {
             return self.conclude_empty(branch).await;
         }
 
-        // All of this comes before any rebase, which would hide where the commits came from.
-        let contents = self.queue.read()?;
-        if !request.may_revert {
-            let own_landings = list_own_landings(&contents, branch);
-            ensure_nothing_is_undone(git, branch, &target.branch, &series, &own_landings)?;
-        }
-        let candidate = Candidate {
-            context: self,
-            contents: &contents,
-            caller: request.caller.as_ref(),
-            branch,
-            series: &series,
-        };
-        let is_known = contents
-            .submissions
-            .iter()
-            .any(|one| one.branch == branch && one.state.is_failed());
-        let choice = match (request.task.clone(), request.options.task.take()) {
-            // Before an upgrade, only the record of the conflict had the task.
-            (TaskChoice::Default, Some(key)) if !is_known => TaskChoice::Assigned(key),
-            (choice, _) => choice,
-        };
-        let intent = candidate.find_intent(&choice).await?;
-
-        // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
-        let is_queued = |one: &Submission| one.state.is_open() && series.contains(&one.tip);
-        let is_stacked = !intent.bases.is_empty() || intent.replaced.iter().any(is_queued);
-
-        let mut submission = Submission::new(
-            branch.to_owned(),
-            series.tip.clone(),
-            target,
-            request.options.clone(),
-            checkout.root.clone(),
-        );
-        submission.options.task = intent.task.as_ref().map(|task| task.key.clone());
-        submission.agent.clone_from(&intent.agent);
-        submission.bases.clone_from(&intent.bases);
-        submission.auto_merged = auto_merged;
+        let intent = self.find_intent(&mut request, branch, &target, &series).await?;
+        let mut options = request.options.clone();
+        options.task = intent.task.as_ref().map(|task| task.key.clone());
         for earlier in intent.replaced.iter().filter(|one| is_continued_by_default(one)) {
-            submission.options.inherit(&earlier.options);
+            options.inherit(&earlier.options);
         }
-        target = self.target(submission.options.uses_pull_request)?;
-        if target != submission.target {
-            (base, series) = self.find_series(&target, &request)?;
-            submission.target = target.clone();
+        let final_target = self.target(options.uses_pull_request)?;
+        if final_target != target {
+            (base, series) = self.find_series(&final_target, &request)?;
         }
 
-        let mut draft = Draft {
+        let root = self.checkout.root.clone();
+        let submission = Submission {
+            agent: intent.agent.clone(),
+            bases: intent.bases.clone(),
+            auto_merged,
+            ..Submission::new(branch.to_owned(), series.tip.clone(), final_target, options, root)
+        };
+        let draft = Draft {
             submission,
             intent,
             is_from_worker: matches!(request.task, TaskChoice::Assigned(_)),
         };
+        self.try_on_target(draft, base, series, &request).await
+    }
+
+    /// Works out what a branch is for. This comes before any rebase, which would hide where its commits came from.
+    async fn find_intent(
+        self,
+        request: &mut Request,
+        branch: &str,
+        target: &Target,
+        series: &Series,
+    ) -> Result<Intent> {
+        let contents = &self.queue.read()?;
+        if !request.may_revert {
+            let own_landings = list_own_landings(contents, branch);
+            ensure_nothing_is_undone(&self.checkout.git, branch, &target.branch, series, &own_landings)?;
+        }
+
+        let mut earlier = contents.submissions.iter();
+        let has_failed = earlier.any(|one| one.branch == branch && one.state.is_failed());
+        let choice = match (request.task.clone(), request.options.task.take()) {
+            // Before an upgrade, only the record of the conflict had the task.
+            (TaskChoice::Default, Some(key)) if !has_failed => TaskChoice::Assigned(key),
+            (choice, _) => choice,
+        };
+
+        let candidate = Candidate {
+            context: self,
+            contents,
+            caller: request.caller.as_ref(),
+            branch,
+            series,
+        };
+        candidate.find_intent(&choice).await
+    }
+
+    /// Replays a draft's commits on the target, and starts a rebase if they conflict.
+    async fn try_on_target(
+        self,
+        mut draft: Draft,
+        mut base: CommitId,
+        mut series: Series,
+        request: &Request,
+    ) -> Result<Plan> {
+        let checkout = self.checkout;
+        let Submission {
+            branch,
+            options,
+            target,
+            ..
+        } = draft.submission.clone();
+
+        // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
+        let is_queued = |one: &Submission| one.state.is_open() && series.contains(&one.tip);
+        let is_stacked = !draft.intent.bases.is_empty() || draft.intent.replaced.iter().any(is_queued);
+
         for _ in 0..MAX_ATTEMPTS {
-            let Submission { options, .. } = &draft.submission;
-            let replayed = replay(checkout, &series, branch, options.is_squashed, options.auto_merge)?;
             draft.submission.commits = if options.is_squashed { 1 } else { series.commits.len() };
             draft.submission.tip = series.tip.clone();
-            draft.submission.start = series.start(git)?;
+            draft.submission.start = series.start(&checkout.git)?;
 
-            let paths = match replayed {
+            let paths = match replay(checkout, &series, &branch, options.is_squashed, options.auto_merge)? {
                 Replay::Done(replayed) if replayed.commit == base && !is_stacked => {
-                    return self.conclude_empty(branch).await;
+                    return self.conclude_empty(&branch).await;
                 }
                 Replay::Done(replayed) => return self.finish(draft, &replayed.tree),
-                Replay::Conflict(_) if is_stacked => return self.finish(draft, &git.tree_of(&series.tip)?),
+                Replay::Conflict(_) if is_stacked => return self.finish(draft, &checkout.git.tree_of(&series.tip)?),
                 Replay::Conflict(paths) => paths,
             };
 
-            let Submission {
-                options, auto_merged, ..
-            } = draft.submission.clone();
-            let (record, conflicts) = conflict::begin(checkout, &series, branch, options, auto_merged)?;
+            let auto_merged = draft.submission.auto_merged.clone();
+            let (record, conflicts) = conflict::begin(checkout, &series, &branch, options.clone(), auto_merged)?;
             if let Some(conflicts) = conflicts {
                 self.record_conflict(draft, paths).await?;
-                return Ok(Plan::Conflict(branch.to_owned(), conflicts));
+                return Ok(Plan::Conflict(branch, conflicts));
             }
             draft.submission.auto_merged = record.auto_merged;
-            (base, series) = self.find_series(&target, &request)?;
+            (base, series) = self.find_series(&target, request)?;
         }
         Err(LandError::TargetKeepsMoving(target.branch))
     }

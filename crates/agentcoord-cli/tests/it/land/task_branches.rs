@@ -122,6 +122,16 @@ fn branch_does_not_land_without_the_work_that_was_set_aside() {
 }
 
 #[test]
+fn work_that_was_set_aside_follows_a_renamed_branch() {
+    let project = with_tasks("true");
+    project.sh("ann", "put b b; agentcoord tasks claim --branch; git branch -m ann new");
+
+    project.sh("ann", "agentcoord switch new; save b; land --no-task");
+
+    assert_eq!(project.files(), "b f");
+}
+
+#[test]
 fn reset_branch_with_changes_to_the_same_files_has_to_say_what_they_are() {
     for (flag, log, expected) in [
         ("--task $ONE", "start, second", "completed claimed pending"),

@@ -80,9 +80,9 @@ impl Story {
         }
 
         Self {
+            can_bind: project.sh("repo", "agentcoord tasks claim --help").contains("--branch"),
             project,
             random: Random::new(seed),
-            can_bind: program.is_none(),
             is_paused: false,
             works: Vec::new(),
             idle_tasks: Vec::new(),

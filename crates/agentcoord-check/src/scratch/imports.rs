@@ -1,0 +1,185 @@
+//! Chooses the ignored files that a scratch worktree gets from the repository's checkouts, and describes them.
+
+use std::collections::BTreeSet;
+
+use agentcoord_git::{Checkout, RepoPath, summarize_paths};
+
+use super::copies::{find_unmatched_manifests, why_not_relocatable};
+use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
+use super::tracked::TrackedFiles;
+use crate::digest::digest;
+use crate::error::{CheckError, Result};
+
+const SETUP_ADVICE: &str = "add a `setup` command to .agentcoord/config.toml; `agentcoord init` can suggest one";
+
+/// The ignored files for one run.
+#[derive(Debug)]
+pub(super) struct Imports {
+    pub(super) entries: Vec<IgnoredEntry>,
+    /// The manifests that the copied dependencies may not have been installed for.
+    pub(super) unmatched_manifests: Vec<RepoPath>,
+    lacks_dependencies: bool,
+}
+
+impl Imports {
+    pub(super) fn choose(
+        checkout: &Checkout,
+        classifier: &Classifier<'_>,
+        tracked: &TrackedFiles<'_>,
+        submodules: &[RepoPath],
+    ) -> Result<Self> {
+        let manifests = tracked.list_manifests();
+        let needs_dependencies = !classifier.has_setup && !manifests.is_empty();
+        let find_unmatched =
+            |entries: &[IgnoredEntry]| find_unmatched_manifests(entries, &manifests, classifier.relocator);
+
+        let mut entries = list_candidates(checkout, classifier, submodules)?;
+        remove_covered(&mut entries, tracked);
+
+        let mut unmatched_manifests = Vec::new();
+        if needs_dependencies && tracked.is_landing() {
+            let (own, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
+            let mut choices = std::iter::once(own.clone()).chain(list_replacements(classifier, &own));
+            let matching = choices.find(|choice| !choice.is_empty() && find_unmatched(choice).is_empty());
+            if matching.is_none() {
+                unmatched_manifests = find_unmatched(&own);
+            }
+
+            entries = [matching.unwrap_or(own.clone()), others].concat();
+            remove_covered(&mut entries, tracked);
+        }
+
+        Ok(Self {
+            lacks_dependencies: needs_dependencies && !entries.iter().any(IgnoredEntry::is_dependency),
+            entries,
+            unmatched_manifests,
+        })
+    }
+
+    /// Fails if a copy of the dependencies would be no good for a check.
+    pub(super) fn ensure_relocatable(&self, checkout: &Checkout, classifier: &Classifier<'_>) -> Result<()> {
+        for entry in self.entries.iter().filter(|entry| entry.is_dependency()) {
+            if let Some(reason) = why_not_relocatable(entry, classifier.relocator) {
+                let (path, root) = (entry.path.clone(), checkout.root.clone());
+                return Err(CheckError::NeedsSetup { path, reason, root });
+            }
+        }
+        Ok(())
+    }
+
+    /// Describes what could affect the result of a check.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let linked = self.paths_where(|entry| entry.treatment == Treatment::Link);
+        let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
+
+        let notes = [
+            summarize(&self.unmatched_manifests).map(|paths| {
+                format!(
+                    "the check used the worktree's dependencies, which may not match {paths}. To install them for each \
+                     check, {SETUP_ADVICE}"
+                )
+            }),
+            summarize(&linked)
+                .map(|paths| format!("the check shares these ignored paths with the worktree, through links: {paths}")),
+            summarize(&copied).map(|paths| format!("the check used copies of these ignored directories: {paths}")),
+        ];
+        notes.into_iter().flatten().collect()
+    }
+
+    /// Describes what was left out.
+    pub(super) fn describe_skipped(&self) -> Option<String> {
+        if self.lacks_dependencies {
+            return Some(format!(
+                "your worktree has no dependencies to copy. If they're needed, install them there, or {SETUP_ADVICE}"
+            ));
+        }
+
+        let skipped = summarize(&self.paths_where(|entry| entry.treatment == Treatment::Skip))?;
+        Some(format!(
+            "the scratch worktree doesn't have these ignored paths: {skipped}. If they're needed, build them there or \
+             list them in the setting `scratch.copy`"
+        ))
+    }
+
+    pub(super) fn provided_paths(&self) -> Vec<RepoPath> {
+        self.paths_where(|entry| entry.treatment != Treatment::Skip)
+    }
+
+    pub(super) fn paths_where(&self, is_wanted: impl Fn(&IgnoredEntry) -> bool) -> Vec<RepoPath> {
+        let wanted = self.entries.iter().filter(|entry| is_wanted(entry));
+        wanted.map(|entry| entry.path.clone()).collect()
+    }
+
+    /// Hashes the source files among the copies.
+    pub(super) fn hash_copied_code(&self) -> String {
+        // Hidden directories hold the state of editors and other tools, which differs between checkouts.
+        let is_visible_copy =
+            |entry: &&IgnoredEntry| entry.treatment == Treatment::Copy && !entry.path.file_name().starts_with('.');
+
+        let copies = self.entries.iter().filter(is_visible_copy);
+        let files = copies.flat_map(|entry| ignored::find_code(&entry.source));
+        digest(files.map(|file| std::fs::read(file).unwrap_or_default()))
+    }
+}
+
+/// Lists the ignored files that the agent's commands can see, in order of preference.
+fn list_candidates(
+    checkout: &Checkout,
+    classifier: &Classifier<'_>,
+    submodules: &[RepoPath],
+) -> Result<Vec<IgnoredEntry>> {
+    let relocator = classifier.relocator;
+
+    let mut entries = classifier.list(&checkout.root, &RepoPath::default())?;
+    for submodule in submodules {
+        if submodule.under(&checkout.root).join(".git").exists() {
+            entries.extend(classifier.list(&checkout.root, submodule)?);
+        }
+    }
+
+    // The agent may be using another checkout's dependencies: Node looks in the directories above, and a virtual
+    // environment can be activated from anywhere.
+    let around = relocator.roots().iter().filter(|root| checkout.root.starts_with(root));
+    let mut lenders = BTreeSet::from_iter(relocator.checkouts_in_variables(&classifier.settings.variables));
+    lenders.extend(around.cloned());
+    lenders.remove(&checkout.root);
+    for root in lenders {
+        entries.extend(classifier.list_dependencies(&root)?);
+    }
+
+    // Files such as `.env` usually exist only in the main checkout.
+    entries.extend(ignored::list_included(checkout, &relocator.scratch)?);
+    if let Some(main) = checkout.main_checkout().filter(|main| main.root != checkout.root) {
+        entries.extend(ignored::list_included(&main, &relocator.scratch)?);
+    }
+    Ok(entries)
+}
+
+/// Lists each checkout's dependencies, if they can be copied and have a counterpart for each of the agent's `own`.
+fn list_replacements(classifier: &Classifier<'_>, own: &[IgnoredEntry]) -> impl Iterator<Item = Vec<IgnoredEntry>> {
+    let can_replace_own = |theirs: &Vec<IgnoredEntry>| {
+        let has_counterpart = |entry: &IgnoredEntry| theirs.iter().any(|other| other.path == entry.path);
+        let is_usable = |entry: &IgnoredEntry| why_not_relocatable(entry, classifier.relocator).is_none();
+        own.iter().all(has_counterpart) && theirs.iter().all(is_usable)
+    };
+
+    // A checkout that can't be read has nothing to offer.
+    let roots = classifier.relocator.roots().iter();
+    roots
+        .filter_map(|root| classifier.list_dependencies(root).ok())
+        .filter(can_replace_own)
+}
+
+/// Keeps the first entry for each path, unless it's in the tree or in a directory that's already provided.
+fn remove_covered(entries: &mut Vec<IgnoredEntry>, tracked: &TrackedFiles<'_>) {
+    let mut provided = BTreeSet::new();
+
+    entries.retain(|entry| {
+        let is_covered = entry.path.parents().any(|dir| provided.contains(&dir)) || tracked.occupies(&entry.path);
+        !is_covered && (entry.treatment == Treatment::Skip || provided.insert(entry.path.clone()))
+    });
+}
+
+fn summarize(paths: &[RepoPath]) -> Option<String> {
+    (!paths.is_empty()).then(|| summarize_paths(paths))
+}
