@@ -4,11 +4,14 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::cache_file;
 use agentcoord::core::op::sha256;
-use agentcoord_git::{CommitId, LogEntry};
+use agentcoord_git::{CommitId, LogEntry, TreeId};
 use serde::{Deserialize, Serialize};
 
 /// How many commits are remembered. The oldest are forgotten first.
 const MAX_CREDITS: usize = 3_000;
+/// An announcement is only needed until the command that commits has ended.
+const MAX_ANNOUNCEMENTS: usize = 50;
+const ANNOUNCEMENTS_FILE: &str = "commit-announcements";
 
 /// The agents behind the latest commits that were made on this host.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -43,11 +46,38 @@ impl CommitCredits {
         });
     }
 
+    /// Records that an agent is about to commit a tree. A git hook knows that, but not yet the commit's ID.
+    pub(crate) fn announce(state_dir: &Path, tree: TreeId, agent: &str) {
+        cache_file::update(
+            &state_dir.join(ANNOUNCEMENTS_FILE),
+            |all: &mut Vec<(TreeId, String)>| {
+                all.retain(|(known, _)| *known != tree);
+                all.push((tree, agent.to_owned()));
+                all.drain(..all.len().saturating_sub(MAX_ANNOUNCEMENTS));
+            },
+        );
+    }
+
+    /// Returns the name of the agent that last set out to commit a tree.
+    #[must_use]
+    pub fn find_announcement(state_dir: &Path, tree: &TreeId) -> Option<String> {
+        let all: Vec<(TreeId, String)> = cache_file::read(&state_dir.join(ANNOUNCEMENTS_FILE));
+        all.into_iter()
+            .find_map(|(known, agent)| (known == *tree).then_some(agent))
+    }
+
+    /// Returns the name of the agent that made exactly this commit.
+    #[must_use]
+    pub fn find_by_id(&self, commit: &CommitId) -> Option<&str> {
+        let credit = self.0.iter().find(|credit| credit.commit == *commit)?;
+        Some(&credit.agent)
+    }
+
     /// Returns the name of the agent that made a commit, or the commit that it's a copy of.
     #[must_use]
     pub fn find_agent(&self, commit: &LogEntry) -> Option<&str> {
-        if let Some(credit) = self.0.iter().find(|credit| credit.commit == commit.id) {
-            return Some(&credit.agent);
+        if let Some(agent) = self.find_by_id(&commit.id) {
+            return Some(agent);
         }
 
         // Two agents may have used the same subject within a second, and then we can't tell.

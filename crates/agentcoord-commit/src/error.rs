@@ -1,5 +1,7 @@
 //! Why an agent's files couldn't be committed or checked.
 
+use std::fmt::Display;
+
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord_caller::CallerError;
@@ -30,8 +32,22 @@ pub enum CommitError {
     #[error("path is `{path}`, which is not in the submodule {submodule}; commit it in its own directory")]
     OutsideSubmodule { path: LockPath, submodule: String },
 
-    #[error("nothing to commit: {0}")]
-    NoChanges(NoChanges),
+    #[error("nothing to commit: {reason}")]
+    NoChanges {
+        reason: NoChanges,
+        /// The changed files that don't belong to another agent.
+        left_out: Vec<RepoPath>,
+    },
+
+    /// Each file comes with the other agent's name.
+    #[error("other agents have started on files that have your uncommitted changes: {}", list_with_agents(.0))]
+    Contested(Vec<(RepoPath, String)>),
+
+    #[error("this commit includes other agents' unfinished work: {}; nothing was committed", list_with_agents(.0))]
+    ChangedByOthers(Vec<(RepoPath, String)>),
+
+    #[error("{0} has changed since this command began; nothing was committed, so try again")]
+    ChangedSinceSelected(RepoPath),
 
     #[error(
         "this commit includes files that other agents have locked: {}; nothing was committed",
@@ -63,8 +79,8 @@ pub enum CommitError {
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum NoChanges {
-    #[error("none of the files you have locked have changed")]
-    InLockedFiles,
+    #[error("none of the files you have locked have changed, and there's no record of other changes by you")]
+    InOwnFiles,
 
     #[error("no changes in {}", list_paths(.0))]
     InNamedFiles(Vec<RepoPath>),
@@ -92,10 +108,18 @@ pub(crate) fn list_paths(paths: &[RepoPath]) -> String {
 }
 
 fn list_conflicts(conflicts: &[Conflict]) -> String {
+    let pairs: Vec<_> = conflicts
+        .iter()
+        .map(|conflict| (&conflict.path, &conflict.holder))
+        .collect();
+    list_with_agents(&pairs)
+}
+
+fn list_with_agents(conflicts: &[(impl Display, impl Display)]) -> String {
     let listed = conflicts
         .iter()
         .take(MAX_LISTED_CONFLICTS)
-        .map(|Conflict { path, holder, .. }| format!("{path} ({holder})"))
+        .map(|(path, agent)| format!("{path} ({agent})"))
         .collect::<Vec<_>>()
         .join(", ");
 

@@ -5,7 +5,7 @@
 //! Other agents are editing and staging their own files in the same checkout, and none of that may be committed, tested
 //! or lost. A commit goes through these steps:
 //!
-//! 1. A [`Selection`] finds the agent's changed files.
+//! 1. A [`Selection`] finds the agent's changed files, from the [`Journal`] that hooks keep and from its locks.
 //! 2. [`lock_conflicts`] makes sure that no other agent has locked any of them.
 //! 3. Optionally, a [`TreeCheck`] runs the project's check on the last commit plus those files.
 //! 4. [`create_commit`] commits them. If the repository has git hooks, they run in a scratch worktree.
@@ -17,6 +17,7 @@
 //! Calls to git block, even inside async functions.
 
 mod branch;
+mod changes;
 mod check;
 mod commit;
 mod credits;
@@ -27,9 +28,10 @@ mod notice;
 #[cfg(test)]
 mod tests;
 
+pub use self::changes::{Author, Ending, Journal, ToolCall};
 pub use self::check::{Candidate, CheckResult, OutputMode, RunOptions, TreeCheck};
 pub use self::commit::{CommitRequest, GitExit, NewCommit, Outcome, create_commit};
 pub use self::credits::CommitCredits;
 pub use self::error::{CommitError, Conflict, NoChanges};
-pub use self::files::{AgentLocks, Selection, lock_conflicts, to_repo_paths};
+pub use self::files::{AgentLocks, Choice, PathMapper, Selection, lock_conflicts, to_argument, to_repo_paths};
 pub use self::notice::{Notice, Reporter};

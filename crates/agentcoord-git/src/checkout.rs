@@ -7,7 +7,6 @@ use tempfile::TempDir;
 
 use crate::command::{Git, split_nul};
 use crate::error::{GitError, Result};
-use crate::id::TreeId;
 use crate::operation::Operation;
 use crate::path::RepoPath;
 use crate::path_list::list_in_batches;
@@ -273,16 +272,6 @@ impl Checkout {
                 .command(["ls-files", "--others", "--ignored", "--exclude-standard", "-z"])
         };
         Ok([list_in_batches(paths, ignored)?, self.git.overlooked_paths(paths)?].concat())
-    }
-
-    /// Stores the tree that a commit of only these files would have, without touching the checkout's index.
-    pub fn tree_with(&self, paths: &[RepoPath]) -> Result<TreeId> {
-        let dir = self.temp_dir()?;
-        let git = self.git.with_index(&dir.path().join("index"));
-
-        git.command(["read-tree", "--no-recurse-submodules", "HEAD"]).run()?;
-        git.stage(paths)?;
-        git.write_tree()
     }
 
     /// Creates a temporary directory inside the git directory, which is writable wherever git itself works.

@@ -71,6 +71,21 @@ impl StatusEntry {
         self.code == *b"??"
     }
 
+    /// Returns whether its index entry differs from `HEAD`.
+    pub fn is_staged(&self) -> bool {
+        !b" ?!".contains(&self.code[0])
+    }
+
+    /// Returns whether it's in `HEAD`, but not in the index.
+    pub fn is_removal_staged(&self) -> bool {
+        self.code[0] == b'D'
+    }
+
+    /// Returns whether it's in the index, but not on disk.
+    pub fn is_missing(&self) -> bool {
+        self.code[1] == b'D'
+    }
+
     /// Returns whether it's untracked, or differs from what's staged.
     pub fn is_unstaged(&self) -> bool {
         self.code[1] != b' ' && !self.is_ignored()
@@ -142,21 +157,6 @@ impl Git {
             _ => None,
         };
         Ok(records.iter().map(Vec::as_slice).filter_map(overlooked).collect())
-    }
-
-    /// Stages exactly these files and directories, including their deletion.
-    pub fn stage(&self, paths: &[RepoPath]) -> Result<()> {
-        if paths.is_empty() {
-            return Ok(());
-        }
-
-        // Git refuses paths it can't find. Those that `git rm` removed are already staged.
-        let found = list_in_batches(paths, || self.command(["ls-files", "--cached", "--others", "-z"]))?;
-        if found.is_empty() {
-            Ok(())
-        } else {
-            self.command(["add", "--all"]).many_paths(&found).run().map(drop)
-        }
     }
 
     /// Stages files that exist. It fails if one of them is ignored.

@@ -2,10 +2,13 @@
 
 use std::ffi::OsStr;
 
+use agentcoord_system::files::path_of;
+
 use crate::command::{Git, split_nul};
 use crate::error::{GitError, Result};
 use crate::id::{CommitId, ObjectId, TreeId};
 use crate::path::RepoPath;
+use crate::path_list::query_in_batches;
 
 /// What kind of file a tree entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,19 +71,60 @@ pub(crate) fn split_record(record: &[u8]) -> Result<([&[u8]; 3], RepoPath)> {
     Ok((fields, RepoPath::new(&record[tab + 1..])))
 }
 
+fn parse_entry(record: &[u8]) -> Result<TreeEntry> {
+    let ([mode, _, id], path) = split_record(record)?;
+    Ok(TreeEntry {
+        path,
+        mode: Mode::parse(mode)?,
+        id: ObjectId::parse(id)?,
+    })
+}
+
 impl Git {
     /// Lists every file of a tree or commit.
     pub fn list_tree(&self, tree: impl AsRef<OsStr>) -> Result<Vec<TreeEntry>> {
-        let entry = |record| {
-            let ([mode, _, id], path) = split_record(record)?;
-            Ok(TreeEntry {
-                path,
-                mode: Mode::parse(mode)?,
-                id: ObjectId::parse(id)?,
-            })
-        };
         let listing = self.command(["ls-tree", "-r", "-z", "--full-tree"]).arg(tree).run()?;
-        split_nul(&listing).map(entry).collect()
+        split_nul(&listing).map(parse_entry).collect()
+    }
+
+    /// Lists the files of a tree or commit that are among `paths`, or inside them.
+    pub fn list_files(&self, tree: impl AsRef<OsStr>, paths: &[RepoPath]) -> Result<Vec<TreeEntry>> {
+        let records = query_in_batches(paths, || {
+            self.command(["ls-tree", "-r", "-z", "--full-tree"]).arg(&tree)
+        })?;
+        records.iter().map(Vec::as_slice).map(parse_entry).collect()
+    }
+
+    /// Reads the blob of each entry as it's stored, unless it's a submodule or has more than `limit` bytes.
+    pub fn read_small_blobs(&self, entries: &[TreeEntry], limit: u64) -> Result<Vec<Option<Vec<u8>>>> {
+        let query = |option, entries: &mut dyn Iterator<Item = &TreeEntry>| {
+            let ids: String = entries.map(|entry| format!("{}\n", entry.id)).collect();
+            self.command(["cat-file", option]).stdin(ids).run()
+        };
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        // An object that's missing, as a submodule's commit is, has no size.
+        let listing = query("--batch-check=%(objectsize)", &mut entries.iter())?;
+        let parse_size = |line: &str| line.parse().ok().filter(|size: &usize| *size as u64 <= limit);
+        let sizes: Vec<Option<usize>> = String::from_utf8_lossy(&listing).lines().map(parse_size).collect();
+        let mut small = entries
+            .iter()
+            .zip(&sizes)
+            .filter_map(|(entry, size)| size.and(Some(entry)));
+
+        // Each blob comes between an empty header line and a line break.
+        let output = query("--batch=", &mut small)?;
+        let mut rest = output.as_slice();
+        let mut take = |size: usize| Some(rest.split_off(..size + 2)?[1..=size].to_vec());
+        Ok(sizes.iter().map(|size| take((*size)?)).collect())
+    }
+
+    /// Reads a file as a checkout would write it.
+    pub fn read_as_checked_out(&self, entry: &TreeEntry) -> Result<Vec<u8>> {
+        let path = path_of(&[b"--path=", entry.path.as_bytes()].concat());
+        self.command(["cat-file", "--filters"]).arg(path).arg(&entry.id).run()
     }
 
     /// Finds what a tree or commit has at a path.

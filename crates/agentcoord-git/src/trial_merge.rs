@@ -10,6 +10,7 @@ use crate::commit::Commit;
 use crate::error::Result;
 use crate::id::{CommitId, TreeId};
 use crate::index::{UnmergedFile, parse_stages};
+use crate::partial::TreeChanges;
 use crate::path::RepoPath;
 
 /// A file that has conflicting changes in two checkouts.
@@ -54,7 +55,10 @@ pub fn find_conflicts(
         let git = git.with_env("GIT_ALTERNATE_OBJECT_DIRECTORIES", checkout.common_dir.join("objects"));
         let checkout = Checkout { git, ..checkout };
 
-        let tree = checkout.tree_with(&paths)?;
+        let tree = checkout.tree_with(&TreeChanges {
+            files: paths.clone(),
+            ..TreeChanges::default()
+        })?;
         let commit = Commit::synthetic(tree, vec![checkout.git.resolve_head()?], "Trial merge");
         Ok((checkout.git.write_commit(&commit)?, checkout))
     };

@@ -10,6 +10,7 @@
 use std::fmt::Display;
 
 use agentcoord_core::invisible::is_invisible;
+use agentcoord_system::quote::shell_quote;
 
 /// The maximum number of characters of another agent's text to show to a model.
 const MAX_EXCERPT_CHARS: usize = 300;
@@ -54,6 +55,21 @@ pub fn mention(name: impl Display) -> String {
     } else {
         quote(&name)
     }
+}
+
+/// Formats a path as an argument of a command that we suggest. Escaping the line that it's on won't change it.
+#[must_use]
+pub fn quote_path(path: &[u8]) -> String {
+    let prefix = if path.starts_with(b"-") { "./" } else { "" };
+    if let Some(text) = str::from_utf8(path).ok().filter(|text| escape_line(text) == *text) {
+        return shell_quote(&format!("{prefix}{text}"));
+    }
+
+    let encode = |byte: &u8| match byte {
+        b'-'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(*byte).to_string(),
+        _ => format!("\\x{byte:02x}"),
+    };
+    format!("$'{prefix}{}'", path.iter().map(encode).collect::<String>())
 }
 
 /// Formats an author such as `agent:NAME` or `human:NAME`. Agents pick their own names, so those go through

@@ -1,6 +1,6 @@
 //! `commit`: commits one agent's files, in a checkout where others are editing and staging theirs.
 //!
-//! With `--check`, it acts as git's pre-commit hook, for commits that are made with git itself.
+//! With `--check`, it acts as a git hook, for commits that are made with git itself.
 
 use agentcoord::Spelling;
 use agentcoord::core::lock::LockPath;
@@ -12,7 +12,7 @@ use agentcoord_commit::{
     AgentLocks, Candidate, CommitCredits, CommitError, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter,
     Selection, create_commit, lock_conflicts, message,
 };
-use agentcoord_git::{Checkout, TreeId};
+use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_hooks::PendingCommit;
 use agentcoord_hooks::install::is_our_git_hook;
 use serde::Serialize;
@@ -25,7 +25,7 @@ use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
 use crate::operations::locks::guard::{LockRequest, with_locks};
 use crate::operations::outcomes::record_outcome;
-use crate::operations::selection::select_files;
+use crate::operations::selection::{Adjustments, Purpose, Remarks, select_files};
 use crate::operations::tasks::claimed::ClaimedTask;
 use crate::operations::tasks::next::claim_next_task;
 use crate::output::{Page, Render, Taken};
@@ -49,9 +49,11 @@ pub(crate) struct Args {
         allow_hyphen_values = true
     )]
     message: Option<String>,
-    /// Files and directories to commit [default: the files you've locked]
+    /// Files and directories to commit [default: the files you've changed]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
+    #[command(flatten)]
+    adjustments: Adjustments,
     /// Keep the locks on the committed files
     #[arg(long)]
     keep: bool,
@@ -68,7 +70,7 @@ pub(crate) struct Args {
     #[arg(long = "try")]
     tries: bool,
     /// Don't commit; just exit with code 4 if another agent has locked a staged file (used by the pre-commit hook)
-    #[arg(long, conflicts_with_all = ["message", "paths", "keep", "done", "tries"])]
+    #[arg(long, conflicts_with_all = ["message", "paths", "include", "exclude", "keep", "done", "tries"])]
     check: bool,
 }
 
@@ -82,6 +84,11 @@ pub(crate) struct View {
     /// Files that the agent has locked but not changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unchanged: Vec<String>,
+    #[serde(flatten)]
+    remarks: Remarks,
+    /// The committed files that have been changed again in the meantime.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changed_again: Vec<String>,
     /// The task that was completed.
     #[serde(skip_serializing_if = "Option::is_none")]
     done: Option<OneTask>,
@@ -99,6 +106,12 @@ impl View {
             ..Self::default()
         }
     }
+
+    /// Returns whether a locked file or directory has changes that were left out.
+    fn has_changes_in(&self, locked: &str) -> bool {
+        let is_covered = |file: &String| file == locked || locked.ends_with('/') && file.starts_with(locked);
+        self.remarks.left_out.iter().any(is_covered)
+    }
 }
 
 impl Render for View {
@@ -108,17 +121,20 @@ impl Render for View {
         };
         page.line(format!("committed {commit} on {branch}: {}", self.files.join(", ")));
 
-        let others: Vec<&str> = self
-            .released
-            .iter()
-            .filter(|path| !self.files.contains(path))
-            .map(String::as_str)
-            .collect();
-        if !others.is_empty() {
-            page.line(format!("released (unchanged): {}", others.join(", ")));
+        let others = self.released.iter().filter(|path| !self.files.contains(path)).cloned();
+        let (uncommitted, unchanged): (Vec<_>, Vec<_>) = others.partition(|path| self.has_changes_in(path));
+        for (label, paths) in [
+            ("released (unchanged)", &unchanged),
+            ("released (not committed)", &uncommitted),
+            ("still locked (unchanged)", &self.unchanged),
+            ("changed again during the commit", &self.changed_again),
+        ] {
+            if !paths.is_empty() {
+                page.line(format!("{label}: {}", paths.join(", ")));
+            }
         }
-        if !self.unchanged.is_empty() {
-            page.line(format!("still locked (unchanged): {}", self.unchanged.join(", ")));
+        for line in &self.remarks.lines {
+            page.line(line);
         }
 
         went_on(self.done.as_ref(), self.next.as_ref(), page);
@@ -144,6 +160,9 @@ impl Render for View {
 /// Commits the files, or with `--check`, makes sure that no other agent holds a staged file.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let invocation = context.invocation();
+    if args.check && !lock_conflicts::needs_check(invocation) {
+        return Ok(View::default());
+    }
     let owner = match invocation.find_lock_owner(IfUnknown::Fail).await {
         // An agent that has never run a command has no locks.
         Err(CallerError::UnknownAgent { .. }) => None,
@@ -155,7 +174,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Ok(View::default());
     };
 
-    let selection = select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await?;
+    let (selection, remarks) =
+        select_files(context, owner.as_ref(), Purpose::Commit, &args.paths, &args.adjustments).await?;
     let verdict = lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await;
     record_if_refused(context, "agentcoord commit", verdict).await?;
 
@@ -181,10 +201,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // The check runs without the index lock, because it can be slow and others need to commit in the meantime.
     let checkout = selection.checkout();
     let checked_tree = if args.tries {
-        match run_check(context, checkout, Candidate::Files(selection.files())).await? {
+        match run_check(context, checkout, Candidate::Changes(selection.changes())).await? {
             Checked::Passed(tree) => Some(tree),
             Checked::Failed(exit) => {
                 context.note("the check didn't pass, so nothing was committed");
+                for line in &remarks.lines {
+                    context.note(line);
+                }
                 return Ok(View::failed(exit));
             }
         }
@@ -197,26 +220,34 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         Outcome::Committed(commit) => commit,
         Outcome::Failed(exit) => return Ok(View::failed(exit.into())),
     };
+    // A commit that fails the second check may have to stay.
+    if let Some(owner) = &owner {
+        for entry in checkout.git.log_revisions(commit.id.as_str(), 1)? {
+            CommitCredits::record(&context.settings().state_dir, &entry, &owner.name);
+        }
+    }
     if let Some(tree) = &checked_tree
         && let Checked::Failed(exit) = recheck_or_undo(context, checkout, &commit, tree).await?
     {
         return Ok(View::failed(exit));
     }
 
+    let unfinished = selection.conclude()?;
+    let (changed_again, finished): (Vec<_>, Vec<_>) =
+        commit.files.iter().cloned().partition(|file| unfinished.contains(file));
     let mut view = View {
+        remarks,
+        changed_again: selection.to_workspace_paths(&changed_again),
         commit: Some(checkout.git.abbreviate(&commit.id)?),
         branch: commit.branch().map(str::to_owned),
         files: selection.to_workspace_paths(&commit.files),
         ..View::default()
     };
     if let Some(owner) = &owner {
-        for entry in checkout.git.log_revisions(commit.id.as_str(), 1)? {
-            CommitCredits::record(&context.settings().state_dir, &entry, &owner.name);
-        }
         if args.keep {
             pending.keep_locks();
         }
-        release_locks(context, owner, checkout, &commit, &args, &mut view).await?;
+        release_locks(context, owner, checkout, &finished, &args, &mut view).await?;
         if let Some(task) = task {
             complete_task(context, task, &args, &mut view).await?;
         }
@@ -302,7 +333,7 @@ async fn release_locks(
     context: &Context,
     owner: &LockOwner,
     checkout: &Checkout,
-    commit: &NewCommit,
+    finished: &[RepoPath],
     args: &Args,
     view: &mut View,
 ) -> Result<(), CliError> {
@@ -311,7 +342,7 @@ async fn release_locks(
     if args.done {
         view.released = locks.release_all().await?;
     } else if !args.keep {
-        view.released = locks.release_files(checkout, &commit.files).await?;
+        view.released = locks.release_files(checkout, finished).await?;
     }
 
     // A lock may spell its file differently, and would then be reported as unchanged.
@@ -323,7 +354,8 @@ async fn release_locks(
     }
 
     // If the agent named the files, its other locks may well be on files that have changed.
-    let remaining = locks.explicit_paths().await?;
+    let mut remaining = locks.explicit_paths().await?;
+    remaining.retain(|path| !view.has_changes_in(path) && !view.changed_again.contains(path));
     if args.paths.is_empty() {
         view.unchanged = remaining;
     }

@@ -1,15 +1,16 @@
 //! `try`: runs the project's check on an agent's own changes, while others are in the middle of theirs.
 
 use agentcoord_caller::IfUnknown;
-use agentcoord_commit::{Candidate, CommitError};
-use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_commit::Candidate;
+use agentcoord_git::{Checkout, TreeChanges};
+use serde::Serialize;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
-use crate::operations::selection::select_files;
-use crate::output::Fact;
+use crate::operations::selection::{Adjustments, Purpose, Remarks, select_files};
+use crate::output::{Page, Render};
 
 /// What to check.
 #[derive(Debug, clap::Args)]
@@ -19,45 +20,77 @@ use crate::output::Fact;
         what passed."
 )]
 pub(crate) struct Args {
-    /// Only check the changes in these files and directories [default: the files you've locked]
+    /// Only check the changes in these files and directories [default: the files you've changed]
     #[arg(value_name = "PATH")]
     paths: Vec<String>,
+    #[command(flatten)]
+    adjustments: Adjustments,
     /// Check the last commit without any changes, to find out whether the check itself works
-    #[arg(long, conflicts_with = "paths")]
+    #[arg(long, conflicts_with_all = ["paths", "include", "exclude"])]
     head: bool,
 }
 
 /// Checks the last commit together with the agent's changes.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     if args.head {
         let checkout = Checkout::discover(&context.settings().cwd)?;
-        return check(context, &checkout, &[]).await;
+        return check(context, &checkout, &TreeChanges::default(), Remarks::default()).await;
     }
 
     let owner = context.invocation().find_lock_owner(IfUnknown::Register).await?;
-    let selection = match select_files(context, owner.as_ref(), &context.lock_paths(&args.paths)?).await {
-        Err(CommitError::NoChanges(reason)) => {
-            let error = CliError::new(Exit::NotFound, "NOT_FOUND", format!("nothing to check: {reason}"));
-            return Err(error.next("specify which files to check", "agentcoord try PATH..."));
-        }
-        selection => selection?,
-    };
-
-    check(context, selection.checkout(), selection.files()).await
+    let (selection, remarks) =
+        select_files(context, owner.as_ref(), Purpose::Try, &args.paths, &args.adjustments).await?;
+    check(context, selection.checkout(), selection.changes(), remarks).await
 }
 
-async fn check(context: &Context, checkout: &Checkout, files: &[RepoPath]) -> Result<Fact, CliError> {
-    let exit = match run_check(context, checkout, Candidate::Files(files)).await? {
+async fn check(
+    context: &Context,
+    checkout: &Checkout,
+    changes: &TreeChanges,
+    remarks: Remarks,
+) -> Result<View, CliError> {
+    let exit = match run_check(context, checkout, Candidate::Changes(changes)).await? {
         Checked::Passed(_) => Exit::Done,
         Checked::Failed(exit) => exit,
     };
 
-    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
-    let passed = exit == Exit::Done;
-    let verdict = if passed { "passed" } else { "failed" };
-    let mut line = format!("check {verdict} on the last commit");
-    if !files.is_empty() {
-        line = format!("{line} plus your changes to {}", files.join(", "));
+    Ok(View {
+        passed: exit == Exit::Done,
+        files: changes.files.iter().map(ToString::to_string).collect(),
+        remarks,
+        exit,
+    })
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct View {
+    passed: bool,
+    files: Vec<String>,
+    #[serde(flatten)]
+    remarks: Remarks,
+    #[serde(skip)]
+    exit: Exit,
+}
+
+impl Render for View {
+    fn table(&self, page: &mut Page) {
+        let verdict = if self.passed { "passed" } else { "failed" };
+        match self.files.join(", ").as_str() {
+            "" => page.line(format!("check {verdict} on the last commit")),
+            files => page.line(format!(
+                "check {verdict} on the last commit plus your changes to {files}"
+            )),
+        }
+        for line in &self.remarks.lines {
+            page.line(line);
+        }
     }
-    Ok(Fact::of_lines(vec![line], [("passed", passed.into()), ("files", files.into())]).with_exit(exit))
+
+    fn ids(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn exit(&self) -> Exit {
+        self.exit
+    }
 }

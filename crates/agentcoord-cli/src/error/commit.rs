@@ -18,8 +18,19 @@ impl From<CommitError> for CliError {
             CommitError::Backend(error) => error.into(),
 
             CommitError::OutsideSubmodule { .. } => Self::invalid(message),
-            CommitError::NoChanges(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
-                .next("specify which files to commit", "agentcoord commit -m MESSAGE PATH..."),
+            CommitError::NoChanges { .. } => Self::new(Exit::NotFound, "NOT_FOUND", message),
+            CommitError::Contested(files) => {
+                let conflicts = files
+                    .iter()
+                    .map(|(path, agent)| json!({"path": path.to_string(), "holder": agent}));
+                refused.details(json!({"conflicts": conflicts.collect::<Vec<_>>()}))
+            }
+            CommitError::ChangedByOthers(_) => Self::new(Exit::Held, "LOCK_HELD", message)
+                .next("commit only your files", "agentcoord commit -m MESSAGE")
+                .next(
+                    "if you were asked to commit theirs too, name them",
+                    "agentcoord commit -m MESSAGE --include PATH",
+                ),
             CommitError::LockedByOthers { conflicts, is_agent } => {
                 let conflicts: Vec<Value> = conflicts
                     .iter()
@@ -42,7 +53,9 @@ impl From<CommitError> for CliError {
                 .next("show the status", "git status")
                 .next("if you started it, finish it", operation.finish_command()),
             CommitError::DetachedHead => refused.next("create a branch here", "git switch --create NAME"),
-            CommitError::ChangedSinceCheck | CommitError::BranchMoved => refused.retryable(),
+            CommitError::ChangedSinceCheck | CommitError::ChangedSinceSelected(_) | CommitError::BranchMoved => {
+                refused.retryable()
+            }
             CommitError::TooLateToUndo(_) => Self::new(Exit::CheckFailed, "FAILED", message),
         }
     }

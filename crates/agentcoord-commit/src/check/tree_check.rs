@@ -6,7 +6,7 @@ use agentcoord_check::{
     CheckOutput, CheckRunner, Contents, Failure, PreparedWorktree, Purpose, Recipe, ScratchSettings, Step, Verdict,
     find_shell,
 };
-use agentcoord_git::{Checkout, Interrupt, RepoPath, TreeId};
+use agentcoord_git::{Checkout, Interrupt, TreeChanges, TreeId};
 
 use super::pass_cache::PassCache;
 use crate::branch::require_branch;
@@ -16,8 +16,8 @@ use crate::notice::{Notice, Reporter};
 /// What to check.
 #[derive(Clone, Copy, Debug)]
 pub enum Candidate<'a> {
-    /// The last commit plus these files, as they are when the check starts.
-    Files(&'a [RepoPath]),
+    /// The last commit plus these changes, with the files as they are when the check starts.
+    Changes(&'a TreeChanges),
     /// Exactly this tree.
     Tree(&'a TreeId),
 }
@@ -132,7 +132,7 @@ impl<'a> TreeCheck<'a> {
 
     fn current_tree(&self) -> Result<TreeId> {
         match self.candidate {
-            Candidate::Files(files) => Ok(self.checkout.tree_with(files)?),
+            Candidate::Changes(changes) => Ok(self.checkout.tree_with(changes)?),
             Candidate::Tree(tree) => Ok(tree.clone()),
         }
     }

@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use agentcoord_git::RepoPath;
+
 use super::git_command;
 use super::hooked::commit_in_scratch_worktree;
 use super::outcome::{GitExit, NewCommit, Outcome};
@@ -26,8 +28,10 @@ pub async fn create_commit(
         return Err(CommitError::ChangedSinceCheck);
     }
 
+    request.selection.ensure_current()?;
+
     if needs_scratch_worktree(request)? {
-        tracing::info!("committing in a scratch worktree, because the repository has git hooks");
+        tracing::info!("committing in a scratch worktree");
         commit_in_scratch_worktree(request, &branch_ref, run_git).await
     } else {
         commit_in_checkout(request, branch_ref, run_git).await
@@ -40,7 +44,12 @@ fn needs_scratch_worktree(request: &CommitRequest<'_>) -> Result<bool> {
     let checkout = request.selection.checkout();
     let has_other_hooks = checkout.has_commit_hooks(|script| !(request.is_own_hook)(script))?;
 
-    Ok(has_other_hooks && checkout.git.find_head()?.is_some())
+    // Given the names of files, git commits what's on disk. That can't untrack one, or use a mode from the index.
+    let changes = request.selection.changes();
+    let is_on_disk = |path: &RepoPath| path.under(&checkout.root).symlink_metadata().is_ok();
+    let differs_from_disk = !changes.modes.is_empty() || changes.removed.iter().any(is_on_disk);
+
+    Ok((has_other_hooks || differs_from_disk) && checkout.git.find_head()?.is_some())
 }
 
 async fn commit_in_checkout(

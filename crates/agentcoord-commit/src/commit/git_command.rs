@@ -10,6 +10,7 @@ use agentcoord_system::programs;
 
 use super::request::CommitRequest;
 use crate::error::Result;
+use crate::files::lock_conflicts::OWN_COMMIT_VARIABLE;
 
 /// This cleans up the message as `git commit -m` does by default, whatever `commit.cleanup` says.
 const COMMIT_ARGS: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--message"];
@@ -27,7 +28,8 @@ pub(super) fn for_checkout(request: &CommitRequest<'_>, temp_dir: &Path) -> Resu
     command
         .args(COMMIT_ARGS)
         .args([request.message, "--pathspec-file-nul", "--pathspec-from-file"])
-        .arg(list);
+        .arg(list)
+        .env(OWN_COMMIT_VARIABLE, "1");
     Ok(command)
 }
 
@@ -52,7 +54,8 @@ pub(super) fn for_scratch_worktree(request: &CommitRequest<'_>, worktree: &Prepa
     command
         .args(COMMIT_ARGS)
         .arg(request.message)
-        .envs(request.hook_variables.clone());
+        .envs(request.hook_variables.clone())
+        .env(OWN_COMMIT_VARIABLE, "1");
     Ok(command)
 }
 

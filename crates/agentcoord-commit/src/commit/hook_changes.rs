@@ -13,6 +13,8 @@ pub(super) struct Baseline<'a> {
     pub(super) tree: TreeId,
     /// The agent's files.
     pub(super) files: &'a [RepoPath],
+    /// Those of them that the commit removes, in order. The scratch worktree may have an ignored copy.
+    pub(super) removed: &'a [RepoPath],
 }
 
 impl Baseline<'_> {
@@ -23,7 +25,8 @@ impl Baseline<'_> {
     pub(super) fn snapshot_worktree(&self, scratch: &Git, committed: &[RepoPath]) -> Result<TreeId> {
         scratch.add_tracked()?;
 
-        let unstaged = scratch.files_outside_index(&[self.files, committed].concat())?;
+        let mut unstaged = scratch.files_outside_index(&[self.files, committed].concat())?;
+        unstaged.retain(|file| self.removed.binary_search(file).is_err());
         scratch.force_add(&unstaged)?;
 
         scratch.write_tree()

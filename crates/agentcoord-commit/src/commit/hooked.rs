@@ -1,4 +1,4 @@
-//! Commits in a repository that has git hooks.
+//! Commits in a repository that has git hooks, or commits a tree that differs from the files on disk.
 //!
 //! A hook can hide, restore and rewrite any file in the checkout where it runs. So git makes the commit in a scratch
 //! worktree that has only HEAD and this commit's files. What the hooks change in them is then applied to the checkout.
@@ -49,7 +49,7 @@ async fn stage_and_commit(
     let branch_ref = baseline.branch_ref;
 
     // Unless the files are staged first, the index would undo the commit as soon as the branch moves.
-    if let Err(error) = git.stage(baseline.files) {
+    if let Err(error) = git.reset_index(&baseline.tree, baseline.files) {
         worktree.release();
         return Err(error.into());
     }
@@ -107,6 +107,7 @@ fn prepare_worktree<'a>(request: &CommitRequest<'a>, branch_ref: &'a str) -> Res
             index: checkout.git.write_tree()?,
             tree: selection.write_tree()?,
             files: selection.files(),
+            removed: &selection.changes().removed,
         };
         let contents = Contents {
             head: branch_ref,

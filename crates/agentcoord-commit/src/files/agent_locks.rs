@@ -11,7 +11,7 @@ use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};
 
-use super::path_map::{PathMapper, is_file_path};
+use super::path_map::PathMapper;
 use crate::error::Result;
 
 /// An agent's locks in the current checkout. Those in other checkouts don't count, because the same path has different
@@ -28,11 +28,11 @@ impl<'a> AgentLocks<'a> {
         Self { invocation, owner }
     }
 
-    /// Lists the locked files and directories.
-    pub async fn file_paths(&self) -> Result<BTreeSet<LockPath>> {
+    /// Lists what it has locked.
+    pub async fn paths(&self) -> Result<BTreeSet<LockPath>> {
         let locks = self.list().await?;
         let paths = locks.into_iter().flat_map(|lock| lock.record.paths);
-        Ok(paths.filter(is_file_path).collect())
+        Ok(paths.collect())
     }
 
     /// Lists the paths that the agent locked explicitly. The locks that hooks take for it expire on their own.
@@ -92,7 +92,7 @@ impl<'a> AgentLocks<'a> {
     }
 
     #[boxed]
-    async fn list(&self) -> Result<Vec<Lock>> {
+    pub(super) async fn list(&self) -> Result<Vec<Lock>> {
         let settings = self.invocation.settings();
         let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
         let store = self.invocation.store().await?;

@@ -1,10 +1,13 @@
 //! Works out which files belong to the agent, and which to others.
 
 mod agent_locks;
+mod holders;
 pub mod lock_conflicts;
+mod ownership;
 mod path_map;
 mod selection;
+mod survey;
 
 pub use self::agent_locks::AgentLocks;
-pub use self::path_map::to_repo_paths;
-pub use self::selection::Selection;
+pub use self::path_map::{PathMapper, to_argument, to_repo_paths};
+pub use self::selection::{Choice, Selection};

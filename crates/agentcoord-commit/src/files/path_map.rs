@@ -3,9 +3,11 @@
 //! Locks name a file relative to the workspace, and git names it relative to the checkout. The two differ when the
 //! checkout is a submodule.
 
+use std::ffi::OsStr;
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
+use agentcoord::escape::quote_path;
 use agentcoord_git::RepoPath;
 
 use crate::error::{CommitError, Result};
@@ -14,25 +16,43 @@ use crate::error::{CommitError, Result};
 pub fn to_repo_paths(paths: &[LockPath]) -> Vec<RepoPath> {
     paths
         .iter()
-        .filter(|path| is_file_path(path))
+        .filter(|path| !path.as_str().starts_with('@'))
         .map(|path| RepoPath::new(path.as_str()))
         .collect()
 }
 
-/// Returns whether a lock is on a file or directory, rather than on a name such as `@check`.
-pub(super) fn is_file_path(path: &LockPath) -> bool {
-    !path.as_str().starts_with('@')
+/// Writes a file of the checkout at `root` as an argument for a command that runs in `cwd`, which is inside it.
+pub fn to_argument(root: &Path, cwd: &Path, file: &RepoPath) -> String {
+    let file = file.under(root);
+    let (levels, common) = cwd
+        .ancestors()
+        .enumerate()
+        .find(|(_, dir)| file.starts_with(dir))
+        .unwrap_or((0, root));
+    let below = file
+        .strip_prefix(common)
+        .unwrap_or(&file)
+        .iter()
+        .map(OsStr::as_encoded_bytes);
+
+    let parts: Vec<&[u8]> = std::iter::repeat_n(b"..".as_slice(), levels).chain(below).collect();
+    match parts.join(&b'/').as_slice() {
+        // Otherwise it would be the name of a resource.
+        name @ ([] | [b'@', ..]) => quote_path(&[b"./", name].concat()),
+        name => quote_path(name),
+    }
 }
 
 /// Translates paths between a workspace and one of its checkouts.
 #[derive(Debug)]
-pub(super) struct PathMapper {
+pub struct PathMapper {
     /// The submodule's directory with a trailing `/`, or nothing if the checkout isn't a submodule.
     prefix: String,
 }
 
 impl PathMapper {
-    pub(super) fn new(workspace_root: &Path, checkout_root: &Path) -> Self {
+    /// Creates a mapper for a checkout, which may be a submodule of the workspace.
+    pub fn new(workspace_root: &Path, checkout_root: &Path) -> Self {
         let prefix = match checkout_root.strip_prefix(workspace_root) {
             Ok(submodule) if !submodule.as_os_str().is_empty() => format!("{}/", submodule.to_string_lossy()),
             _ => String::new(),
@@ -52,7 +72,7 @@ impl PathMapper {
     }
 
     /// Returns git's name for a path that has to be inside the checkout.
-    pub(super) fn require_repo_path(&self, path: &LockPath) -> Result<RepoPath> {
+    pub fn require_repo_path(&self, path: &LockPath) -> Result<RepoPath> {
         self.to_repo_path(path).ok_or_else(|| CommitError::OutsideSubmodule {
             path: path.clone(),
             submodule: self.prefix.clone(),
@@ -60,7 +80,11 @@ impl PathMapper {
     }
 
     pub(super) fn to_workspace_paths(&self, files: &[RepoPath]) -> Vec<String> {
-        files.iter().map(|file| format!("{}{file}", self.prefix)).collect()
+        files.iter().map(|file| self.to_workspace_path(file)).collect()
+    }
+
+    pub(super) fn to_workspace_path(&self, file: &RepoPath) -> String {
+        format!("{}{file}", self.prefix)
     }
 }
 
@@ -103,6 +127,23 @@ mod tests {
                 Some(RepoPath::new("src/a.rs"))
             );
             assert_eq!(mapper.to_workspace_paths(&[RepoPath::new("src/a.rs")]), ["src/a.rs"]);
+        }
+    }
+
+    #[test]
+    fn argument_leads_to_the_file_from_any_directory() {
+        for (cwd, file, argument) in [
+            ("/shop/src", "src/a.rs", "a.rs"),
+            ("/shop/src/deep", "docs/a b", "'../../docs/a b'"),
+            ("/shop/src", "src", "./"),
+            ("/shop", "-rf", "./-rf"),
+            ("/shop", "@types/a", "./@types/a"),
+            ("/shop", "a\n\u{202e}'", r"$'a\x0a\xe2\x80\xae\x27'"),
+        ] {
+            assert_eq!(
+                to_argument(Path::new("/shop"), Path::new(cwd), &RepoPath::new(file)),
+                argument
+            );
         }
     }
 

@@ -1,91 +1,103 @@
-//! Finds the files that an agent has changed.
+//! Selects the files to commit or check.
 
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Spelling;
-use agentcoord::core::lock::LockPath;
+use agentcoord::duration::now_millis;
 use agentcoord_caller::{Invocation, LockOwner};
-use agentcoord_git::{Checkout, RepoPath, TreeId};
+use agentcoord_git::{Checkout, RepoPath, TreeChanges, TreeId};
 
-use super::agent_locks::AgentLocks;
+use super::ownership::Ownership;
 use super::path_map::PathMapper;
+use super::survey::{ChangedFile, Survey, find_matches};
+use crate::changes::{FileState, Journal, Staging, Step};
 use crate::error::{CommitError, NoChanges, Result};
+
+/// The files and directories that the caller has named.
+#[derive(Clone, Debug, Default)]
+pub struct Choice {
+    /// What to take instead of the agent's own changes.
+    pub only: Vec<RepoPath>,
+    /// What to take as well.
+    pub include: Vec<RepoPath>,
+    /// What to leave out.
+    pub exclude: Vec<RepoPath>,
+}
 
 /// The changed files that an agent wants to commit or check. There's always at least one.
 #[derive(Debug)]
 pub struct Selection {
     checkout: Checkout,
     mapper: PathMapper,
-    files: Vec<RepoPath>,
+    changes: TreeChanges,
+    left_out: Vec<RepoPath>,
+    contributors: Vec<(RepoPath, Option<String>)>,
+    /// When they were selected, and what each was like then.
+    at: u64,
+    states: BTreeMap<RepoPath, FileState>,
+    /// The files that the agent hasn't locked, so that others may start on them.
+    unlocked: Vec<RepoPath>,
 }
 
 impl Selection {
-    /// Selects the changed files among those that `owner` has locked.
-    pub async fn from_locks(checkout: Checkout, invocation: &Invocation, owner: Option<&LockOwner>) -> Result<Self> {
-        let Some(owner) = owner else {
-            return Err(CommitError::NoChanges(NoChanges::InLockedFiles));
+    /// Selects what `choice` names, and by default the changes that `owner` has made.
+    pub async fn new(
+        checkout: Checkout,
+        invocation: &Invocation,
+        owner: Option<&LockOwner>,
+        choice: &Choice,
+    ) -> Result<Self> {
+        let at = now_millis();
+        let survey = Survey::take(&checkout, invocation, owner).await?;
+        let named_paths = [&choice.only[..], &choice.include].concat();
+        let named = find_matches(&checkout, &named_paths, survey.files.keys())?;
+        let excluded = find_matches(&checkout, &choice.exclude, survey.files.keys())?;
+
+        let mut taken: Vec<(&RepoPath, &ChangedFile)> = Vec::new();
+        let mut left_out = Vec::new();
+        let mut contested = Vec::new();
+        for (path, file) in &survey.files {
+            let is_default = choice.only.is_empty() && !excluded.contains(path);
+
+            match &file.ownership {
+                _ if named.contains(path) && !excluded.contains(path) => taken.push((path, file)),
+                Ownership::Own if is_default => taken.push((path, file)),
+                Ownership::Contested(rival) if is_default => contested.push((path.clone(), rival.clone())),
+                Ownership::Foreign => {}
+                _ => left_out.push(path.clone()),
+            }
+        }
+        if !contested.is_empty() {
+            return Err(CommitError::Contested(contested));
+        }
+        if taken.is_empty() {
+            let reason = explain_lack(&checkout, named_paths, &survey.locked)?;
+            return Err(CommitError::NoChanges { reason, left_out });
+        }
+
+        let list = |is_wanted: fn(&ChangedFile) -> bool| -> Vec<RepoPath> {
+            let wanted = taken.iter().filter(|(_, file)| is_wanted(file));
+            wanted.map(|(path, _)| (*path).clone()).collect()
         };
-
-        let mapper = PathMapper::new(&invocation.settings().root, &checkout.root);
-        let mut locked = AgentLocks::new(invocation, owner).file_paths().await?;
-
-        // A file may have been created under another spelling than its lock has, and git only matches exact names.
-        let spelling = Spelling::of(&invocation.settings().root);
-        let ambiguous = locked.iter().filter(|path| spelling.is_ambiguous(path));
-        let stored: Vec<String> = ambiguous.filter_map(|path| spelling.on_disk(path.as_str())).collect();
-        locked.extend(stored.iter().flat_map(|path| LockPath::parse(path)));
-
-        let paths: Vec<RepoPath> = locked.iter().filter_map(|path| mapper.to_repo_path(path)).collect();
-
-        Self::find_changed(checkout, mapper, &paths)?.ok_or(CommitError::NoChanges(NoChanges::InLockedFiles))
-    }
-
-    /// Selects the changed files among `paths`, which are relative to the workspace and may be directories.
-    pub fn from_paths(checkout: Checkout, workspace_root: &Path, paths: &[LockPath]) -> Result<Self> {
-        let mapper = PathMapper::new(workspace_root, &checkout.root);
-        let paths: Vec<RepoPath> = paths
+        let changes = TreeChanges {
+            files: list(|_| true),
+            removed: list(|file| file.is_removed),
+            modes: checkout.find_modes_only_in_index(&list(|file| file.is_staged && !file.is_removed))?,
+        };
+        let contributors = taken
             .iter()
-            .map(|path| mapper.require_repo_path(path))
-            .collect::<Result<_>>()?;
+            .flat_map(|(path, file)| file.contributors.iter().map(|who| ((*path).clone(), who.clone())));
+        let read_state = |path: &RepoPath| (path.clone(), FileState::read(&path.under(&checkout.root)));
 
-        let root = checkout.root.clone();
-        if let Some(selection) = Self::find_changed(checkout, mapper, &paths)? {
-            return Ok(selection);
-        }
-
-        // Deleting a tracked file counts as a change, so git doesn't know these either.
-        let is_missing = |path: &&RepoPath| path.under(&root).symlink_metadata().is_err();
-        let missing: Vec<RepoPath> = paths.iter().filter(is_missing).cloned().collect();
-
-        Err(CommitError::NoChanges(if missing.is_empty() {
-            NoChanges::InNamedFiles(paths)
-        } else {
-            NoChanges::Missing(missing)
-        }))
-    }
-
-    /// Returns `None` if nothing among `paths` has changed, and fails if that may be because git ignores their changes.
-    fn find_changed(checkout: Checkout, mapper: PathMapper, paths: &[RepoPath]) -> Result<Option<Self>> {
-        // Without any path, git would list the other agents' files too.
-        if paths.is_empty() {
-            return Ok(None);
-        }
-
-        let files = checkout.git.uncommitted_files(paths)?;
-        if !files.is_empty() {
-            return Ok(Some(Self {
-                checkout,
-                mapper,
-                files,
-            }));
-        }
-
-        let hidden = checkout.hidden_paths(paths)?;
-        if hidden.is_empty() {
-            Ok(None)
-        } else {
-            Err(CommitError::NoChanges(NoChanges::Ignored(hidden)))
-        }
+        Ok(Self {
+            mapper: PathMapper::new(&invocation.settings().root, &checkout.root),
+            left_out,
+            contributors: contributors.collect(),
+            at,
+            states: changes.files.iter().map(read_state).collect(),
+            unlocked: list(|file| !file.is_locked),
+            changes,
+            checkout,
+        })
     }
 
     /// The checkout that the files are in.
@@ -95,7 +107,31 @@ impl Selection {
 
     /// The changed, deleted and new files.
     pub fn files(&self) -> &[RepoPath] {
-        &self.files
+        &self.changes.files
+    }
+
+    /// What a commit does with them.
+    pub fn changes(&self) -> &TreeChanges {
+        &self.changes
+    }
+
+    /// The changed files that weren't selected, and don't belong to another agent.
+    pub fn left_out(&self) -> &[RepoPath] {
+        &self.left_out
+    }
+
+    /// The selected files that have someone else's changes too, each with that agent if it's known.
+    pub fn contributors(&self) -> &[(RepoPath, Option<String>)] {
+        &self.contributors
+    }
+
+    /// Lists the files that a commit removes from git, although they stay in the checkout.
+    pub fn list_untracked(&self) -> Vec<RepoPath> {
+        let removed = self.changes.removed.iter();
+        removed
+            .filter(|path| self.states[*path] != FileState::Missing)
+            .cloned()
+            .collect()
     }
 
     /// Names files of the checkout relative to the workspace, as locks do.
@@ -103,8 +139,70 @@ impl Selection {
         self.mapper.to_workspace_paths(files)
     }
 
+    /// Updates the record of changes after a commit. Returns the files that have been changed again since they were
+    /// selected, or are about to be.
+    pub fn conclude(&self) -> Result<BTreeSet<RepoPath>> {
+        let journal = Journal::of(&self.checkout.root);
+        let mut unfinished = BTreeSet::from_iter(journal.list_expected_changes(self.at)?);
+
+        // A hook that has formatted a file has committed that too.
+        let touched: Vec<RepoPath> = self
+            .files()
+            .iter()
+            .filter(|path| self.has_changed(path))
+            .cloned()
+            .collect();
+        if !touched.is_empty() {
+            unfinished.extend(self.checkout.git.uncommitted_files(&touched)?);
+        }
+
+        let untracked = self.list_untracked().into_iter().map(|path| {
+            let step = Step {
+                staging: Some(Staging::Untracked),
+                ..Step::new(None, self.states[&path].clone())
+            };
+            (path, step)
+        });
+        // The commit stands, and the next one tidies up too.
+        if let Err(error) = journal.add_steps(untracked).and_then(|()| journal.tidy_up(true)) {
+            tracing::info!("could not update the record of changes: {error}");
+        }
+        Ok(unfinished)
+    }
+
+    /// Fails if someone has changed a file that the agent hasn't locked, such as while it waited for its turn.
+    pub(crate) fn ensure_current(&self) -> Result<()> {
+        match self.unlocked.iter().find(|path| self.has_changed(path)) {
+            Some(path) => Err(CommitError::ChangedSinceSelected(path.clone())),
+            None => Ok(()),
+        }
+    }
+
     /// Stores the tree that a commit of these files would have right now.
     pub(crate) fn write_tree(&self) -> Result<TreeId> {
-        Ok(self.checkout.tree_with(&self.files)?)
+        Ok(self.checkout.tree_with(&self.changes)?)
     }
+
+    fn has_changed(&self, path: &RepoPath) -> bool {
+        FileState::read(&path.under(&self.checkout.root)) != self.states[path]
+    }
+}
+
+/// Works out why there are no changes in the `named` paths, or if there are none, in the agent's own.
+fn explain_lack(checkout: &Checkout, named: Vec<RepoPath>, locked: &[RepoPath]) -> Result<NoChanges> {
+    let hidden = checkout.hidden_paths(if named.is_empty() { locked } else { &named })?;
+
+    // Deleting a tracked file counts as a change, so git doesn't know these either.
+    let is_missing = |path: &&RepoPath| path.under(&checkout.root).symlink_metadata().is_err();
+    let missing: Vec<RepoPath> = named.iter().filter(is_missing).cloned().collect();
+
+    Ok(if !hidden.is_empty() {
+        NoChanges::Ignored(hidden)
+    } else if !missing.is_empty() {
+        NoChanges::Missing(missing)
+    } else if named.is_empty() {
+        NoChanges::InOwnFiles
+    } else {
+        NoChanges::InNamedFiles(named)
+    })
 }

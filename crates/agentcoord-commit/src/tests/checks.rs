@@ -3,7 +3,7 @@
 use std::future::{pending, ready};
 
 use agentcoord_check::{Failure, Recipe, Setup, Step};
-use agentcoord_git::RepoPath;
+use agentcoord_git::{RepoPath, TreeChanges};
 
 use super::repository::Repository;
 use crate::error::Result;
@@ -30,9 +30,12 @@ async fn a_check_sees_only_the_agents_changes_and_passes_until_they_change() -> 
     repository.write("a", "new");
     repository.write("b", "unfinished");
     let settings = repository.settings();
-    let files = [RepoPath::new("a")];
+    let files = TreeChanges {
+        files: vec![RepoPath::new("a")],
+        ..TreeChanges::default()
+    };
     let recipe = recipe("grep new a && grep old b");
-    let check = TreeCheck::new(&settings, &repository.checkout, recipe, Candidate::Files(&files))?;
+    let check = TreeCheck::new(&settings, &repository.checkout, recipe, Candidate::Changes(&files))?;
 
     let result = check.run(options(&repository), pending()).await?;
 
@@ -56,7 +59,8 @@ async fn a_failed_setup_is_reported_after_its_log() -> Result<()> {
         }),
         ..recipe("true")
     };
-    let check = TreeCheck::new(&settings, &repository.checkout, recipe, Candidate::Files(&[]))?;
+    let nothing = TreeChanges::default();
+    let check = TreeCheck::new(&settings, &repository.checkout, recipe, Candidate::Changes(&nothing))?;
 
     let result = check.run(options(&repository), pending()).await?;
 
@@ -75,7 +79,13 @@ async fn a_failed_setup_is_reported_after_its_log() -> Result<()> {
 async fn a_check_that_was_stopped_has_not_passed() -> Result<()> {
     let repository = Repository::new();
     let settings = repository.settings();
-    let check = TreeCheck::new(&settings, &repository.checkout, recipe("true"), Candidate::Files(&[]))?;
+    let nothing = TreeChanges::default();
+    let check = TreeCheck::new(
+        &settings,
+        &repository.checkout,
+        recipe("true"),
+        Candidate::Changes(&nothing),
+    )?;
 
     assert_eq!(check.run(options(&repository), ready(())).await?, CheckResult::Stopped);
     assert_eq!(check.find_earlier_pass()?, None);

@@ -20,7 +20,7 @@ async fn commit_with(
     meanwhile: impl FnOnce(),
 ) -> Result<Outcome> {
     let request = CommitRequest {
-        selection: &repository.select(paths)?,
+        selection: &repository.select(paths).await?,
         message: "Change",
         checked_tree,
         settings: &repository.settings(),
@@ -162,7 +162,7 @@ async fn a_new_file_is_unstaged_if_git_refuses_to_commit() -> Result<()> {
 async fn files_that_changed_after_the_check_are_not_committed() -> Result<()> {
     let repository = Repository::new();
     repository.write("a", "checked");
-    let checked_tree = repository.select(&["a"])?.write_tree()?;
+    let checked_tree = repository.select(&["a"]).await?.write_tree()?;
     repository.write("a", "unchecked");
 
     let result = commit_with(&repository, &["a"], Some(&checked_tree), || ()).await;
@@ -226,7 +226,7 @@ async fn overlapping_commits_each_contain_their_own_files() -> Result<()> {
     repository.write("a", "new");
     repository.write("b", "new");
 
-    let (selection, settings) = (repository.select(&["a"])?, repository.settings());
+    let (selection, settings) = (repository.select(&["a"]).await?, repository.settings());
     let request = CommitRequest {
         selection: &selection,
         message: "Change a",

@@ -6,7 +6,7 @@ use agentcoord_git::RepoPath;
 
 use super::repository::{Repository, lock_paths};
 use crate::error::Result;
-use crate::{AgentLocks, CommitError, NoChanges, Selection, lock_conflicts};
+use crate::{AgentLocks, Choice, CommitError, NoChanges, Selection, lock_conflicts};
 
 async fn lock(invocation: &Invocation, paths: &[&str]) -> Result<LockOwner> {
     let owner = invocation.lock_owner(IfUnknown::Register).await?;
@@ -25,7 +25,7 @@ async fn the_changed_files_among_an_agents_locks_are_selected_and_released() -> 
     repository.write("a", "new");
     repository.write("c", "someone else's");
 
-    let selection = Selection::from_locks(repository.checkout.clone(), &finch, Some(&owner)).await?;
+    let selection = Selection::new(repository.checkout.clone(), &finch, Some(&owner), &Choice::default()).await?;
     assert_eq!(selection.files(), [RepoPath::new("a")]);
 
     let locks = AgentLocks::new(&finch, &owner);
@@ -36,9 +36,15 @@ async fn the_changed_files_among_an_agents_locks_are_selected_and_released() -> 
     assert_eq!(locks.explicit_paths().await?, ["@database", "b"]);
     assert_eq!(locks.release_all().await?, ["@database", "b"]);
 
-    let result = Selection::from_locks(repository.checkout.clone(), &finch, Some(&owner)).await;
+    let result = Selection::new(repository.checkout.clone(), &finch, Some(&owner), &Choice::default()).await;
     assert!(
-        matches!(result, Err(CommitError::NoChanges(NoChanges::InLockedFiles))),
+        matches!(
+            result,
+            Err(CommitError::NoChanges {
+                reason: NoChanges::InOwnFiles,
+                ..
+            })
+        ),
         "{result:?}"
     );
     Ok(())
@@ -52,7 +58,7 @@ async fn only_the_holder_may_commit_a_locked_file() -> Result<()> {
     let holder = lock(&finch, &["a"]).await?;
     let other = lock(&wren, &["b"]).await?;
     repository.write("a", "new");
-    let selection = repository.select(&["a"])?;
+    let selection = repository.select(&["a"]).await?;
 
     lock_conflicts::check_selection(&finch, Some(&holder), &selection).await?;
     let refusal = lock_conflicts::check_selection(&wren, Some(&other), &selection).await;
@@ -64,30 +70,36 @@ async fn only_the_holder_may_commit_a_locked_file() -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn an_empty_selection_says_whether_git_ignores_the_changes() {
+#[tokio::test]
+async fn an_empty_selection_says_whether_git_ignores_the_changes() {
     let repository = Repository::new();
     repository.git(&["update-index", "--assume-unchanged", "a"]);
     repository.write("a", "new");
 
     assert!(matches!(
-        repository.select(&["a"]),
-        Err(CommitError::NoChanges(NoChanges::Ignored(_)))
+        repository.select(&["a"]).await,
+        Err(CommitError::NoChanges {
+            reason: NoChanges::Ignored(_),
+            ..
+        })
     ));
     assert!(matches!(
-        repository.select(&["b"]),
-        Err(CommitError::NoChanges(NoChanges::InNamedFiles(_)))
+        repository.select(&["b"]).await,
+        Err(CommitError::NoChanges {
+            reason: NoChanges::InNamedFiles(_),
+            ..
+        })
     ));
 }
 
-#[test]
-fn a_file_that_never_existed_is_reported_as_missing_but_a_deleted_one_is_selected() {
+#[tokio::test]
+async fn a_file_that_never_existed_is_reported_as_missing_but_a_deleted_one_is_selected() {
     let repository = Repository::new();
     std::fs::remove_file(repository.checkout.root.join("a")).expect("a writable checkout");
 
-    let error = repository.select(&["b", "nope"]).expect_err("nothing to select");
+    let error = repository.select(&["b", "nope"]).await.expect_err("nothing to select");
     assert_eq!(error.to_string(), "nothing to commit: no such file or directory: nope");
-    assert_eq!(repository.select(&["a"]).expect("a selection").files().len(), 1);
+    assert_eq!(repository.select(&["a"]).await.expect("a selection").files().len(), 1);
 }
 
 #[tokio::test]
@@ -107,7 +119,7 @@ async fn a_lock_stays_in_force_when_its_file_is_created_with_a_decomposed_name()
     let outcome = wren.connection().await?.acquire(&other.actor(), request).await?;
     assert!(matches!(outcome, Acquire::Contended { .. }), "{outcome:?}");
 
-    let selection = Selection::from_locks(repository.checkout.clone(), &finch, Some(&holder)).await?;
+    let selection = Selection::new(repository.checkout.clone(), &finch, Some(&holder), &Choice::default()).await?;
     let refusal = lock_conflicts::check_selection(&wren, Some(&other), &selection).await;
     assert!(
         matches!(refusal, Err(CommitError::LockedByOthers { .. })),

@@ -9,12 +9,12 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::environment::Environment;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord_caller::{Invocation, NoticeLog};
-use agentcoord_git::{Checkout, Git};
+use agentcoord_git::{Checkout, Git, RepoPath};
 use agentcoord_system::files;
 use agentcoord_system::machine::HOME;
 use tempfile::TempDir;
 
-use crate::{CommitError, Notice, Reporter, Selection};
+use crate::{Choice, CommitError, Notice, Reporter, Selection};
 
 /// A repository on `main`, whose only commit has the files `a` and `b`, each containing "old".
 pub(super) struct Repository {
@@ -93,8 +93,12 @@ impl Repository {
         }
     }
 
-    pub(super) fn select(&self, paths: &[&str]) -> Result<Selection, CommitError> {
-        Selection::from_paths(self.checkout.clone(), &self.checkout.root, &lock_paths(paths))
+    pub(super) async fn select(&self, paths: &[&str]) -> Result<Selection, CommitError> {
+        let choice = Choice {
+            only: paths.iter().map(RepoPath::new).collect(),
+            ..Choice::default()
+        };
+        Selection::new(self.checkout.clone(), &self.invocation("finch"), None, &choice).await
     }
 
     pub(super) fn settings(&self) -> Settings {

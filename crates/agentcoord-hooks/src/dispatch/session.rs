@@ -20,6 +20,7 @@ impl EventHandler {
 
         self.state
             .update(|state| self.record_session(state, &agent.owner.session));
+        self.abandon_changes(&agent);
         sweep(&self.settings().state_dir);
 
         if let Some(reason) = self.connection().await?.unseen() {

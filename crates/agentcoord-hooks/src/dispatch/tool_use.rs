@@ -51,6 +51,7 @@ impl EventHandler {
             // Taking a lock already counts as progress.
             LockOutcome::Locked => {}
         }
+        self.begin_changes(&agent);
         Ok(Reply::from_lines(&warnings))
     }
 
@@ -66,6 +67,7 @@ impl EventHandler {
     /// Cleans up after a command that won't run, since no further event will mention it.
     pub(crate) async fn on_command_refused(&self) -> Result<()> {
         let agent = self.identify_agent().await?;
+        self.finish_changes(&agent);
         self.finish_tool_call(&agent).await.map(drop)
     }
 
@@ -94,6 +96,9 @@ impl EventHandler {
         }
 
         let call = self.finish_tool_call(&agent).await?;
+        let changed = self.finish_changes(&agent);
+        self.lock_new_directories(&agent, &changed).await?;
+
         let store = self.store().await?;
         let locks = agent.held_locks(&store).await?;
         let renewal = self.renew_locks(&agent, &locks).await?;
@@ -109,10 +114,10 @@ impl EventHandler {
         }
 
         let unchecked_since = self.take_unchecked_command_time(&call);
+        self.credit_commits(&agent, &call);
         if let Some((shell, since)) = command.zip(unchecked_since) {
             self.record_git_ownership(&agent, &shell.command, since);
         }
-        self.credit_commits(&agent, &call);
         self.release_build_slot();
 
         let mut lines = Vec::new();
@@ -124,6 +129,7 @@ impl EventHandler {
 
         if self.may_have_committed(&call) {
             self.committed_locks().await?.release_all().await?;
+            self.tidy_up_changes(true);
         }
         lines.extend(self.announce_freed_files(&agent).await?);
         lines.extend(self.peek_urgent_messages(&agent).await?);

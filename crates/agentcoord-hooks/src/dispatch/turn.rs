@@ -33,6 +33,7 @@ impl EventHandler {
     pub(super) async fn on_stop(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
+        self.tidy_up_changes(false);
         sweep(&self.settings().state_dir);
 
         let locks = agent.held_locks(&self.store().await?).await?;

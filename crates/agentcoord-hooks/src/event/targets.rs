@@ -27,6 +27,8 @@ pub(crate) struct RepoChanges {
     pub(crate) directory: PathBuf,
     /// The changes to files, by the root of their checkout.
     pub(crate) checkouts: BTreeMap<PathBuf, CheckoutChanges>,
+    /// The same files and directories, along with those that can't be locked and the links that lead to them.
+    pub(crate) files: BTreeSet<PathBuf>,
     pub(crate) stash_uses: Vec<StashUse>,
     pub(crate) commits: Vec<RepoCommand>,
     pub(crate) rewrites: Vec<HistoryRewrite>,
@@ -157,7 +159,11 @@ impl Grouper {
     /// Adds a file or directory that changes. `cause` names the command or edit, in case it's a whole checkout.
     fn add_path(&mut self, path: &Path, cause: &str) {
         // Naming a link to a directory changes the link, not what's in the directory.
-        if path.is_symlink() && path.is_dir() {
+        let is_link = path.is_symlink();
+        if is_link && let Some(workspace) = path.parent().and_then(|dir| self.find_workspace(dir)) {
+            self.repo_changes(&workspace.root).files.insert(path.to_owned());
+        }
+        if is_link && path.is_dir() {
             return;
         }
 
@@ -174,6 +180,7 @@ impl Grouper {
                 changes.tree_wide_commands.push(cause.to_owned());
                 return;
             }
+            self.repo_changes(&workspace.root).files.insert(candidate.to_owned());
             if let Some(lock_path) = to_lock_path(&workspace.root, candidate) {
                 self.checkout_changes(&workspace).paths.insert(lock_path);
                 return;

@@ -18,7 +18,7 @@ use agentcoord_land::was_changed_by_landing;
 use super::renewal::LOCK_TTL;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::handler::{EventHandler, is_file_path};
+use crate::handler::{EventHandler, is_on_file};
 use crate::state::conversation::{FileKey, FileRecord, Topic};
 use crate::state::editors::EditorsFile;
 use crate::state::file_times::{changed_at, file_clock_now, removed_at};
@@ -50,13 +50,10 @@ impl EventHandler {
         let own_path = agent.owner_path(store).await?;
         let own_checkout = self.checkout_id(&self.settings().root)?;
         let mut warnings = Vec::new();
+        let mut own_changes = Vec::new();
 
         for (path, state) in store.locks().list().await? {
-            if !is_file_path(&path) {
-                continue;
-            }
-
-            for lock in &state.holders {
+            for lock in state.holders.iter().filter(|lock| is_on_file(lock, &path)) {
                 // An explicit lock applies to every checkout, including ours.
                 let checkout = lock.checkout.as_ref().unwrap_or(&own_checkout);
                 let Some(root) = self.find_current_or_deleted_root(&roots, checkout, &path) else {
@@ -72,6 +69,7 @@ impl EventHandler {
                 let file = FileKey::new(checkout, &path);
                 if lock.owner == own_path {
                     self.accept_own_change(&file, changed_at);
+                    own_changes.push((root, path.clone()));
                     continue;
                 }
                 if is_in_owner_chain(lock, &own_path) || was_changed_by_landing(&root, touched_at) {
@@ -94,6 +92,8 @@ impl EventHandler {
                 }
             }
         }
+
+        self.adopt_changes(agent, &own_changes);
         Ok(warnings)
     }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use agentcoord::cache_file;
 use agentcoord::escape::mention;
 use agentcoord::outcome::Refusal;
+use agentcoord_commit::CommitCredits;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
@@ -102,7 +103,15 @@ impl EventHandler {
             name: agent.name.clone(),
             conversation: self.conversation.key.clone(),
         };
+        let credits = CommitCredits::read(&self.settings().state_dir);
+        let is_own = |name: &str| name == agent.name || name == agent.lead.0;
+        commits.retain(|commit| credits.find_by_id(&commit.id).is_none_or(is_own));
+
         cache_file::update(&self.ownership_file(), |ownership: &mut Ownership| {
+            // A command that overlapped with this one may have seen its commit first.
+            for id in made_since(&commits, started_at).filter(|id| credits.find_by_id(id).is_some()) {
+                ownership.commits.retain(|(known, _)| known != id);
+            }
             ownership.record_commits(&commits, started_at, &author);
             ownership.record_stash(&stash, started_at, &author);
             ownership.record_operation(operation, author);

@@ -1,5 +1,6 @@
 //! Locks the files that a tool is about to change, or explains why it can't.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use agentcoord::core::agent::Agent as AgentRecord;
@@ -8,10 +9,13 @@ use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, Re
 use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
 use agentcoord::duration::format_ahead;
-use agentcoord::escape::{mention, quote_excerpt};
+use agentcoord::escape::{mention, quote_excerpt, quote_path};
 use agentcoord::outcome::Refusal;
-use agentcoord::{Error, Noun};
+use agentcoord::{Error, Noun, Workspace};
 use agentcoord_caller::{refusal_from_conflicts, refusal_from_locks};
+use agentcoord_commit::to_argument;
+use agentcoord_git::RepoPath;
+use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
 
 use super::objection::Rejection;
@@ -85,7 +89,11 @@ impl EventHandler {
                         self.release_new_locks(agent, &grants).await?;
                         self.remember_refused_files(&checkout, &paths);
 
-                        let message = describe_refusal(&reason, &paths);
+                        let message = format!(
+                            "{reason} Nothing was changed. Work on something else, and you'll be notified when it's \
+                             free. To wait for it: {}",
+                            self.format_wait_command(agent, root, &paths)
+                        );
                         return Ok(LockOutcome::Refused(Rejection { message, cause }));
                     }
                 }
@@ -96,6 +104,68 @@ impl EventHandler {
             return Ok(LockOutcome::NothingLocked);
         }
         Ok(LockOutcome::Locked)
+    }
+
+    /// Swaps the lock on a path that a command has turned into a directory for locks on the `changed` files there.
+    /// Those that don't fit in one request stay unlocked, but they're still recorded as the agent's work.
+    pub(crate) async fn lock_new_directories(&self, agent: &Agent, changed: &BTreeSet<RepoPath>) -> Result<()> {
+        if self.event.change.as_shell().is_none() || changed.is_empty() {
+            return Ok(());
+        }
+        let root = &self.settings().root;
+        let checkout = self.checkout_id(root)?;
+        let parents: BTreeSet<RepoPath> = changed.iter().flat_map(RepoPath::parents).collect();
+        let is_new_directory = |path: &LockPath| {
+            !path.is_subtree() && parents.contains(&RepoPath::new(path.as_str())) && root.join(path.as_str()).is_dir()
+        };
+
+        let mut directories = Vec::new();
+        for lock in agent.held_locks(&self.store().await?).await? {
+            let paths: Vec<LockPath> = lock
+                .paths
+                .iter()
+                .filter(|path| is_new_directory(path))
+                .cloned()
+                .collect();
+            if lock.checkout.as_ref() == Some(&checkout) && !paths.is_empty() {
+                directories.extend(paths.iter().map(|path| RepoPath::new(path.as_str())));
+                let number = lock.number;
+                self.connection()
+                    .await?
+                    .run(&agent.actor(), ReleaseLock { number, paths })
+                    .await?;
+            }
+        }
+
+        let inside = changed
+            .iter()
+            .filter(|file| directories.iter().any(|dir| file.starts_with(dir)));
+        let files = inside.filter_map(|file| LockPath::parse(&file.to_string()).ok());
+        let files: Vec<LockPath> = files.take(limits::PATHS).collect();
+        if !files.is_empty() {
+            self.try_lock(agent, root, &checkout, &files).await?;
+            self.record_finished_changes(agent, root, &files.into_iter().collect())?;
+        }
+        Ok(())
+    }
+
+    /// Writes the command that waits for files of the checkout at `root`, as the agent would have to type it.
+    fn format_wait_command(&self, agent: &Agent, root: &Path, paths: &[LockPath]) -> String {
+        let dir = real(&self.event.cwd).unwrap_or_default();
+        let is_here = Workspace::discover(&dir, None).map_or(dir.starts_with(root), |found| found.root == root);
+        let to_argument =
+            |path: &LockPath| to_argument(root, if is_here { &dir } else { root }, &RepoPath::new(path.as_str()));
+        let arguments: Vec<String> = paths.iter().map(to_argument).collect();
+
+        let mut command = format!("agentcoord locks wait {} --wait 10m", arguments.join(" "));
+        if self.event.subagent.is_some() {
+            command = format!("{command} --as {}", shell_quote(&agent.name));
+        }
+        if is_here {
+            command
+        } else {
+            format!("(cd {} && {command})", quote_path(root.as_os_str().as_encoded_bytes()))
+        }
     }
 
     #[boxed]
@@ -237,14 +307,4 @@ pub(super) fn describe_purpose(intent: Option<&str>, holder: Option<&AgentRecord
         .or_else(|| holder?.working_on.as_deref())
         .map(|purpose| format!(" ({})", quote_excerpt(purpose)))
         .unwrap_or_default()
-}
-
-fn describe_refusal(reason: &str, paths: &[LockPath]) -> String {
-    let arguments: Vec<String> = paths.iter().map(|path| shell_quote(path.as_str())).collect();
-
-    format!(
-        "{reason} Nothing was changed. Work on something else, and you'll be notified when it's free. To wait for it: \
-         agentcoord locks wait {} --wait 10m",
-        arguments.join(" ")
-    )
 }

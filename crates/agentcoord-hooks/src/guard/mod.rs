@@ -17,8 +17,9 @@
 //! - [`committed`] releases the locks on files that have been committed, unless they're in a [`pending_commit`];
 //! - [`refused_files`] announces that a file it was refused is now free.
 //!
-//! [`running_commands`] tracks shell commands from one event to the other.
+//! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
 
+mod authorship;
 mod command_changes;
 pub(crate) mod committed;
 mod foreign_changes;

@@ -59,6 +59,7 @@ impl EventHandler {
 
     /// Forgets the agent's tool calls, since none of them outlasts a turn.
     pub(crate) fn finish_turn(&self, agent: &Agent) {
+        self.abandon_changes(agent);
         self.state.update(|state| {
             state.finish_turn(&agent.name);
 
@@ -91,12 +92,13 @@ impl EventHandler {
                 .is_some_and(|start| start.head != self.read_head())
     }
 
-    /// Credits the agent with the commits that its `git commit` has made.
+    /// Credits the commits that have appeared during a command to the agents that made them.
     pub(crate) fn credit_commits(&self, agent: &Agent, call: &FinishedCall) {
         let Some((shell, start)) = self.event.change.as_shell().zip(call.command.as_ref()) else {
             return;
         };
-        if !self.changes.commits.iter().any(|call| call.command == "git commit") {
+        let runs_git_commit = self.changes.commits.iter().any(|call| call.command == "git commit");
+        if !runs_git_commit && start.head == self.read_head() {
             return;
         }
 
@@ -105,11 +107,24 @@ impl EventHandler {
             .head
             .as_ref()
             .map_or("HEAD".to_owned(), |head| format!("{head}..HEAD"));
-        let commits = Git::at(self.commit_dir()).log_revisions(&range, MAX_NEW_COMMITS);
-        let commits = commits.unwrap_or_default();
+        let git = Git::at(self.commit_dir());
+        let commits = git.log_revisions(&range, MAX_NEW_COMMITS).unwrap_or_default();
+        let state_dir = &self.settings().state_dir;
 
-        for commit in select_own_commits(&shell.command, call.started_at.unwrap_or_default(), commits) {
-            CommitCredits::record(&self.settings().state_dir, &commit, &agent.name);
+        // Our git hook knows who ran it, though not which of that agent's subagents. Without it, the command has to do.
+        let mut likely_own = Vec::new();
+        if runs_git_commit {
+            likely_own = select_own_commits(&shell.command, call.started_at.unwrap_or_default(), commits.clone());
+        }
+        for commit in &commits {
+            let announcer = git.tree_of(&commit.id).ok();
+            let announcer = announcer.and_then(|tree| CommitCredits::find_announcement(state_dir, &tree));
+            let is_own = likely_own.iter().any(|own| own.id == commit.id)
+                && announcer.as_ref().is_none_or(|name| *name == agent.lead.0);
+
+            if let Some(name) = is_own.then_some(&agent.name).or(announcer.as_ref()) {
+                CommitCredits::record(state_dir, commit, name);
+            }
         }
     }
 

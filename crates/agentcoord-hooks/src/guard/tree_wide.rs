@@ -16,7 +16,7 @@ use agentcoord_shell::Doubt;
 use super::objection::Objection;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::handler::{EventHandler, is_file_path, is_in_other_checkout};
+use crate::handler::{EventHandler, is_in_other_checkout, is_on_file};
 
 const MAX_LISTED_FILES: usize = 5;
 
@@ -115,14 +115,16 @@ async fn list_endangered_files(store: &Store, own_path: &str, checkout: &Id) -> 
 
     let mut files = Vec::new();
     for (path, state) in store.locks().list().await? {
-        if is_file_path(&path) {
-            let locks = state.holders.iter().filter(is_endangered);
-            files.extend(locks.map(|lock| EndangeredFile {
-                path: path.clone(),
-                holder: lock.name.clone(),
-                lock: lock.number,
-            }));
-        }
+        let locks = state
+            .holders
+            .iter()
+            .filter(is_endangered)
+            .filter(|lock| is_on_file(lock, &path));
+        files.extend(locks.map(|lock| EndangeredFile {
+            path: path.clone(),
+            holder: lock.name.clone(),
+            lock: lock.number,
+        }));
     }
     Ok(files)
 }

@@ -2,7 +2,6 @@
 
 use agentcoord::core::agent::{Register, RegisterAgent};
 use agentcoord::core::boxed;
-use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
@@ -28,12 +27,15 @@ pub(crate) struct Agent {
     /// The session and lane that own the locks that hooks take for it.
     pub(crate) owner: Owner,
     pub(crate) name: String,
+    /// The name and lane of the agent at the top, which is this one unless it's a subagent.
+    pub(crate) lead: (String, String),
 }
 
 impl Agent {
-    fn new(session: Id, name: String) -> Self {
-        let owner = session.into();
-        Self { owner, name }
+    fn new(owner: impl Into<Owner>, name: String) -> Self {
+        let owner: Owner = owner.into();
+        let lead = (name.clone(), owner.lane.as_str().to_owned());
+        Self { owner, name, lead }
     }
 
     pub(crate) fn actor(&self) -> Actor {
@@ -106,6 +108,7 @@ impl EventHandler {
     #[boxed]
     pub(crate) async fn identify_agent(&self) -> Result<Agent> {
         let mut agent = self.identify_main_agent().await?;
+        let lead = agent.lead.clone();
 
         if self.is_inside_agentcoord_command() {
             // That command may start several coding agents, which have to exclude each other too.
@@ -121,7 +124,7 @@ impl EventHandler {
         }
 
         tracing::debug!(agent = agent.name, "identified the event's agent");
-        Ok(agent)
+        Ok(Agent { lead, ..agent })
     }
 
     /// Whether the coding agent was started by `agentcoord run` or a similar command.
@@ -132,10 +135,7 @@ impl EventHandler {
 
     async fn identify_main_agent(&self) -> Result<Agent> {
         match self.invocation.lock_owner(IfUnknown::Register).await {
-            Ok(found) => Ok(Agent {
-                owner: found.owner,
-                name: found.name,
-            }),
+            Ok(found) => Ok(Agent::new(found.owner, found.name)),
             // An environment variable names another conversation's agent, or a session that has ended.
             Err(
                 CallerError::NameTaken { .. }

@@ -11,6 +11,6 @@ pub(crate) mod outcomes;
 mod runtime;
 mod status;
 
-pub(crate) use self::checkouts::{is_file_path, is_in_other_checkout};
+pub(crate) use self::checkouts::{is_in_other_checkout, is_on_file};
 pub(crate) use self::event_handler::EventHandler;
 pub(crate) use self::runtime::new_runtime;

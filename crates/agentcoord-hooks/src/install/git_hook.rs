@@ -1,4 +1,5 @@
-//! Finds git's pre-commit hook, which is where we refuse commits of files that other agents hold.
+//! Finds git's pre-commit hook, which is where we refuse commits of files that other agents hold. The rest of that hook
+//! may stage more files, so the commit-msg hook repeats the check.
 //!
 //! Our check has to work alongside the user's own hook, and with hook managers such as Husky and pre-commit.
 
@@ -10,7 +11,7 @@ use agentcoord_git::Git;
 use agentcoord_system::files::is_executable;
 use agentcoord_system::quote::shell_quote;
 
-use super::edit::runs_commit_check;
+use super::edit::{Edit, PreCommitLines, runs_commit_check};
 use super::error::ConfigError;
 
 /// The line that users can add to a hook themselves. It only stops a commit for a held file, not for any other failure.
@@ -100,19 +101,38 @@ impl GitHook {
         if !self.is_in_repository {
             return Vec::new();
         }
-        [self.script.clone(), self.legacy_script()]
-            .into_iter()
-            .filter(|file| file_runs_check(file))
-            .collect()
+        [
+            self.script.clone(),
+            self.legacy_script(),
+            self.message_script(),
+            self.message_script().with_extension("legacy"),
+        ]
+        .into_iter()
+        .filter(|file| file_runs_check(file))
+        .collect()
     }
 
     /// Lists the scripts that should have an up-to-date copy of our lines.
     pub(super) fn files_to_install(&self) -> Vec<PathBuf> {
+        let mut files = self.installed_files();
         if self.is_in_repository && !self.is_installed() {
-            vec![self.script.clone()]
-        } else {
-            self.installed_files()
+            files.insert(0, self.script.clone());
         }
+
+        // The check works without the second hook, so one that can't take our lines is no reason to fail.
+        let script = self.message_script();
+        let can_take_lines = match fs::read_to_string(&script) {
+            Ok(text) => !script.is_symlink() && PreCommitLines.add_to(Some(&text)).is_ok(),
+            Err(_) => script.symlink_metadata().is_err(),
+        };
+        if self.is_in_repository && can_take_lines && !files.iter().any(|file| file.with_extension("") == script) {
+            files.push(script);
+        }
+        files
+    }
+
+    fn message_script(&self) -> PathBuf {
+        self.script.with_file_name("commit-msg")
     }
 
     /// Returns where the pre-commit tool moves an existing hook, which its own hook then calls.

@@ -1,7 +1,7 @@
 //! Deletes state files that nothing will read again, as when a conversation has ended without saying so.
 //!
-//! Locks are kept in the backend, and `agentcoord commit` finds an agent's files through those, so deleting a state file
-//! never loses track of an uncommitted edit.
+//! Locks are kept in the backend, and `agentcoord commit` finds an agent's files in a journal of its own, so deleting a
+//! state file never loses track of an uncommitted edit.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

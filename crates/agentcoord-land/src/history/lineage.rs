@@ -3,6 +3,7 @@
 use agentcoord_git::{Checkout, CommitId, branch_ref};
 
 use crate::error::Result;
+use crate::target::Target;
 
 /// How the reflog begins the entries of commands that replace a branch's own commits, or take them back.
 const REWRITING_ACTIONS: [&str; 6] = [
@@ -27,7 +28,13 @@ pub(crate) enum Lineage {
 
 impl Lineage {
     /// Looks for the commits from `start` to `tip` on a branch.
-    pub(crate) fn find(checkout: &Checkout, branch: &str, tip: &CommitId, start: Option<&CommitId>) -> Result<Self> {
+    pub(crate) fn find(
+        checkout: &Checkout,
+        branch: &str,
+        tip: &CommitId,
+        start: Option<&CommitId>,
+        target: &Target,
+    ) -> Result<Self> {
         let git = &checkout.git;
         let name = branch_ref(branch);
         if checkout.find_rebase_of(branch).is_some() {
@@ -51,13 +58,14 @@ impl Lineage {
         let submitted = reflog.iter().position(|(commit, _)| commit == tip);
         let own_commits = git.rev_list(tip, start.or(Some(tip)))?;
 
-        // The step at which the branch lost the commit decides. A reset to one of its own commits is a partial undo.
+        // The step at which the branch lost the commit decides. A reset to one of its own commits is a partial undo,
+        // unless the branch was stacked on that commit and the target has it by now.
         for (commit, reason) in reflog[..submitted.unwrap_or(0)].iter().rev() {
             if git.is_ancestor(tip, commit)? {
                 continue;
             }
             let is_rewrite = REWRITING_ACTIONS.iter().any(|action| reason.starts_with(action))
-                || own_commits.iter().any(|own| own.id == *commit);
+                || own_commits.iter().any(|own| own.id == *commit) && !target.contains(git, commit)?;
             return Ok(if is_rewrite { Self::Rewritten } else { Self::Left });
         }
         Ok(Self::Left)

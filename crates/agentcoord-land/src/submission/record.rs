@@ -95,6 +95,9 @@ pub struct Submission {
 
     /// The commit that the branch's own changes start from.
     pub(crate) start: Option<CommitId>,
+    /// The task that its branch was started for.
+    #[serde(default)]
+    pub(crate) bound_task: Option<String>,
     /// The submissions that it's stacked on, which have to land first.
     pub(crate) bases: Vec<Id>,
     /// Stands for the settings that the check runs with. Submissions share a check only if this is the same.
@@ -206,6 +209,7 @@ impl Submission {
             completed_task: None,
             notes: Vec::new(),
             start: None,
+            bound_task: None,
             bases: Vec::new(),
             batch_key: String::new(),
             slot_tokens: Vec::new(),
@@ -324,7 +328,7 @@ impl Submission {
 
     /// Finds out what has become of its commits on its branch.
     pub(crate) fn lineage(&self, checkout: &Checkout) -> Result<Lineage> {
-        Lineage::find(checkout, &self.branch, &self.tip, self.start.as_ref())
+        Lineage::find(checkout, &self.branch, &self.tip, self.start.as_ref(), &self.target)
     }
 
     /// Returns whether one check may cover both submissions.

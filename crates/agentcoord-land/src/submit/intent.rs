@@ -3,9 +3,12 @@
 //! Recorded facts come first: the task that was named, the task that the branch was started for, and what the branch was
 //! submitted for before. Only without those does the agent's one claim count. If that's ambiguous, no task is completed.
 
+use std::time::UNIX_EPOCH;
+
 use agentcoord::core::ids::Id;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::duration::millis;
 use agentcoord_caller::Caller;
 use agentcoord_git::CommitId;
 
@@ -35,6 +38,8 @@ pub(super) struct Intent {
     pub(super) task: Option<Task>,
     /// The agent that it belongs to.
     pub(super) agent: Option<String>,
+    /// The task that the branch was started for.
+    pub(super) bound_task: Option<String>,
     /// The submissions whose place it takes.
     pub(super) replaced: Vec<Submission>,
     /// The open submissions that it's stacked on.
@@ -42,7 +47,7 @@ pub(super) struct Intent {
     pub(super) notes: Vec<String>,
 }
 
-/// An earlier submission from the same branch, whose work the branch may still have.
+/// The latest submission from the same branch whose work the branch may still have.
 struct Predecessor<'a> {
     submission: &'a Submission,
     /// Whether the branch was reset, so that it could have a new version of that work, or other work in the same files.
@@ -62,27 +67,36 @@ impl Candidate<'_> {
     pub(super) async fn find_intent(&self, choice: &TaskChoice) -> Result<Intent> {
         let bindings = list_bindings(&self.context.checkout.git)?;
         let bound = bindings.iter().find(|binding| binding.branch == self.branch);
-        let predecessors = self.list_predecessors()?;
+        let predecessor = self.find_predecessor()?;
         let mut intent = Intent {
             agent: self.caller.map(|caller| caller.name.clone()),
+            bound_task: bound.map(|binding| binding.task.clone()),
             ..Intent::default()
         };
 
-        let key = match (choice, bound) {
+        // The agent may have reused a task's branch for another task since.
+        let last_for_task = self.list_earlier().rfind(|one| one.options.task.is_some());
+        let is_reused =
+            last_for_task.is_some_and(|one| one.bound_task == intent.bound_task && one.options.task != one.bound_task);
+
+        let key = match (choice, bound.filter(|_| !is_reused)) {
             (TaskChoice::NoTask, _) => None,
             (TaskChoice::Named(key) | TaskChoice::Assigned(key), _) => Some(key.clone()),
             (TaskChoice::Default, Some(binding)) => {
                 self.ensure_not_reused(&binding.task, &bindings).await?;
                 Some(binding.task.clone())
             }
-            (TaskChoice::Default, None) => self.infer_task(&predecessors, &bindings, &mut intent.notes).await?,
+            (TaskChoice::Default, None) => {
+                self.infer_task(predecessor.as_ref(), &bindings, &mut intent.notes)
+                    .await?
+            }
         };
         if let Some(key) = key {
             let is_named = matches!(choice, TaskChoice::Named(_));
             self.adopt_task(&key, is_named, &bindings, &mut intent).await?;
         }
 
-        self.find_replaced(&predecessors, choice, &mut intent);
+        self.find_replaced(predecessor.as_ref(), choice, &mut intent);
         for old in &intent.replaced {
             let is_news = old.state.is_open() || old.state == State::Failed(Failure::Rewritten);
             if is_news && !self.series.contains(&old.tip) {
@@ -96,19 +110,21 @@ impl Candidate<'_> {
         Ok(intent)
     }
 
-    fn list_predecessors(&self) -> Result<Vec<Predecessor<'_>>> {
+    /// Lists the submissions that were made from this branch, in the order of the queue.
+    fn list_earlier(&self) -> impl DoubleEndedIterator<Item = &Submission> {
+        let earlier = self.contents.submissions.iter();
+        earlier.filter(|one| one.branch == self.branch && !matches!(one.state, State::Replaced { .. }))
+    }
+
+    fn find_predecessor(&self) -> Result<Option<Predecessor<'_>>> {
         let checkout = self.context.checkout;
         let git = &checkout.git;
-        let mut predecessors = Vec::new();
 
-        for submission in self.contents.submissions.iter().filter(|one| one.branch == self.branch) {
-            // Once an agent has waited for its branch to land, the branch starts afresh.
+        for submission in self.list_earlier().rev() {
             match submission.state {
-                State::Replaced { .. } | State::Withdrawn(Withdrawal::NothingToLand) => continue,
-                State::Landed { .. } if submission.seen == Seen::Shown => {
-                    predecessors.retain(|earlier: &Predecessor<'_>| earlier.submission.state.is_open());
-                    continue;
-                }
+                // Once an agent has waited for its branch to land, the branch starts afresh.
+                State::Landed { .. } if submission.seen == Seen::Shown => break,
+                State::Withdrawn(Withdrawal::NothingToLand) => continue,
                 _ if git.find_commit(submission.tip.as_str())?.is_none() => continue,
                 _ => {}
             }
@@ -122,12 +138,12 @@ impl Candidate<'_> {
                     continue;
                 }
             }
-            predecessors.push(Predecessor {
+            return Ok(Some(Predecessor {
                 submission,
                 is_in_doubt,
-            });
+            }));
         }
-        Ok(predecessors)
+        Ok(None)
     }
 
     /// Lists the caller's claims that have no branch of their own.
@@ -171,16 +187,16 @@ impl Candidate<'_> {
 
     async fn infer_task(
         &self,
-        predecessors: &[Predecessor<'_>],
+        predecessor: Option<&Predecessor<'_>>,
         bindings: &[Binding],
         notes: &mut Vec<String>,
     ) -> Result<Option<String>> {
         let claims = self.list_unbound_claims(bindings).await?;
 
-        for Predecessor {
+        if let Some(Predecessor {
             submission,
             is_in_doubt,
-        } in predecessors.iter().rev()
+        }) = predecessor
         {
             let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
             let is_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
@@ -191,23 +207,34 @@ impl Candidate<'_> {
                 });
             }
 
-            let Some(key) = &submission.options.task else { continue };
-            if has_other_claim {
-                notes.push(format!(
-                    "{} was submitted for task {key}, so these commits complete no other task unless you name it \
-                     with --task",
-                    self.branch
-                ));
+            if let Some(key) = &submission.options.task {
+                if has_other_claim {
+                    notes.push(format!(
+                        "{} was submitted for task {key}, so these commits complete no other task unless you name it \
+                         with --task",
+                        self.branch
+                    ));
+                }
+                return Ok(Some(key.clone()).filter(|_| !submission.state.is_landed()));
             }
-            return Ok(Some(key.clone()).filter(|_| !submission.state.is_landed()));
         }
 
         // A task that has been submitted before is for this branch only if the branch has its commits, or if the agent
-        // has watched it fail and has no other.
-        let earlier = |task: &Task| self.contents.submissions.iter().rfind(|one| one.is_for(&task.key));
-        let is_retried =
-            |one: &Submission| self.series.contains(&one.tip) || one.seen == Seen::Shown && !one.options.is_background;
-        let fresh: Vec<&Task> = claims.iter().filter(|task| earlier(task).is_none()).collect();
+        // has just watched it fail and has no other.
+        let all = &self.contents.submissions;
+        let earlier = |task: &Task| all.iter().rfind(|one| one.is_for(&task.key));
+        let is_retried = |one: &Submission| {
+            let is_latest = !all
+                .iter()
+                .any(|other| other.agent == one.agent && other.queued_at > one.queued_at);
+            self.series.contains(&one.tip) || is_latest && one.seen == Seen::Shown && !one.options.is_background
+        };
+
+        // A claim that the agent passed over when it last submitted this branch is for some other work.
+        let last_for_task = self.list_earlier().rfind(|one| one.options.task.is_some());
+        let last_submitted = last_for_task.and_then(|one| one.queued_at.duration_since(UNIX_EPOCH).ok());
+        let is_fresh = |task: &&Task| earlier(task).is_none() && task.claimed_at >= last_submitted.map(millis);
+        let fresh: Vec<&Task> = claims.iter().filter(is_fresh).collect();
 
         match (fresh.as_slice(), claims.as_slice()) {
             ([task], _) => return Ok(Some(task.key.clone())),
@@ -271,21 +298,26 @@ impl Candidate<'_> {
         Ok(())
     }
 
-    fn find_replaced(&self, predecessors: &[Predecessor<'_>], choice: &TaskChoice, intent: &mut Intent) {
+    fn find_replaced(&self, predecessor: Option<&Predecessor<'_>>, choice: &TaskChoice, intent: &mut Intent) {
         let key = intent.task.as_ref().map(|task| task.key.as_str());
 
-        let is_replaced = |one: &&Submission| {
-            let is_relabelled = one.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
-            let is_for_other_task = key.is_some() && one.options.task.is_some() && !is_relabelled;
-            let is_newer_version = |earlier: &Predecessor<'_>| {
-                earlier.submission.id == one.id
-                    && !(one.state.is_open() && (earlier.is_in_doubt || key.is_none() && one.claim.is_some()))
-            };
+        // An open submission only gives way if this is clearly a newer version, and its task wouldn't be dropped.
+        let older_version = predecessor.filter(
+            |Predecessor {
+                 submission: old,
+                 is_in_doubt,
+             }| {
+                let is_relabelled = old.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
+                let is_for_other_task = key.is_some() && old.options.task.is_some() && !is_relabelled;
+                let must_stay = old.state.is_open() && (*is_in_doubt || key.is_none() && old.claim.is_some());
+                !is_for_other_task && !must_stay
+            },
+        );
 
+        let is_replaced = |one: &&Submission| {
             let is_over = one.state.is_landed() || matches!(one.state, State::Replaced { .. });
-            let is_same_work = key.is_some_and(|key| one.is_for(key))
-                || !is_for_other_task && predecessors.iter().any(is_newer_version);
-            !is_over && is_same_work
+            let is_older_version = older_version.is_some_and(|older| older.submission.id == one.id);
+            !is_over && (is_older_version || key.is_some_and(|key| one.is_for(key)))
         };
         intent.replaced = self.contents.submissions.iter().filter(is_replaced).cloned().collect();
     }

@@ -176,6 +176,7 @@ impl LandContext<'_> {
         let root = self.checkout.root.clone();
         let submission = Submission {
             agent: intent.agent.clone(),
+            bound_task: intent.bound_task.clone(),
             bases: intent.bases.clone(),
             auto_merged,
             ..Submission::new(branch.to_owned(), series.tip.clone(), final_target, options, root)

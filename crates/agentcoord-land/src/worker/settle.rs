@@ -148,7 +148,7 @@ async fn release_locks(
         Err(error) => return Err(error.into()),
     };
     let locks = AgentLocks::new(context.invocation, &owner);
-    if locks.file_paths().await?.is_empty() {
+    if locks.paths().await?.is_empty() {
         return Ok(());
     }
 

@@ -8,9 +8,9 @@ use agentcoord::core::error::Waits;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
 use agentcoord::core::store::Backend;
+use agentcoord::escape::quote_path;
 use agentcoord::escape::{mention, quote, quote_excerpt};
 use agentcoord::{Error, Store};
-use agentcoord_system::quote::shell_quote;
 use indexmap::IndexMap;
 use serde::Serialize;
 use serde_json::json;
@@ -271,5 +271,9 @@ fn describe_conflict(conflict: &Conflict, requester: &str) -> String {
 
 /// Joins paths into the arguments of a shell command.
 pub(crate) fn quote_paths(paths: &[String]) -> String {
-    paths.iter().map(|path| shell_quote(path)).collect::<Vec<_>>().join(" ")
+    paths
+        .iter()
+        .map(|path| quote_path(path.as_bytes()))
+        .collect::<Vec<_>>()
+        .join(" ")
 }

@@ -14,6 +14,8 @@ use crate::land::fixture::Project;
 
 const AGENTS: [&str; 2] = ["ann", "bob"];
 const STEPS: usize = 12;
+/// Seeds that have an older claim, an earlier failure, a reset stacked branch and a reused task branch, respectively.
+const KNOWN_HARD: [u64; 4] = [144, 333, 227, 464];
 
 #[test]
 fn tasks_are_completed_exactly_when_their_own_work_lands() {
@@ -22,8 +24,13 @@ fn tasks_are_completed_exactly_when_their_own_work_lands() {
     let count = number("AGENTCOORD_TEST_SEEDS").or(first.map(|_| 1));
     let first = first.unwrap_or(0);
 
+    let seeds: Vec<u64> = match count {
+        Some(count) => (first..first + count).collect(),
+        None => KNOWN_HARD.into_iter().chain(0..size::pick(0, 60)).collect(),
+    };
+
     let mut failed = Vec::new();
-    for seed in first..first + count.unwrap_or(size::pick(2, 60)) {
+    for seed in seeds {
         let mut story = Story::new(seed);
         if catch_unwind(AssertUnwindSafe(|| story.run())).is_err() {
             failed.push(format!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n")));
@@ -263,6 +270,9 @@ impl Story {
         };
 
         let (exit, data, _) = self.land(agent, &format!("agentcoord land --json {wait} {named}"));
+        if exit == 12 {
+            self.sh(agent, "git rebase --abort || true");
+        }
         let tip = self.project.sh(agent, "git rev-parse HEAD");
         let work = &mut self.works[index];
         let is_about_work = data["branch"] == work.branch.as_str();

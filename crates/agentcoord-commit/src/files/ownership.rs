@@ -1,0 +1,112 @@
+//! Decides whose each changed file is, from its history and its locks.
+
+use std::collections::BTreeSet;
+
+use agentcoord_caller::{Invocation, LockOwner};
+
+use crate::changes::{Author, History, Step};
+
+/// How a changed file relates to the agent that's committing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Ownership {
+    Own,
+    /// The agent has changed it, but this other agent has changed or locked it since.
+    Contested(String),
+    /// Another agent's.
+    Foreign,
+    /// Nobody's, as far as we know.
+    Unclaimed,
+}
+
+/// The locks that cover a file.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Locks<'a> {
+    /// Whether the agent has asked for one. Without hooks, that's all we know about its work.
+    pub(super) is_explicit: bool,
+    /// Whether a hook has taken one for the agent.
+    pub(super) is_automatic: bool,
+    /// The unrelated agent that holds it.
+    pub(super) other: Option<&'a str>,
+    /// The agent below this one that holds it.
+    pub(super) relative: Option<&'a str>,
+}
+
+/// The agent that's committing.
+#[derive(Debug)]
+pub(super) struct Committer {
+    /// Its name and lane. A person has neither.
+    identity: Option<(String, String)>,
+    conversation: Option<String>,
+}
+
+impl Committer {
+    pub(super) fn new(invocation: &Invocation, owner: Option<&LockOwner>) -> Self {
+        Self {
+            identity: owner.map(|owner| (owner.name.clone(), owner.owner.lane.as_str().to_owned())),
+            conversation: invocation.conversation().map(|conversation| conversation.key),
+        }
+    }
+
+    /// Returns whether an author is this agent, or works for it.
+    pub(super) fn answers_for(&self, author: &Author) -> bool {
+        (self.identity.as_ref()).is_some_and(|identity| author.name == identity.0 || author.lead == *identity)
+    }
+
+    /// Returns whether an author is this agent itself. Inside `tasks work`, its hooks use another name than its shell.
+    pub(super) fn is(&self, author: &Author) -> bool {
+        let has_same_name = self.identity.as_ref().is_some_and(|(name, _)| author.name == *name);
+        has_same_name
+            || self.answers_for(author) && author.conversation.is_some() && author.conversation == self.conversation
+    }
+
+    /// `steps` is `None` if no hook has recorded anything about the file.
+    pub(super) fn judge(&self, steps: Option<&[&Step]>, locks: Locks<'_>) -> Ownership {
+        let known = steps.unwrap_or_default();
+        let last_own = known.iter().rposition(|step| self.has_made(step));
+        let later = &known[last_own.map_or(0, |index| index + 1)..];
+        let rival = later.iter().rev().find_map(|step| step.author.as_ref());
+        let rival = rival.map(|author| author.name.as_str()).or(locks.other);
+
+        let Some(author) = last_own.and_then(|index| known[index].author.as_ref()) else {
+            return if locks.is_explicit || locks.is_automatic && steps.is_none() {
+                Ownership::Own
+            } else if rival.is_some() || locks.relative.is_some() {
+                Ownership::Foreign
+            } else {
+                Ownership::Unclaimed
+            };
+        };
+
+        let is_locked = locks.is_explicit || locks.is_automatic || locks.relative == Some(&author.name);
+        match rival {
+            // A subagent hasn't finished with it.
+            _ if !self.is(author) && locks.relative == Some(&author.name) => Ownership::Foreign,
+            Some(rival) => Ownership::Contested(rival.to_owned()),
+            // Whoever changed it while nobody had locked it was entitled to.
+            None if !later.is_empty() && !is_locked => Ownership::Unclaimed,
+            None => Ownership::Own,
+        }
+    }
+
+    /// Lists who else has a part in a file's changes. `None` stands for a person or a command.
+    pub(super) fn list_contributors(&self, steps: &[&Step]) -> BTreeSet<Option<String>> {
+        // If no hook has seen the agent change the file, the steps without an author are probably its own.
+        let is_observed = steps.iter().any(|step| self.has_made(step));
+        let others = steps
+            .iter()
+            .filter(|step| !self.has_made(step) && (is_observed || step.author.is_some()));
+        others
+            .map(|step| step.author.as_ref().map(|author| author.name.clone()))
+            .collect()
+    }
+
+    fn has_made(&self, step: &Step) -> bool {
+        step.author.as_ref().is_some_and(|author| self.answers_for(author))
+    }
+}
+
+/// Lists the steps that a commit of a file would include. Those in the index have ended once it matches `HEAD`.
+pub(super) fn list_open_steps(history: &History, is_staged: bool) -> Vec<&Step> {
+    let is_open = |step: &&Step| step.staging.is_none() || is_staged;
+    history.uncommitted().iter().filter(is_open).collect()
+}

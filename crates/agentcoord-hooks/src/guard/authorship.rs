@@ -1,0 +1,126 @@
+//! Keeps each checkout's [`Journal`] of who changed which file, for `agentcoord commit`.
+//!
+//! If that fails, a change has no author, and `commit` says so. That's no reason to hold up a tool.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use agentcoord::core::lock::LockPath;
+use agentcoord_commit::{Author, Ending, Journal, ToolCall};
+use agentcoord_git::{GitError, RepoPath, find_root};
+
+use crate::event::change::Change;
+use crate::handler::EventHandler;
+use crate::handler::agent::Agent;
+
+/// Files and directories, by the root of their checkout or submodule.
+type Paths = BTreeMap<PathBuf, BTreeSet<RepoPath>>;
+
+impl EventHandler {
+    /// Records what the event's tool finds.
+    pub(crate) fn begin_changes(&self, agent: &Agent) {
+        let (id, author) = (self.call_id(), self.author(agent));
+
+        for (root, paths) in &group(&self.changes.files) {
+            log_failure(Journal::of(root).begin(self.tool_call(&id, &author, paths)));
+        }
+    }
+
+    /// Records what the event's tool has left. Returns the files that it has changed in the workspace's checkout.
+    pub(crate) fn finish_changes(&self, agent: &Agent) -> BTreeSet<RepoPath> {
+        // It's still at work, so this has to wait until the turn ends.
+        if self.changes.runs_in_background {
+            return BTreeSet::new();
+        }
+        let (id, author) = (self.call_id(), self.author(agent));
+
+        // Once a command has run, its patterns may not match anything.
+        let mut groups = group(&self.changes.files);
+        for root in self.list_own_roots() {
+            groups.entry(root).or_default();
+        }
+
+        let mut changed = BTreeSet::new();
+        for (root, paths) in &groups {
+            let finished = Journal::of(root).finish(Ending::Returned(self.tool_call(&id, &author, paths)));
+            changed.extend(
+                log_failure(finished)
+                    .filter(|_| *root == self.settings().root)
+                    .unwrap_or_default(),
+            );
+        }
+        changed
+    }
+
+    /// Records what has become of the files of tools that never reported back.
+    pub(crate) fn abandon_changes(&self, agent: &Agent) {
+        for root in self.list_own_roots() {
+            log_failure(Journal::of(&root).finish(Ending::Abandoned(&agent.name)));
+        }
+    }
+
+    /// Records that files which the agent holds have changed during its command.
+    pub(crate) fn adopt_changes(&self, agent: &Agent, files: &[(PathBuf, LockPath)]) {
+        let files: BTreeSet<PathBuf> = files.iter().map(|(root, path)| root.join(path.as_str())).collect();
+
+        for (root, paths) in &group(&files) {
+            log_failure(Journal::of(root).adopt(&self.author(agent), paths));
+        }
+    }
+
+    /// Keeps the journal short.
+    pub(crate) fn tidy_up_changes(&self, has_committed: bool) {
+        for root in self.list_own_roots() {
+            log_failure(Journal::of(&root).tidy_up(has_committed));
+        }
+    }
+
+    /// Lists the roots of the workspace's checkout, and of the submodule that the tool runs in.
+    fn list_own_roots(&self) -> BTreeSet<PathBuf> {
+        let dirs = [self.settings().root.clone(), self.event.tool_dir()];
+        let roots = dirs
+            .iter()
+            .filter_map(|dir| find_root(dir).filter(|root| root.starts_with(&dirs[0])));
+        roots.map(Path::to_owned).collect()
+    }
+
+    fn author(&self, agent: &Agent) -> Author {
+        Author {
+            name: agent.name.clone(),
+            lead: agent.lead.clone(),
+            conversation: self.event.subagent.is_none().then(|| self.conversation.key.clone()),
+        }
+    }
+
+    /// Some coding agents don't identify their edits, but their files do.
+    fn call_id(&self) -> String {
+        self.event.command_key().unwrap_or_else(|| match &self.event.change {
+            Change::Files(files) => files.join(" "),
+            _ => String::new(),
+        })
+    }
+
+    fn tool_call<'a>(&'a self, id: &'a str, author: &'a Author, paths: &'a BTreeSet<RepoPath>) -> ToolCall<'a> {
+        let command = self.event.change.as_shell().map(|shell| shell.command.as_str());
+        ToolCall {
+            id,
+            author,
+            paths,
+            command,
+        }
+    }
+}
+
+fn group(files: &BTreeSet<PathBuf>) -> Paths {
+    let mut groups = Paths::new();
+    for (root, path) in files.iter().filter_map(|file| Journal::locate(file)) {
+        groups.entry(root).or_default().insert(path);
+    }
+    groups
+}
+
+fn log_failure<T>(result: Result<T, GitError>) -> Option<T> {
+    result
+        .inspect_err(|error| tracing::debug!(%error, "could not record who changed a file"))
+        .ok()
+}
