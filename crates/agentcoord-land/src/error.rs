@@ -74,6 +74,9 @@ pub enum LandError {
     #[error("this worktree has work that isn't on a branch of its own, so it can't be set aside")]
     WorkWithoutBranch,
 
+    #[error("switching would overwrite these ignored files or repositories: {}", summarize_paths(.0))]
+    SwitchWouldOverwrite(Vec<RepoPath>),
+
     #[error("{0} has uncommitted work that was set aside")]
     WorkSetAside(String),
 
@@ -121,7 +124,10 @@ pub enum LandError {
     StackedOnUnlanded {
         branch: String,
         tip: CommitId,
+        /// The task that they're for, unless it has been cancelled.
         task: Option<String>,
+        /// Whether the branch on top could take their place.
+        can_be_replaced: bool,
         onto: String,
     },
 

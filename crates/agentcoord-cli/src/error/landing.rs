@@ -165,6 +165,10 @@ impl From<LandError> for CliError {
                 .next("put the files where they belong, and stage that", "git mv OLD NEW")
                 .next("then continue", "agentcoord land"),
             LandError::IgnoredFilesInTheWay(_) => refused.next("move them aside, then try again", "agentcoord land"),
+            LandError::SwitchWouldOverwrite(_) => refused.next(
+                "move them out of the worktree and try again; to see them",
+                "git status --ignored",
+            ),
 
             LandError::NotClaimed(task) => Self::not_claimed(&task),
             LandError::UnknownTask(_) | LandError::UnknownRevision(_) => not_found,
@@ -219,21 +223,26 @@ impl From<LandError> for CliError {
                 branch,
                 tip,
                 task,
+                can_be_replaced,
                 onto,
             } => {
-                let work = task.clone().unwrap_or_else(|| shell_quote(&branch).to_string());
-                let named = task.map(|task| format!(" --task {task}")).unwrap_or_default();
-                let land = format!("agentcoord land --no-wait{named}");
-                refused
-                    .next(
-                        "fix those and queue them first",
-                        format!("agentcoord switch {work} && {land}"),
-                    )
-                    .next("or, if this branch is their fix", land)
-                    .next(
-                        "or drop them from this branch",
-                        format!("git rebase --onto {} {}", shell_quote(&onto), tip.short()),
-                    )
+                let (work, flag) = match task {
+                    Some(task) => (task.clone(), format!("--task {task}")),
+                    None => (shell_quote(&branch).to_string(), "--no-task".to_owned()),
+                };
+                let land = format!("agentcoord land --no-wait {flag}");
+
+                let mut error = refused.next(
+                    "finish those and queue them first",
+                    format!("agentcoord switch {work} && {land}"),
+                );
+                if can_be_replaced {
+                    error = error.next("or, if this branch is their fix", land);
+                }
+                error.next(
+                    "or drop them from this branch",
+                    format!("git rebase --onto {} {}", shell_quote(&onto), tip.short()),
+                )
             }
             LandError::PushUnconfirmed { .. } => Self::with_output(Exit::OutcomeUnknown, "OUTCOME_UNKNOWN", &message)
                 .retryable()

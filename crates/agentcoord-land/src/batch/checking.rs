@@ -89,7 +89,7 @@ impl Checker<'_> {
         };
         let result = self.run_in_slot(&subject).await?;
         if let (Err(failure), None) = (&result, known) {
-            self.tell_people(failure).await;
+            self.tell_people(failure).await?;
         }
         context
             .queue
@@ -97,7 +97,7 @@ impl Checker<'_> {
         Ok(result.is_err())
     }
 
-    async fn tell_people(&self, failure: &FailedCheck) {
+    async fn tell_people(&self, failure: &FailedCheck) -> Result<()> {
         let target = &self.own.target.branch;
         let title = format!("The check fails on {target} itself");
         let text = format!(
@@ -110,9 +110,14 @@ impl Checker<'_> {
         );
 
         // The agent's own report names the broken target too.
-        if let Err(error) = self.environment.client.post_thread(title, &text).to(PEOPLE).await {
-            tracing::info!("the inbox couldn't be reached: {error}");
+        match self.environment.client.post_thread(title, &text).to(PEOPLE).await {
+            Ok(posted) => {
+                let queue = self.environment.context.queue;
+                queue.update(|contents| contents.broken_targets.push((target.clone(), posted.thread)))?;
+            }
+            Err(error) => tracing::info!("the inbox couldn't be reached: {error}"),
         }
+        Ok(())
     }
 
     async fn run_in_slot(&self, subject: &Subject<'_>) -> Result<Result<Pass, FailedCheck>> {

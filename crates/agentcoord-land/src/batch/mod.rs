@@ -10,6 +10,6 @@ mod head;
 mod stack;
 
 pub(crate) use delivery::recover_delivery;
-pub(crate) use environment::Environment;
+pub(crate) use environment::{Environment, PEOPLE};
 pub(crate) use head::Head;
 pub(crate) use stack::replay_on;

@@ -7,7 +7,7 @@ use crate::context::LandContext;
 use crate::error::Result;
 use crate::history::{LandedCommits, Lineage, Replay, Replayed, Series, replay};
 use crate::queue::MAX_BATCH;
-use crate::submission::{Event, Failure, Submission, Withdrawal};
+use crate::submission::{Event, Failure, State, Submission, Withdrawal};
 
 /// A submission on top of those before it.
 #[derive(Debug)]
@@ -99,7 +99,7 @@ pub(crate) fn replay_on(
     for base in &submission.bases {
         let base = queue.get(base)?;
         if series.contains(&base.tip) {
-            return Err(base.stacking_error());
+            return Err(base.stacking_error(base.state == State::Withdrawn(Withdrawal::TaskCancelled)));
         }
     }
 

@@ -3,9 +3,59 @@
 //! The work is stored in the format of a stash, but not on the stack of stashes. All worktrees share that, so another
 //! agent could pop it.
 
-use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, branch_ref};
+use std::fs;
 
+use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, RepoPath, StatusEntry, branch_ref, split_nul};
+
+use crate::deliver::{find_ignored_in_the_way, find_replaced_submodules};
 use crate::error::{LandError, Result};
+
+/// Lists the files that stayed in the worktree when it left a branch that ignores them, separated by NULs.
+const LEFT_BEHIND: &str = "agentcoord-ignored";
+
+/// Lists the uncommitted work on the current branch. That excludes nested repositories, which git can't store, and files
+/// that are only untracked because they're ignored on another branch.
+pub(super) fn list_work(checkout: &Checkout) -> Result<Vec<StatusEntry>> {
+    let left_behind = read_left_behind(checkout);
+    let stays = |path: &RepoPath| {
+        left_behind.iter().any(|ignored| path.starts_with(ignored)) || path.under(&checkout.root).join(".git").exists()
+    };
+
+    let options = ["--ignore-submodules=all", "--untracked-files=all"];
+    let mut work = checkout.git.status(&options, &[])?;
+    work.retain(|entry| !(entry.is_untracked() && stays(&entry.path)));
+    Ok(work)
+}
+
+/// Remembers what the current branch ignores, so that it's never taken for the next branch's work.
+pub(super) fn record_left_behind(checkout: &Checkout) -> Result<()> {
+    let mut paths = read_left_behind(checkout);
+    paths.retain(|path| path.under(&checkout.root).symlink_metadata().is_ok());
+    paths.extend(checkout.git.ignored_paths()?);
+    paths.sort();
+    paths.dedup();
+
+    let file = checkout.git_dir.join(LEFT_BEHIND);
+    let records: Vec<&[u8]> = paths.iter().map(RepoPath::as_bytes).collect();
+    fs::write(&file, records.join(&0)).map_err(LandError::io("write", &file))
+}
+
+fn read_left_behind(checkout: &Checkout) -> Vec<RepoPath> {
+    let records = fs::read(checkout.git_dir.join(LEFT_BEHIND)).unwrap_or_default();
+    split_nul(&records).map(RepoPath::new).collect()
+}
+
+/// Fails if writing `paths` from `commit` would destroy something that git has no copy of.
+pub(super) fn ensure_nothing_in_the_way(checkout: &Checkout, paths: &[RepoPath], commit: &CommitId) -> Result<()> {
+    let mut obstacles = find_ignored_in_the_way(checkout, paths)?;
+    obstacles.extend(find_replaced_submodules(checkout, paths, commit)?);
+
+    if obstacles.is_empty() {
+        Ok(())
+    } else {
+        Err(LandError::SwitchWouldOverwrite(obstacles))
+    }
+}
 
 /// Returns whether a branch has work that was set aside and hasn't been restored.
 pub(crate) fn has_work_set_aside(git: &Git, branch: &str) -> Result<bool> {
@@ -31,12 +81,18 @@ fn find_work(git: &Git, branch: &str) -> Result<Option<(String, CommitId)>> {
 }
 
 /// Moves the uncommitted work on the current branch into its ref, untracked files included.
-pub(super) fn set_aside(checkout: &Checkout, branch: &str) -> Result<()> {
+pub(super) fn set_aside(checkout: &Checkout, branch: &str, work: Vec<StatusEntry>) -> Result<()> {
     let git = &checkout.git.without_hooks();
     let head = git.resolve_head()?;
     let staged = git.write_commit(&Commit::synthetic(git.write_tree()?, vec![head.clone()], "Staged work"))?;
 
-    git.command(["add", "--all"]).run()?;
+    git.command(["add", "--update"]).run()?;
+    let new_files = work.into_iter().filter(StatusEntry::is_untracked);
+    let new_files: Vec<RepoPath> = new_files.map(|entry| entry.path).collect();
+    if !new_files.is_empty() {
+        git.command(["add"]).many_paths(&new_files).run()?;
+    }
+
     let work = Commit::synthetic(git.write_tree()?, vec![head, staged], "Uncommitted work");
     let work = git.write_commit(&work)?;
     git.command(["update-ref", &aside_ref(branch), work.as_str(), ""])
@@ -61,8 +117,11 @@ pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
         return Ok(false);
     };
 
+    let base = git.parent_of(&work)?;
+    ensure_nothing_in_the_way(checkout, &git.changed_paths(&base, &work)?, &work)?;
+
     let apply = || -> Result<_, GitError> {
-        if git.parent_of(&work)? != git.resolve_head()? {
+        if base != git.resolve_head()? {
             // The branch has moved, as it does when it lands.
             return git.command(["stash", "apply", "--quiet", work.as_str()]).run();
         }
@@ -85,6 +144,6 @@ pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
     Ok(true)
 }
 
-fn aside_ref(branch: &str) -> String {
+pub(super) fn aside_ref(branch: &str) -> String {
     format!("refs/agentcoord/aside/{branch}")
 }

@@ -17,6 +17,8 @@ const REASON: &str = "branch: Created for task ";
 pub(crate) struct Binding {
     pub(crate) branch: String,
     pub(crate) task: String,
+    /// The commit that the branch was created at.
+    pub(crate) start: CommitId,
     claim: Option<Token>,
 }
 
@@ -54,17 +56,19 @@ pub(crate) fn list_bindings(git: &Git) -> Result<Vec<Binding>> {
         "--walk-reflogs",
         "--branches",
         "--no-show-signature",
-        "--format=%gD %gs",
+        "--format=%H %gD %gs",
     ];
     let log = git.command(search).arg(format!("--grep-reflog=^{REASON}")).text()?;
 
     let parse = |line: &str| {
+        let (start, line) = line.split_once(' ')?;
         let (selector, reason) = line.split_once(' ')?;
         let (name, _) = selector.rsplit_once("@{")?;
         let (task, claim) = reason.strip_prefix(REASON)?.split_once(' ')?;
         Some(Binding {
             branch: name.strip_prefix("refs/heads/").unwrap_or(name).to_owned(),
             task: task.to_owned(),
+            start: CommitId::parse(start.as_bytes()).ok()?,
             claim: claim.parse().ok().map(Token),
         })
     };

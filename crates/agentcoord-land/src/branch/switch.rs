@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use agentcoord::core::task::Task;
-use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Git, RepoPath, branch_ref};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use super::aside::{restore, set_aside};
+use super::aside::{aside_ref, ensure_nothing_in_the_way, list_work, record_left_behind, restore, set_aside};
 use super::binding::{create_branch, list_bindings};
 use crate::checkout_updates::CheckoutUpdate;
 use crate::context::LandContext;
@@ -76,10 +76,13 @@ impl LandContext<'_> {
                     .is_empty(),
             )
         };
-        if !is_on_own_branch && (is_dirty(git)? || branch.is_none() && is_unreferenced()?) {
+        let work = list_work(self.checkout)?;
+        if !is_on_own_branch && (!work.is_empty() || branch.is_none() && is_unreferenced()?) {
             return Err(LandError::WorkWithoutBranch);
         }
-        Ok(())
+
+        let paths: Vec<RepoPath> = work.into_iter().map(|entry| entry.path).collect();
+        ensure_nothing_in_the_way(self.checkout, &paths, &git.resolve_head()?)
     }
 
     /// Switches to the branch for `work`. A new branch starts at `from`, or else at the target.
@@ -116,10 +119,10 @@ impl LandContext<'_> {
         if let Some(start) = &switched.created_at {
             create_branch(git, &switched.branch, start, task)?;
         }
-        if let Some(current) = current.as_ref()
-            && is_dirty(git)?
-        {
-            set_aside(checkout, current)?;
+        record_left_behind(checkout)?;
+        let uncommitted = list_work(checkout)?;
+        if let Some(current) = current.as_ref().filter(|_| !uncommitted.is_empty()) {
+            set_aside(checkout, current, uncommitted)?;
             switched.set_aside = Some(current.clone());
         }
 
@@ -226,7 +229,7 @@ fn has_only_its_work(checkout: &Checkout, submission: &Submission) -> Result<boo
     let git = &checkout.git;
     let has_newer_work = || {
         let is_current = git.current_branch()?.as_ref() == Some(branch);
-        Ok::<_, LandError>(git.resolve(&branch_ref(branch))? != *tip || is_current && is_dirty(git)?)
+        Ok::<_, LandError>(git.resolve(&branch_ref(branch))? != *tip || is_current && !list_work(checkout)?.is_empty())
     };
 
     Ok(is_available(checkout, branch)?
@@ -244,10 +247,6 @@ fn is_available(checkout: &Checkout, branch: &str) -> Result<bool> {
         .all(|holder| holder.root == checkout.root))
 }
 
-fn is_dirty(git: &Git) -> Result<bool> {
-    Ok(!git.status(&["--ignore-submodules=all"], &[])?.is_empty())
-}
-
 fn exists(git: &Git, branch: &str) -> Result<bool> {
     Ok(git.find_commit(&branch_ref(branch))?.is_some())
 }
@@ -262,12 +261,13 @@ fn name_branch(task: &Task) -> String {
     words.chain([task.key.as_str()]).collect::<Vec<_>>().join("-")
 }
 
-/// Finds the first name among `base`, `base-2`, `base-3` and so on that no branch has.
+/// Finds the first name among `base`, `base-2`, `base-3` and so on that no branch has. A deleted branch keeps its name
+/// while it has work set aside.
 pub(crate) fn find_free_name(git: &Git, base: &str) -> Result<String> {
     let mut name = base.to_owned();
     let mut number = 1;
 
-    while exists(git, &name)? {
+    while exists(git, &name)? || git.find_commit(&aside_ref(&name))?.is_some() {
         number += 1;
         name = format!("{base}-{number}");
     }

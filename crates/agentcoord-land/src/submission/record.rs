@@ -273,11 +273,12 @@ impl Submission {
     }
 
     /// Creates the error for a branch that has its commits, although they haven't landed.
-    pub(crate) fn stacking_error(&self) -> LandError {
+    pub(crate) fn stacking_error(&self, is_task_cancelled: bool) -> LandError {
         LandError::StackedOnUnlanded {
             branch: self.branch.clone(),
             tip: self.tip.clone(),
-            task: self.options.task.clone(),
+            task: self.options.task.clone().filter(|_| !is_task_cancelled),
+            can_be_replaced: !is_task_cancelled && self.bound_task.is_none(),
             onto: self.target.branch.clone(),
         }
     }

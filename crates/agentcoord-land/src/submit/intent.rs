@@ -10,7 +10,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::duration::millis;
 use agentcoord_caller::Caller;
-use agentcoord_git::CommitId;
+use agentcoord_git::{CommitId, branch_ref};
 
 use crate::branch::{Binding, list_bindings};
 use crate::context::LandContext;
@@ -107,6 +107,9 @@ impl Candidate<'_> {
             }
         }
         self.find_bases(&mut intent).await?;
+        if let Some(own) = bound.filter(|own| intent.bases.is_empty() && self.series.contains(&own.start)) {
+            self.ensure_base_is_submitted(own, &bindings).await?;
+        }
         Ok(intent)
     }
 
@@ -340,19 +343,41 @@ impl Candidate<'_> {
                 continue;
             }
 
-            let is_foreign = match (&base.state, &base.options.task) {
+            let status = match &base.options.task {
+                Some(key) => self.context.find_task(key).await?.map(|task| task.status),
+                None => None,
+            };
+            let is_foreign = match &base.state {
                 // It has been taken off the target again.
-                (State::Landed { .. }, _) => false,
-                (State::Replaced { .. }, _) => !latest.is_some_and(|latest| self.series.contains(&latest.tip)),
-                (State::Failed(Failure::Rewritten), _) => true,
-                (_, Some(key)) => {
-                    let task = self.context.find_task(key).await?;
-                    task.is_some_and(|task| task.status != TaskStatus::Completed)
-                }
-                (_, None) => false,
+                State::Landed { .. } => false,
+                State::Replaced { .. } => !latest.is_some_and(|latest| self.series.contains(&latest.tip)),
+                State::Failed(Failure::Rewritten) => true,
+                _ => status.is_some_and(|status| status != TaskStatus::Completed),
             };
             if is_foreign {
-                return Err(base.stacking_error());
+                return Err(base.stacking_error(status == Some(TaskStatus::Cancelled)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the branch was started on commits that were made for another task, which is still being worked on.
+    async fn ensure_base_is_submitted(&self, own: &Binding, bindings: &[Binding]) -> Result<()> {
+        let git = &self.context.checkout.git;
+
+        for other in bindings.iter().filter(|other| other.task != own.task) {
+            let has_made_them = git.is_ancestor(&own.start, &git.resolve(&branch_ref(&other.branch))?)?
+                && !git.is_ancestor(&own.start, &other.start)?;
+            let is_current = |task: Task| other.is_for_claim_on(&task);
+
+            if has_made_them && self.context.find_task(&other.task).await?.is_some_and(is_current) {
+                return Err(LandError::StackedOnUnlanded {
+                    branch: other.branch.clone(),
+                    tip: own.start.clone(),
+                    task: Some(other.task.clone()),
+                    can_be_replaced: false,
+                    onto: self.context.target(false)?.branch,
+                });
             }
         }
         Ok(())

@@ -241,8 +241,13 @@ impl LandContext<'_> {
         let is_queued = |one: &Submission| one.state.is_open() && series.contains(&one.tip);
         let is_stacked = !draft.intent.bases.is_empty() || draft.intent.replaced.iter().any(is_queued);
 
+        let mut bases = self.queue.submissions()?;
+        bases.retain(|one| draft.intent.bases.contains(&one.id));
+
         for _ in 0..MAX_ATTEMPTS {
-            draft.submission.commits = if options.is_squashed { 1 } else { series.commits.len() };
+            let newest_first = series.commits.iter().rev();
+            let own = newest_first.take_while(|commit| !bases.iter().any(|base| base.tip == commit.id));
+            draft.submission.commits = if options.is_squashed { 1 } else { own.count() };
             draft.submission.tip = series.tip.clone();
             draft.submission.start = series.start(&checkout.git)?;
 

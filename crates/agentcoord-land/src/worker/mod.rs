@@ -16,7 +16,7 @@ use agentcoord_system::locks::LockFile;
 pub use self::recording::to_landing_result;
 pub(crate) use self::settle::{retire, settle};
 use self::turn::Turn;
-use crate::batch::{Environment, recover_delivery};
+use crate::batch::{Environment, PEOPLE, recover_delivery};
 use crate::context::LandContext;
 use crate::custody::Custody;
 use crate::error::{LandError, Result};
@@ -69,11 +69,37 @@ impl<'a> Worker<'a> {
         }
         settle(*context, id, started.elapsed()).await?;
 
+        let Some(client) = client else { return Ok(()) };
+        if let Err(error) = self.report_late_cancellation(custody, &client).await {
+            tracing::info!("could not find out whether the task was cancelled too late: {error}");
+        }
+
         // The event log takes a session that ends before the outcome for an interrupted landing.
-        if let Some(client) = client
-            && let Err(error) = client.close().await
-        {
+        if let Err(error) = client.close().await {
             tracing::info!("could not close the worker's session: {error}");
+        }
+        Ok(())
+    }
+
+    /// A push can't be called back, so whoever cancels a task during one has to learn that its work has landed.
+    async fn report_late_cancellation(&self, custody: Custody<'_>, client: &CoordinationClient) -> Result<()> {
+        let submission = self.context.queue.get(&self.id)?;
+
+        if let (State::Landed { commit, .. }, Some(claim), None) =
+            (&submission.state, &submission.claim, &submission.completed_task)
+            && custody.is_cancelled().await?
+        {
+            let text = format!(
+                "Task {} was cancelled too late: {} has landed on {} at {}. Revert it if you don't want it.",
+                claim.label(),
+                submission.branch,
+                submission.target.branch,
+                commit.short()
+            );
+            client
+                .post_thread("A cancelled task has landed", &text)
+                .to(PEOPLE)
+                .await?;
         }
         Ok(())
     }

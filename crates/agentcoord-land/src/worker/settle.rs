@@ -19,6 +19,7 @@ use crate::context::LandContext;
 use crate::custody::Custody;
 use crate::error::Result;
 use crate::history::LandedCommits;
+use crate::queue::Contents;
 use crate::report::describe_outcome;
 use crate::submission::{State, Submission};
 
@@ -91,9 +92,13 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
 pub(crate) async fn retire(context: LandContext<'_>, submission: &Submission) -> Result<()> {
     context.checkout.git.update_refs([(submission.pin(), None)])?;
 
-    let Some(thread) = submission.thread.clone() else {
-        return Ok(());
-    };
+    if let Some(thread) = submission.thread.clone() {
+        resolve_thread(context, thread).await?;
+    }
+    Ok(())
+}
+
+async fn resolve_thread(context: LandContext<'_>, thread: String) -> Result<()> {
     let request = UpdateThread::to(thread, ThreadStatus::Resolved);
     match context.connection().await?.run(&Actor::System, request).await {
         // A thread that has been pruned is out of the inbox too.
@@ -196,6 +201,15 @@ async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &Com
     for other in context.queue.submissions()? {
         if other.state.is_failed() && other.thread.is_some() && git.is_ancestor(&other.tip, &submission.tip)? {
             retire(context, &other).await?;
+        }
+    }
+
+    // The target passes its check again.
+    for broken in context.queue.read()?.broken_targets {
+        if broken.0 == submission.target.branch {
+            resolve_thread(context, broken.1.clone()).await?;
+            let forget = |contents: &mut Contents| contents.broken_targets.retain(|other| *other != broken);
+            context.queue.update(forget)?;
         }
     }
 

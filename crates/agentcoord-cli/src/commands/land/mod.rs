@@ -25,6 +25,7 @@ pub(crate) use self::args::Args;
 use self::follow::Follower;
 use self::older::wait_for_older_workers;
 use self::spawn::resume_interrupted;
+pub(crate) use self::spawn::supervise_workers;
 use self::submit::land;
 pub(crate) use self::view::View;
 use crate::commands::tasks::view::MaybeTask;
@@ -74,7 +75,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         match move_to_next_task(context, queue).await {
             // It's too late for Ctrl-C now, because the agent has to hear about its new task.
             Ok(task) => view.set_next(task),
-            Err(error) => return follower.settle(Err(error)).await,
+            Err(error) => {
+                complain_with_summary(&view);
+                return follower.settle(Err(error)).await;
+            }
         }
     }
     tell_worker_why(context, &view);
@@ -137,10 +141,13 @@ async fn move_to_next_task(context: &Context, queue: LandContext<'_>) -> Result<
 /// Under `tasks work`, repeats a failure's first line on stderr, which is where the worker looks for the reason.
 fn tell_worker_why(context: &Context, view: &View) {
     let is_in_worker = context.invocation().environment().variable(TASK_ID).is_some();
-    if !is_in_worker || view.exit() == Exit::Done || context.options().format != Format::Table {
-        return;
+    if is_in_worker && view.exit() != Exit::Done && context.options().format == Format::Table {
+        complain_with_summary(view);
     }
+}
 
+/// Writes the first line of a report to stderr.
+fn complain_with_summary(view: &View) {
     let mut page = Page::of_terminal(Colour::Never);
     view.table(&mut page);
     if let Some(line) = page.finish().lines().next() {

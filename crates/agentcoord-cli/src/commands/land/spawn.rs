@@ -1,15 +1,20 @@
 //! Starts the process that lands a submission.
 
+use std::convert::Infallible;
 use std::io::Read;
 use std::process::{Command, Stdio};
 
+use agentcoord::core::ids::Id;
 use agentcoord_caller::variables::{AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
 use agentcoord_caller::workspace_variables;
-use agentcoord_land::{LandContext, Queue, Submission};
+use agentcoord_land::{LandContext, Queue, Submission, Withdrawal};
 use agentcoord_system::signals::in_background;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::task::JoinSet;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::landings::Repository;
 
 /// Starts a submission's worker. When this returns, the worker either holds its lock or has exited.
 pub(super) async fn start_worker(
@@ -59,4 +64,49 @@ pub(super) async fn resume_interrupted(context: &Context, queue: LandContext<'_>
         start_worker(context, queue, &submission).await?;
     }
     Ok(())
+}
+
+/// Looks after landings that nobody will run `land` for again. A worker that's killed is replaced once. After that the
+/// submission is withdrawn, which frees its task.
+pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids: UnboundedReceiver<Id>) -> Infallible {
+    let mut exits = JoinSet::new();
+    let wait_for_exit = |id: Id, was_resumed: bool| {
+        let queue = queue.clone();
+        async move {
+            queue.wait_for_worker(&id).await;
+            (id, was_resumed)
+        }
+    };
+
+    loop {
+        tokio::select! {
+            Some(id) = ids.recv() => drop(exits.spawn(wait_for_exit(id, false))),
+            Some(Ok((id, was_resumed))) = exits.join_next() => match recover(context, &id, was_resumed).await {
+                Ok(true) => drop(exits.spawn(wait_for_exit(id, true))),
+                Ok(false) => {}
+                Err(error) => {
+                    context.note(&format!("could not resume a landing: {}", error.message));
+                }
+            },
+            else => return std::future::pending().await,
+        }
+    }
+}
+
+/// Deals with a submission whose worker has exited. Returns whether it has a new one.
+async fn recover(context: &Context, id: &Id, was_resumed: bool) -> Result<bool, CliError> {
+    let repository = Repository::open(context)?;
+    let queue = repository.land_context(context);
+    let submission = queue.queue.get(id)?;
+
+    if submission.is_settled {
+        return Ok(false);
+    }
+    if was_resumed {
+        queue.withdraw(id, Withdrawal::Cancelled).await?;
+    } else if !queue.queue.has_worker(id) {
+        context.note(&format!("resuming the landing of {}", submission.branch));
+        start_worker(context, queue, &submission).await?;
+    }
+    Ok(!was_resumed)
 }

@@ -23,6 +23,7 @@ fn broken_target_is_checked_and_reported_once_and_a_repair_still_lands() {
 
     let repaired = project.expect("bob", 0, "git rm -q bad; save repair; land");
     repaired.assert_mentions(&["| 3 skipped"]);
+    assert_eq!(count_threads(&project), 0);
     project.land("ann", 0);
 }
 

@@ -77,3 +77,17 @@ fn retry_on_a_new_branch_hands_the_task_to_the_merge_queue_again() {
         .expect("repo", 8, script)
         .assert_mentions(&["0 done, 1 retried, 1 failed\n"]);
 }
+
+#[test]
+fn killed_landing_is_resumed_once_and_then_fails_the_attempt() {
+    // The check kills the process that's landing the branch, as often as there are files for that.
+    let check = r#"for kill in $TOP/kill-*; do rm $kill || exit 0
+        kill -9 $(grep -o '"process": *[0-9]*' $TOP/repo/.git/agentcoord/land/submissions.json | tr -dc 0-9); exit; done"#;
+
+    for (kills, exit, summary) in [("kill-1", 0, "1 done\n"), ("kill-1 kill-2", 8, "0 done, 1 failed\n")] {
+        let project = Project::new(&format!("cd ..; touch {kills}")).with_check(check);
+        let script = format!("{WORK} add good; work 'agentcoord land --no-wait'");
+
+        project.expect("repo", exit, &script).assert_mentions(&[summary]);
+    }
+}

@@ -199,9 +199,11 @@ fn killed_landing_is_recorded_as_landed_once() {
     gate.wait_for_arrival();
     let worker = read_queue()["submissions"][0]["process"].as_i64().unwrap();
     kill_process(Pid::from_raw(worker.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
-    gate.wait_for_exit();
+    let mut dirs = std::fs::read_dir(project.path("repo/.git/agentcoord/land/branches")).unwrap();
+    let lock = dirs.next().unwrap().unwrap().path().join("worker.lock");
+    std::fs::File::open(lock).unwrap().lock_shared().unwrap();
 
-    // The commit reaches main under another branch, so the next worker only has to tidy up.
+    // A branch that's stacked on it resumes it.
     project.sh("bob", "git merge --quiet ann; change b b; land");
     project.land("ann", 0);
     let results = Recorded::read(&project, None).results("agent:ann");

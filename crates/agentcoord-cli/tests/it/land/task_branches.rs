@@ -199,3 +199,100 @@ fn repeating_next_claims_one_task_and_uncommitted_work_is_never_taken_as_queued(
     gate.open();
     project.sh("ann", "agentcoord tasks wait $ONE");
 }
+
+#[test]
+fn switch_never_destroys_what_git_has_no_copy_of() {
+    for (work, precious) in [
+        ("git rm -q --cached f; put .gitignore f; put f key", "f"),
+        ("put .gitignore '*.env'; rm f; put f/new x; put f/a.env key", "f/a.env"),
+        ("rm f; git init -q f; put f/a key; (cd f; save a)", "f/.git/HEAD"),
+    ] {
+        let project = with_tasks("true");
+        let before = project.sh("ann", &format!("{work}; cat {precious}"));
+
+        project.expect("ann", 5, "agentcoord tasks claim --branch");
+
+        assert_eq!(project.sh("ann", &format!("cat {precious}")), before);
+        assert_eq!(statuses(&project), "pending pending pending");
+    }
+}
+
+#[test]
+fn files_that_another_branch_ignores_are_not_set_aside() {
+    let project = with_tasks("true");
+    project.sh("ann", "git switch -qc new; change .gitignore deps; put deps/a x");
+
+    project.sh("ann", "agentcoord switch ann; put b b; agentcoord switch new");
+
+    assert_eq!(project.sh("ann", "ls"), "deps\nf");
+}
+
+#[test]
+fn new_branch_does_not_inherit_the_work_of_a_deleted_one() {
+    let project = with_tasks("true");
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch fix; put junk x; agentcoord switch ann",
+    );
+
+    project.sh("ann", "git branch -qD fix; agentcoord tasks claim --branch fix");
+
+    assert_eq!(project.sh("ann", "ls"), "f");
+}
+
+#[test]
+fn branch_on_top_of_another_task_waits_until_that_is_queued() {
+    let project = with_tasks(Gate::WAIT);
+    let gate = Gate::new(&project);
+    project.sh("ann", "agentcoord tasks claim --branch one; change a a");
+    project.sh("bob", "agentcoord tasks claim --branch two --from one; change b b");
+
+    project.land("bob", 5).assert_mentions(&["commits from one"]);
+
+    project.sh("ann", "agentcoord land --no-wait");
+    project.sh("bob", "agentcoord land --no-wait");
+    gate.open();
+    project.land("bob", 0).assert_mentions(&["two on main: 1 commit"]);
+}
+
+#[test]
+fn advice_for_a_branch_on_top_of_a_cancelled_task_works() {
+    let project = with_tasks("test ! -e a");
+    project.expect("ann", 8, "agentcoord tasks claim --branch one; change a a; land");
+    project.sh("ann", "agentcoord tasks claim $TWO --branch two --from one; change b b");
+    project.sh("repo", "agentcoord tasks cancel $ONE");
+
+    let advice = "agentcoord switch one && agentcoord land --no-wait --no-task";
+    project.land("ann", 5).assert_mentions(&[advice]);
+
+    project.sh("ann", advice);
+}
+
+#[test]
+fn landing_is_reported_although_next_cannot_switch() {
+    let project = with_tasks(Gate::WAIT);
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch one; git rm -q --cached f; change .gitignore f",
+    );
+    let _gate = Gate::new(&project);
+
+    let output = project.expect("ann", 1, "agentcoord land --no-wait --next");
+
+    output.assert_mentions(&["queued one", "agentcoord switch"]);
+}
+
+#[test]
+fn people_hear_of_a_task_that_was_cancelled_during_its_push() {
+    let project = with_tasks("true").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let hook = r#"printf '#!/bin/sh\nunset GIT_DIR; cd $TOP/repo; agentcoord tasks cancel $ONE' > $TOP/server/hooks/post-receive"#;
+    project.sh(
+        "repo",
+        &format!("add_origin; {hook}; chmod +x $TOP/server/hooks/post-receive"),
+    );
+
+    project.sh("ann", "agentcoord tasks claim; change a a; land");
+
+    let inbox = project.person("repo").data(&["inbox"]).to_string();
+    assert!(inbox.contains("was cancelled too late"), "{inbox}");
+}

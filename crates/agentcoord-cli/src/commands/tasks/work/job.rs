@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::escape_line;
 use agentcoord::{ClaimOver, Failure, Handled, Task};
@@ -14,6 +15,7 @@ use agentcoord_system::supervisor::{Supervised, Supervisor};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdout, Command};
 use tokio::sync::Notify;
+use tokio::sync::mpsc::UnboundedSender;
 
 use super::capture::{Capture, Destination, ResultFormat, last_words};
 use super::exit_codes::ExitCodes;
@@ -38,6 +40,8 @@ pub(super) struct Crew {
     pub(super) words: Vec<String>,
     pub(super) directory: PathBuf,
     pub(super) merge_queue: Queue,
+    /// Gets each submission that a command has left in the merge queue.
+    pub(super) landings: UnboundedSender<Id>,
     pub(super) environment: Vec<(&'static str, String)>,
     pub(super) result: Option<ResultFormat>,
     pub(super) is_parallel: bool,
@@ -77,10 +81,15 @@ impl Crew {
         }
 
         let (status, was_stopped) = ended?;
+        let submission = self.merge_queue.find_by_claim(task.id(), task.token());
+        if let Ok(Some(submission)) = &submission {
+            drop(self.landings.send(submission.id.clone()));
+        }
+
         match Exit::from(status) {
             // While the merge queue holds the claim, the backend refuses this failure, and the worker follows the
             // landing. It only counts if the claim has come back.
-            Exit::Code(0) => match self.merge_queue.find_by_claim(task.id(), task.token())? {
+            Exit::Code(0) => match submission? {
                 Some(last)
                     if !matches!(
                         last.state,

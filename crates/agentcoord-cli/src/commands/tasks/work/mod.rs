@@ -26,6 +26,7 @@ use self::exit_codes::{ExitCodes, SnoozeRule};
 use self::job::Crew;
 use self::report::{report_crashed_tasks, summary, tell, tell_fate};
 use self::shutdown::{Shutdown, Stage};
+use crate::commands::land::supervise_workers;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -180,10 +181,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         (false, true) => Some(ResultFormat::Json),
         (false, false) => None,
     };
+    let (landings, submitted) = tokio::sync::mpsc::unbounded_channel();
     let crew = Arc::new(Crew {
         words: args.command,
         directory: context.settings().cwd.clone(),
         merge_queue: open_queue(context)?,
+        landings,
         environment: session_variables(context.settings(), &client),
         result,
         is_parallel: args.concurrency > 1,
@@ -211,6 +214,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let outcome = tokio::select! {
         outcome = run_commands(worker, &crew, is_quiet) => outcome,
         never = crew.shutdown.listen(signals) => match never {},
+        never = supervise_workers(context, &crew.merge_queue, submitted) => match never {},
         never = report_progress(&client, &crew.progress) => match never {},
     };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
