@@ -20,12 +20,22 @@ pub struct TreeChanges {
     pub modes: Vec<(RepoPath, Mode)>,
 }
 
+impl Git {
+    /// Returns whether git takes notice of a file's executable bit.
+    pub fn reads_modes(&self) -> Result<bool> {
+        let setting = self.command(["config", "--type=bool", "--default=true", "core.fileMode"]);
+        Ok(setting.text()? == "true")
+    }
+}
+
 impl Checkout {
     /// Stores the last commit's tree with these changes, without touching the checkout's index.
     pub fn tree_with(&self, changes: &TreeChanges) -> Result<TreeId> {
         let dir = self.temp_dir()?;
         let git = self.git.with_index(&dir.path().join("index"));
-        git.command(["read-tree", "--no-recurse-submodules", "HEAD"]).run()?;
+        if git.find_head()?.is_some() {
+            git.command(["read-tree", "--no-recurse-submodules", "HEAD"]).run()?;
+        }
 
         let TreeChanges { files, removed, modes } = changes;
         let written = files.iter().filter(|file| removed.binary_search(file).is_err());
@@ -49,7 +59,7 @@ impl Checkout {
             .command(["diff", "--cached", "--raw", "--no-renames", "--no-relative", "-z"]);
         let diff = diff.run()?;
         let records: Vec<&[u8]> = split_nul(&diff).collect();
-        let reads_modes = self.git.config("core.fileMode")?.is_none() || self.git.is_enabled("core.fileMode")?;
+        let reads_modes = self.git.reads_modes()?;
 
         let mut modes = Vec::new();
         for pair in records.chunks_exact(2) {

@@ -9,6 +9,10 @@ pub struct Effects {
     pub files: Vec<PathBuf>,
     /// The directories that it removes or moves, along with any checkouts inside them.
     pub removed_dirs: Vec<PathBuf>,
+    /// The files and directories that it only changes in git's index, as `git rm --cached` does.
+    pub index_only: Vec<PathBuf>,
+    /// The files and directories that it removes from the index and from the disk alike.
+    pub removed_by_git: Vec<PathBuf>,
     /// Commands that switch a checkout's branch or change files all over it, such as `git reset --hard`.
     pub tree_wide: Vec<RepoCommand>,
     /// Commands that apply or drop stash entries.

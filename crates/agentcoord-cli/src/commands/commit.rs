@@ -74,6 +74,22 @@ pub(crate) struct Args {
     check: bool,
 }
 
+impl Args {
+    fn list_flags(&self) -> Vec<&'static str> {
+        let flags = [
+            (self.tries, "--try"),
+            (self.keep, "--keep"),
+            (self.done, "--done"),
+            (self.closes, "--closes"),
+            (self.next, "--next"),
+        ];
+        flags
+            .into_iter()
+            .filter_map(|(is_set, flag)| is_set.then_some(flag))
+            .collect()
+    }
+}
+
 /// The commit.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct View {
@@ -174,8 +190,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Ok(View::default());
     };
 
-    let (selection, remarks) =
-        select_files(context, owner.as_ref(), Purpose::Commit, &args.paths, &args.adjustments).await?;
+    let purpose = Purpose::Commit(&args.list_flags());
+    let (selection, remarks) = select_files(context, owner.as_ref(), purpose, &args.paths, &args.adjustments).await?;
     let verdict = lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await;
     record_if_refused(context, "agentcoord commit", verdict).await?;
 

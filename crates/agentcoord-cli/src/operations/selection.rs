@@ -32,8 +32,9 @@ pub(crate) struct Adjustments {
 
 /// The command that selects files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Commit,
+pub(crate) enum Purpose<'a> {
+    /// The flags are those that it needs again if it has to be repeated.
+    Commit(&'a [&'a str]),
     Try,
 }
 
@@ -64,7 +65,7 @@ struct MixedFile {
 struct Advisor<'a> {
     context: &'a Context,
     checkout: &'a Checkout,
-    purpose: Purpose,
+    purpose: Purpose<'a>,
     choice: &'a Choice,
 }
 
@@ -72,7 +73,7 @@ struct Advisor<'a> {
 pub(crate) async fn select_files(
     context: &Context,
     owner: Option<&LockOwner>,
-    purpose: Purpose,
+    purpose: Purpose<'_>,
     paths: &[String],
     adjustments: &Adjustments,
 ) -> Result<(Selection, Remarks), CliError> {
@@ -112,7 +113,7 @@ fn resolve(context: &Context, checkout: &Checkout, arguments: &[String]) -> Resu
         let is_pattern = argument.contains(['*', '?']) && file.symlink_metadata().is_err();
         match (context.lock_paths(std::slice::from_ref(argument)), literal) {
             (_, Some(literal)) if argument.starts_with('@') || file.is_symlink() && file.is_dir() => {
-                paths.push(literal)
+                paths.push(literal);
             }
             (Err(_), Some(literal)) if !is_pattern => paths.push(literal),
             (found, literal) => {
@@ -163,7 +164,7 @@ impl Advisor<'_> {
         if !left_out.is_empty() {
             lines.push(format!("left out: {}", summarize_paths(left_out)));
             lines.push(match self.purpose {
-                Purpose::Commit => format!("  if that's your work, commit it too: {}", self.name_only(left_out)),
+                Purpose::Commit(_) => format!("  if that's your work, commit it too: {}", self.name_only(left_out)),
                 Purpose::Try => format!(
                     "  if that's your work, check it too: {}",
                     self.repeat_with("--include", left_out)
@@ -181,7 +182,7 @@ impl Advisor<'_> {
 
     fn explain(&self, error: CommitError) -> CliError {
         let verb = match self.purpose {
-            Purpose::Commit => "commit",
+            Purpose::Commit(_) => "commit",
             Purpose::Try => "check",
         };
 
@@ -217,7 +218,7 @@ impl Advisor<'_> {
 
     fn command(&self) -> String {
         let command = match self.purpose {
-            Purpose::Commit => "agentcoord commit -m MESSAGE",
+            Purpose::Commit(_) => "agentcoord commit -m MESSAGE",
             Purpose::Try => "agentcoord try",
         };
 
@@ -245,7 +246,12 @@ impl Advisor<'_> {
             (option, files),
         ];
         let arguments = arguments.map(|(option, paths)| self.format_arguments(option, paths));
-        format!("{}{}", self.command(), arguments.concat())
+        let command = self.command();
+        let flags = match self.purpose {
+            Purpose::Commit(flags) => flags,
+            Purpose::Try => &[],
+        };
+        [&[command.as_str()], flags].concat().join(" ") + &arguments.concat()
     }
 
     fn format_arguments(&self, option: &str, files: &[RepoPath]) -> String {

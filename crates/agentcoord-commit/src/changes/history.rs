@@ -89,13 +89,8 @@ impl History {
     }
 
     /// Finds how many steps it took to get to `committed` for the last time.
-    fn find(&self, committed: &FileState) -> Option<usize> {
-        // Git may be set to ignore modes, so they only count if one of the steps has changed the file's.
-        let mut modes = self.steps.iter().filter_map(|step| step.state.is_executable());
-        let first_mode = modes.next();
-        let has_mode_change = modes.any(|mode| Some(mode) != first_mode);
-
-        let is_same = |state: &FileState| state == committed || !has_mode_change && state.has_same_content(committed);
+    fn find(&self, committed: &FileState, reads_modes: bool) -> Option<usize> {
+        let is_same = |state: &FileState| state == committed || !reads_modes && state.has_same_content(committed);
         let is_match = |step: &Step| step.staging.is_none() && is_same(&step.state);
         self.steps.iter().rposition(is_match).map(|index| index + 1)
     }
@@ -116,17 +111,23 @@ pub(super) fn compare_with_head(git: &Git, histories: &mut Histories) -> Result<
         .map(|(entry, blob)| (&entry.path, (entry, blob)))
         .collect();
 
+    let reads_modes = committed.is_empty() || git.reads_modes()?;
+
     for (path, history) in histories {
         let found = match committed.get(path) {
-            None => history.find(&FileState::Missing),
+            None => history.find(&FileState::Missing, reads_modes),
             Some((_, None)) => None,
-            Some((entry, Some(blob))) => match history.find(&FileState::of_blob(entry.mode, blob)) {
-                // A checkout may have converted its line endings.
-                None if entry.mode != Mode::Symlink && history.steps.len() > 1 => {
-                    history.find(&FileState::of_blob(entry.mode, &git.read_as_checked_out(entry)?))
+            Some((entry, Some(blob))) => {
+                let find = |content: &[u8]| history.find(&FileState::of_blob(entry.mode, content), reads_modes);
+                match find(blob) {
+                    // Git may convert a file on its way out of a commit, or its line endings on the way in.
+                    None if entry.mode != Mode::Symlink && history.steps.len() > 1 => {
+                        let lines: Vec<&[u8]> = blob.split(|byte| *byte == b'\n').collect();
+                        find(&git.read_as_checked_out(entry)?).or_else(|| find(&lines.join(&b"\r\n"[..])))
+                    }
+                    found => found,
                 }
-                found => found,
-            },
+            }
         };
 
         // If there's no telling whether the file had changes to begin with, assume that it had none.

@@ -38,21 +38,14 @@ pub(super) struct OpenCall {
     pub(super) author: Author,
     pub(super) at: u64,
     pub(super) paths: BTreeSet<RepoPath>,
-    pub(super) index_use: IndexUse,
+    pub(super) is_edit: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) index_only: Vec<RepoPath>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) removed_by_git: Vec<RepoPath>,
     /// The files that other tools have been seen to change since it began.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) overtaken: BTreeSet<RepoPath>,
-}
-
-/// What a command does to the index entries of its files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum IndexUse {
-    Nothing,
-    /// It removes them along with the files.
-    Removes,
-    /// It changes them, and leaves the files alone.
-    Only,
 }
 
 /// What a journal had at one moment.
@@ -139,6 +132,11 @@ impl Journal {
             .map_err(GitError::io("write", &self.file))
     }
 
+    /// Returns whether a hook has ever recorded anything here. Those of older releases only took locks.
+    pub(crate) fn exists(&self) -> bool {
+        self.file.exists()
+    }
+
     /// Reads the histories of the `changed` files up to now, with the effects of the open calls that `is_own` accepts.
     pub(crate) fn read_histories(
         &self,
@@ -212,7 +210,7 @@ impl Journal {
     }
 
     pub(super) fn read_state(&self, path: &RepoPath) -> FileState {
-        FileState::read(&path.under(&self.root))
+        FileState::read(&self.root, path)
     }
 
     /// Replaces the part that was read, and keeps what has been added since. Someone else may have been quicker.

@@ -4,12 +4,12 @@ use std::fs::Metadata;
 use std::path::Path;
 
 use agentcoord_check::digest;
-use agentcoord_git::Mode;
+use agentcoord_git::{Mode, RepoPath};
 use agentcoord_system::files::is_executable;
 use serde::{Deserialize, Serialize};
 
 /// A hook has no time to read a larger file.
-pub(super) const MAX_HASHED_BYTES: u64 = 256 << 10;
+pub(super) const MAX_HASHED_BYTES: u64 = 4 << 20;
 
 /// What's at a path.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,12 +26,14 @@ pub(crate) enum FileState {
 }
 
 impl FileState {
-    pub(crate) fn read(path: &Path) -> Self {
+    pub(crate) fn read(root: &Path, file: &RepoPath) -> Self {
+        let path = &file.under(root);
         let Ok(metadata) = path.symlink_metadata() else {
             return Self::Missing;
         };
-        // Git doesn't track directories.
-        if metadata.is_dir() && !path.join(".git").exists() {
+        // Git doesn't track directories, or follow links to them.
+        let is_behind_link = file.parents().any(|dir| dir.under(root).is_symlink());
+        if is_behind_link || metadata.is_dir() && !path.join(".git").exists() {
             return Self::Missing;
         }
 
@@ -60,14 +62,6 @@ impl FileState {
         match mode {
             Mode::Symlink => Self::Link(digest([content])),
             _ => Self::File(digest([content]), mode == Mode::Executable),
-        }
-    }
-
-    /// Returns whether it's executable, if it's a file whose content is known.
-    pub(super) fn is_executable(&self) -> Option<bool> {
-        match self {
-            Self::File(_, is_executable) => Some(*is_executable),
-            _ => None,
         }
     }
 

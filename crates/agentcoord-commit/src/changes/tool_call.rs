@@ -1,12 +1,13 @@
 //! Records what a tool finds before it runs, and what it leaves behind.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use agentcoord::duration::now_millis;
 use agentcoord_git::{RepoPath, Result, StatusEntry};
 
 use super::history::{Author, Histories, History, Staging, Step, compare_with_head};
-use super::journal::{Entry, IndexUse, Journal, OpenCall};
+use super::journal::{Entry, Journal, OpenCall};
 use super::state::FileState;
 
 /// A use of a tool that changes files.
@@ -18,8 +19,12 @@ pub struct ToolCall<'a> {
     pub author: &'a Author,
     /// The files and directories that it's expected to change.
     pub paths: &'a BTreeSet<RepoPath>,
-    /// Its command line, unless it's an edit.
-    pub command: Option<&'a str>,
+    /// Whether it's an edit, rather than a command.
+    pub is_edit: bool,
+    /// The paths that it only changes in the index.
+    pub index_only: &'a [PathBuf],
+    /// The paths that it removes from the index and from the disk alike.
+    pub removed_by_git: &'a [PathBuf],
 }
 
 /// Which of an agent's calls are over.
@@ -32,48 +37,25 @@ pub enum Ending<'a> {
     Abandoned(&'a str),
 }
 
-impl ToolCall<'_> {
-    fn open(self) -> OpenCall {
-        let has = |words: &[&str]| {
-            self.command
-                .is_some_and(|line| words.iter().any(|word| line.contains(word)))
-        };
-        let index_use = if has(&["--cached", "update-index"]) {
-            IndexUse::Only
-        } else if has(&["git mv ", "git rm "]) {
-            IndexUse::Removes
-        } else {
-            IndexUse::Nothing
-        };
-
-        OpenCall {
-            id: self.id.to_owned(),
-            author: self.author.clone(),
-            at: now_millis(),
-            paths: self.paths.clone(),
-            index_use,
-            overtaken: BTreeSet::new(),
-        }
-    }
-}
-
 impl Journal {
     /// Records that a tool is about to run. This only starts git if it may change a whole directory.
     pub fn begin(&self, call: ToolCall<'_>) -> Result<()> {
-        let directories: Vec<RepoPath> = call
-            .paths
-            .iter()
-            .filter(|path| self.is_directory(path))
-            .cloned()
-            .collect();
-        let mut found = call.paths.clone();
-        found.extend(self.list_changes(&directories)?.into_iter().map(|entry| entry.path));
+        let directories = call.paths.iter().filter(|path| self.is_directory(path));
+        let status = self.list_changes(&["--ignored=matching"], &directories.cloned().collect::<Vec<_>>())?;
 
-        let steps = found.into_iter().map(|path| {
-            let step = Step::new(None, self.read_state(&path));
-            Entry::Step(path, step)
+        // An ignored file has to stay out of git, even if it's moved to where it isn't ignored.
+        let mut found: BTreeMap<&RepoPath, Option<Staging>> = call.paths.iter().map(|path| (path, None)).collect();
+        found.extend(
+            status
+                .iter()
+                .map(|entry| (&entry.path, entry.is_ignored().then_some(Staging::Untracked))),
+        );
+
+        let steps = found.into_iter().map(|(path, staging)| {
+            let step = Step::new(None, self.read_state(path));
+            Entry::Step(path.clone(), Step { staging, ..step })
         });
-        self.append(steps.chain([Entry::Began(call.open())]).collect())
+        self.append(steps.chain([Entry::Began(self.open(call))]).collect())
     }
 
     /// Records what tools have changed, and returns those files.
@@ -85,8 +67,8 @@ impl Journal {
             Ending::Returned(returned) => {
                 calls.retain(|call| call.author.name == returned.author.name && call.id == returned.id);
                 // Some coding agents only report an edit afterward.
-                if calls.is_empty() && returned.command.is_none() && !returned.paths.is_empty() {
-                    calls.push(returned.open());
+                if calls.is_empty() && returned.is_edit && !returned.paths.is_empty() {
+                    calls.push(self.open(returned));
                 }
             }
         }
@@ -133,18 +115,19 @@ impl Journal {
         // Git has to say what a directory had. One that's gone looks like any other path that never existed.
         let may_be_directory =
             |path: &&RepoPath| last_state(path) == Some(&FileState::Missing) || self.is_directory(path);
-        let is_single_new_file = |path: &&RepoPath| call.paths.len() == 1 && path.under(&self.root).is_file();
-        let uses_index = call.index_use != IndexUse::Nothing;
+        let is_among = |path: &RepoPath, paths: &[RepoPath]| paths.iter().any(|other| path.starts_with(other));
+        let uses_index = !call.index_only.is_empty() || !call.removed_by_git.is_empty();
         let asked = call
             .paths
             .iter()
-            .filter(|path| uses_index || may_be_directory(path) && !is_single_new_file(path));
-        let status = self.list_changes(&asked.cloned().collect::<Vec<_>>())?;
-        let staged: BTreeMap<&RepoPath, &StatusEntry> = status
-            .iter()
-            .filter(|entry| entry.is_staged())
-            .map(|entry| (&entry.path, entry))
-            .collect();
+            .filter(|path| uses_index || !call.is_edit && may_be_directory(path));
+        let status = self.list_changes(&[], &asked.cloned().collect::<Vec<_>>())?;
+        let list = |is_wanted: fn(&StatusEntry) -> bool| -> BTreeSet<&RepoPath> {
+            let wanted = status.iter().filter(|entry| is_wanted(entry));
+            wanted.map(|entry| &entry.path).collect()
+        };
+        let staged = list(StatusEntry::is_staged);
+        let (removed, untracked) = (list(StatusEntry::is_removal_staged), list(StatusEntry::is_untracked));
 
         let mut paths: BTreeSet<&RepoPath> = call.paths.iter().collect();
         paths.extend(status.iter().map(|entry| &entry.path));
@@ -153,17 +136,18 @@ impl Journal {
         let mut steps = Vec::new();
         for path in paths.into_iter().filter(|path| !call.overtaken.contains(path)) {
             let mut step = Step::new(Some(&call.author), self.read_state(path));
-            let is_removal_staged = staged.get(path).map(|entry| entry.is_removal_staged());
+            let exists = step.state != FileState::Missing;
+            let is_index_only = exists && is_among(path, &call.index_only);
 
-            match (call.index_use, is_removal_staged, step.state == FileState::Missing) {
-                (IndexUse::Only, Some(true), false) => step.staging = Some(Staging::Untracked),
-                (IndexUse::Only, Some(false), false) => step.staging = Some(Staging::Updated),
+            if is_index_only && (removed.contains(path) || untracked.contains(path)) {
+                step.staging = Some(Staging::Untracked);
+            } else if is_index_only && staged.contains(path) {
+                step.staging = Some(Staging::Updated);
+            } else if exists && removed.contains(path) && is_among(path, &call.removed_by_git) {
                 // The command has removed the file, and then made a new one.
-                (IndexUse::Removes, Some(true), false) => {
-                    steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing)));
-                }
-                _ if last_state(path) == Some(&step.state) => continue,
-                _ => {}
+                steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing)));
+            } else if last_state(path) == Some(&step.state) {
+                continue;
             }
             steps.push((path.clone(), step));
         }
@@ -205,11 +189,32 @@ impl Journal {
         Ok(moved)
     }
 
-    fn list_changes(&self, paths: &[RepoPath]) -> Result<Vec<StatusEntry>> {
+    fn open(&self, call: ToolCall<'_>) -> OpenCall {
+        let locate = |paths: &[PathBuf]| {
+            let located = paths.iter().filter_map(|path| Self::locate(path));
+            located
+                .filter_map(|(root, path)| (root == self.root).then_some(path))
+                .collect()
+        };
+
+        OpenCall {
+            id: call.id.to_owned(),
+            author: call.author.clone(),
+            at: now_millis(),
+            paths: call.paths.clone(),
+            is_edit: call.is_edit,
+            index_only: locate(call.index_only),
+            removed_by_git: locate(call.removed_by_git),
+            overtaken: BTreeSet::new(),
+        }
+    }
+
+    fn list_changes(&self, options: &[&str], paths: &[RepoPath]) -> Result<Vec<StatusEntry>> {
         if paths.is_empty() {
             return Ok(Vec::new());
         }
-        self.git().status(&["--untracked-files=all"], paths)
+        self.git()
+            .status(&[&["--untracked-files=all"], options].concat(), paths)
     }
 
     fn is_directory(&self, path: &RepoPath) -> bool {

@@ -76,7 +76,16 @@ async fn commit_in_checkout(
         return Ok(Outcome::Failed(exit));
     }
 
+    if !request.selection.changes().modes.is_empty() {
+        git.reset_index("HEAD", request.selection.files())?;
+    }
+
     let id = git.resolve_head()?;
     let files = git.paths_touched_by([&id])?;
-    Ok(Outcome::Committed(NewCommit { id, files, branch_ref }))
+    Ok(Outcome::Committed(NewCommit {
+        id,
+        files,
+        branch_ref,
+        earlier_index: None,
+    }))
 }

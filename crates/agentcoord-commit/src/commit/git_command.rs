@@ -19,17 +19,30 @@ const COMMIT_ARGS: [&str; 4] = ["commit", "--quiet", "--cleanup=whitespace", "--
 pub(super) fn for_checkout(request: &CommitRequest<'_>, temp_dir: &Path) -> Result<Command> {
     let checkout = request.selection.checkout();
 
+    let mut command = checkout.git.program(find_git(request));
+    command
+        .args(COMMIT_ARGS)
+        .arg(request.message)
+        .env(OWN_COMMIT_VARIABLE, "1");
+
+    // Only a repository's first commit gets here with modes that aren't on disk.
+    if !request.selection.changes().modes.is_empty() {
+        let (index, tree) = (temp_dir.join("index"), request.selection.write_tree()?);
+        checkout
+            .git
+            .with_index(&index)
+            .command(["read-tree", tree.as_str()])
+            .run()?;
+        command.env("GIT_INDEX_FILE", index);
+        return Ok(command);
+    }
+
     // The list may be too long for a command line, and stdin is the user's terminal.
     let list = temp_dir.join("paths");
     std::fs::write(&list, pathspec_file(request.selection.files())).map_err(GitError::io("write", &list))?;
 
     // Files that are named are committed alone, whatever others have staged.
-    let mut command = checkout.git.program(find_git(request));
-    command
-        .args(COMMIT_ARGS)
-        .args([request.message, "--pathspec-file-nul", "--pathspec-from-file"])
-        .arg(list)
-        .env(OWN_COMMIT_VARIABLE, "1");
+    command.args(["--pathspec-file-nul", "--pathspec-from-file"]).arg(list);
     Ok(command)
 }
 

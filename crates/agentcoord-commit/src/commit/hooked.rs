@@ -166,6 +166,7 @@ fn accept_commits(
         id: if was_amended { last } else { first }.clone(),
         files: git.changed_paths(&parent, last)?,
         branch_ref: branch_ref.to_owned(),
+        earlier_index: Some(baseline.index.clone()),
     })
 }
 

@@ -1,6 +1,6 @@
 //! What came of an attempt to commit, and how to undo it.
 
-use agentcoord_git::{Checkout, CommitId, RepoPath, branch_name};
+use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_name};
 
 use crate::error::{CommitError, Result};
 
@@ -41,6 +41,8 @@ pub struct NewCommit {
     /// The files that it changes, including any that git's hooks added.
     pub files: Vec<RepoPath>,
     pub(super) branch_ref: String,
+    /// What was staged beforehand, if hooks may have changed the commit.
+    pub(super) earlier_index: Option<TreeId>,
 }
 
 impl NewCommit {
@@ -49,7 +51,7 @@ impl NewCommit {
         branch_name(&self.branch_ref)
     }
 
-    /// Takes the commit off its branch and unstages its changes, which stay in the files.
+    /// Takes the commit off its branch and puts back what was staged. Its changes stay in the files.
     pub fn undo(&self, checkout: &Checkout) -> Result<()> {
         let git = &checkout.git;
         let parent = git.parent_of(&self.id)?;
@@ -57,6 +59,7 @@ impl NewCommit {
         git.compare_and_swap(&self.branch_ref, &self.id, &parent, UNDO_REASON)
             .map_err(|_| CommitError::TooLateToUndo(self.id.clone()))?;
 
-        Ok(git.reset_index("HEAD", &git.changed_paths(&parent, &self.id)?)?)
+        let index = self.earlier_index.as_ref().map_or("HEAD", TreeId::as_str);
+        Ok(git.reset_index(index, &git.changed_paths(&parent, &self.id)?)?)
     }
 }

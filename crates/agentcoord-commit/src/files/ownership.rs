@@ -59,16 +59,14 @@ impl Committer {
             || self.answers_for(author) && author.conversation.is_some() && author.conversation == self.conversation
     }
 
-    /// `steps` is `None` if no hook has recorded anything about the file.
-    pub(super) fn judge(&self, steps: Option<&[&Step]>, locks: Locks<'_>) -> Ownership {
-        let known = steps.unwrap_or_default();
+    pub(super) fn judge(&self, known: &[&Step], locks: Locks<'_>) -> Ownership {
         let last_own = known.iter().rposition(|step| self.has_made(step));
         let later = &known[last_own.map_or(0, |index| index + 1)..];
         let rival = later.iter().rev().find_map(|step| step.author.as_ref());
         let rival = rival.map(|author| author.name.as_str()).or(locks.other);
 
         let Some(author) = last_own.and_then(|index| known[index].author.as_ref()) else {
-            return if locks.is_explicit || locks.is_automatic && steps.is_none() {
+            return if locks.is_explicit {
                 Ownership::Own
             } else if rival.is_some() || locks.relative.is_some() {
                 Ownership::Foreign
@@ -78,9 +76,12 @@ impl Committer {
         };
 
         let is_locked = locks.is_explicit || locks.is_automatic || locks.relative == Some(&author.name);
+        let has_own_part = known.iter().flat_map(|step| &step.author).any(|author| self.is(author));
+        let is_with_subagent = !self.is(author) && locks.relative == Some(&author.name);
+
         match rival {
-            // A subagent hasn't finished with it.
-            _ if !self.is(author) && locks.relative == Some(&author.name) => Ownership::Foreign,
+            _ if is_with_subagent && has_own_part => Ownership::Contested(author.name.clone()),
+            _ if is_with_subagent => Ownership::Foreign,
             Some(rival) => Ownership::Contested(rival.to_owned()),
             // Whoever changed it while nobody had locked it was entitled to.
             None if !later.is_empty() && !is_locked => Ownership::Unclaimed,

@@ -62,7 +62,7 @@ impl Selection {
                 _ if named.contains(path) && !excluded.contains(path) => taken.push((path, file)),
                 Ownership::Own if is_default => taken.push((path, file)),
                 Ownership::Contested(rival) if is_default => contested.push((path.clone(), rival.clone())),
-                Ownership::Foreign => {}
+                Ownership::Foreign if !file.has_unknown_change => {}
                 _ => left_out.push(path.clone()),
             }
         }
@@ -86,7 +86,7 @@ impl Selection {
         let contributors = taken
             .iter()
             .flat_map(|(path, file)| file.contributors.iter().map(|who| ((*path).clone(), who.clone())));
-        let read_state = |path: &RepoPath| (path.clone(), FileState::read(&path.under(&checkout.root)));
+        let read_state = |path: &RepoPath| (path.clone(), FileState::read(&checkout.root, path));
 
         Ok(Self {
             mapper: PathMapper::new(&invocation.settings().root, &checkout.root),
@@ -184,7 +184,7 @@ impl Selection {
     }
 
     fn has_changed(&self, path: &RepoPath) -> bool {
-        FileState::read(&path.under(&self.checkout.root)) != self.states[path]
+        FileState::read(&self.checkout.root, path) != self.states[path]
     }
 }
 

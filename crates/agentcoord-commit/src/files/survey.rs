@@ -20,6 +20,8 @@ pub(super) struct ChangedFile {
     pub(super) ownership: Ownership,
     /// Who has a part in its changes, apart from the agent. `None` stands for a person or a command.
     pub(super) contributors: BTreeSet<Option<String>>,
+    /// Whether anyone could have made its latest change, because no hook saw that and nobody holds it.
+    pub(super) has_unknown_change: bool,
     /// Whether a commit removes it, which doesn't mean that it's missing.
     pub(super) is_removed: bool,
     pub(super) is_staged: bool,
@@ -65,7 +67,10 @@ impl Survey {
         let histories = journal.read_histories(&statuses.keys().collect(), |author| committer.is(author))?;
         let holders = Holders::list(invocation, owner).await?;
         let [explicit, automatic] = list_locked_paths(invocation, owner, &mapper).await?;
-        let is_explicit = find_matches(checkout, &explicit, statuses.keys())?;
+        let mut is_explicit = find_matches(checkout, &explicit, statuses.keys())?;
+        if !journal.exists() {
+            is_explicit.extend(automatic.iter().cloned());
+        }
 
         let describe = |(path, status): (RepoPath, Status)| {
             let history = histories.get(&path);
@@ -79,16 +84,18 @@ impl Survey {
 
             // A file that has been untracked may hold a secret, so it only comes back if it's staged or named.
             let was_untracked = history.and_then(History::was_untracked);
-            let steps = history.map(|history| list_open_steps(history, status.is_staged));
+            let steps = history.map_or_else(Vec::new, |history| list_open_steps(history, status.is_staged));
             let ownership = if was_untracked == Some(true) && status.is_untracked && !status.is_staged {
                 Ownership::Unclaimed
             } else {
-                committer.judge(steps.as_deref(), locks)
+                committer.judge(&steps, locks)
             };
 
             let file = ChangedFile {
                 ownership,
-                contributors: committer.list_contributors(&steps.unwrap_or_default()),
+                contributors: committer.list_contributors(&steps),
+                has_unknown_change: steps.last().is_some_and(|step| step.author.is_none())
+                    && locks.other.or(locks.relative).is_none(),
                 is_removed: status.is_removed && !(status.is_untracked && was_untracked == Some(false)),
                 is_staged: status.is_staged,
                 is_locked: locks.is_explicit || locks.is_automatic,

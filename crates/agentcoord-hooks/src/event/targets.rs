@@ -29,6 +29,9 @@ pub(crate) struct RepoChanges {
     pub(crate) checkouts: BTreeMap<PathBuf, CheckoutChanges>,
     /// The same files and directories, along with those that can't be locked and the links that lead to them.
     pub(crate) files: BTreeSet<PathBuf>,
+    /// See [`Effects::index_only`]. This and the next may have other repositories' paths too.
+    pub(crate) index_only: Vec<PathBuf>,
+    pub(crate) removed_by_git: Vec<PathBuf>,
     pub(crate) stash_uses: Vec<StashUse>,
     pub(crate) commits: Vec<RepoCommand>,
     pub(crate) rewrites: Vec<HistoryRewrite>,
@@ -135,6 +138,10 @@ impl Grouper {
         let command = redact::command(&shell.command);
         for file in &effects.files {
             self.add_path(file, &command);
+        }
+        for repo in self.repos.values_mut() {
+            repo.index_only.clone_from(&effects.index_only);
+            repo.removed_by_git.clone_from(&effects.removed_by_git);
         }
         self.add_removed_checkouts(&effects.removed_dirs, &command);
 

@@ -101,12 +101,13 @@ impl EventHandler {
     }
 
     fn tool_call<'a>(&'a self, id: &'a str, author: &'a Author, paths: &'a BTreeSet<RepoPath>) -> ToolCall<'a> {
-        let command = self.event.change.as_shell().map(|shell| shell.command.as_str());
         ToolCall {
             id,
             author,
             paths,
-            command,
+            is_edit: self.event.change.as_shell().is_none(),
+            index_only: &self.changes.index_only,
+            removed_by_git: &self.changes.removed_by_git,
         }
     }
 }

@@ -26,6 +26,8 @@ enum Action {
         skip: usize,
         read_only: &'static str,
     },
+    /// Changes the mode of the operands that are files.
+    Chmod,
     Remove,
     /// Copies or links the operands to the last one.
     Copy,
@@ -75,6 +77,7 @@ const WRITERS: &[Writer] = &[
     writer(&["sd"], Action::Rewrite { skip: 2, read_only: "-p --preview" }, "f:n:", "flags= max-replacements="),
     writer(&["ed", "ex"], Action::Write, "c:p:", ""),
     writer(&["touch"], Action::Write, "d:r:t:", "date= reference= time="),
+    writer(&["chmod"], Action::Chmod, "", "reference="),
     writer(&["truncate"], Action::Write, "r:s:", "reference= size="),
     writer(&["cp", "ln"], Action::Copy, "S:t:", COPY_OPTIONS),
     writer(&["install"], Action::Copy, "g:m:o:S:t:", COPY_OPTIONS),
@@ -113,6 +116,9 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
                 effects.files.extend(resolve(operands.skip(skip), scope));
             }
         }
+        Action::Chmod => effects
+            .files
+            .extend(resolve(operands, scope).into_iter().filter(|path| path.is_file())),
         Action::Remove => add_removed(&arguments.operands, scope, effects),
         // `install -d` only creates directories.
         Action::Copy if program == "install" && arguments.has("-d --directory") => {}

@@ -39,7 +39,8 @@ fn file_that_another_agent_has_edited_since_is_not_decided_silently() {
     ann.pause();
     bob.edit("src/a");
 
-    let refusal = ann.shell(5, "agentcoord commit -m work");
+    let refusal = ann.shell(5, "agentcoord commit -m work --keep");
+    assert!(refusal.contains("--keep --exclude"), "{refusal}");
     assert!(refusal.contains(&format!("src/a ({})", bob.name())), "{refusal}");
     ann.shell(0, find_advice(&refusal, "the rest of your work"));
     assert_eq!(checkout.last_commit(), "M src/b");
@@ -60,22 +61,32 @@ fn every_kind_of_change_is_committed_as_it_was_made() {
         ("cp -r lib src", "A src/a, A src/b, A src/c"),
         ("rm -r lib; echo x > lib", "A lib, D lib/a, D lib/b, D lib/c"),
         ("rm lib; mkdir lib; echo x > lib/d", "D lib, A lib/d"),
-        ("git mv top moved && echo new > top", "A moved, M top"),
+        (
+            "git mv top moved && echo new > top; git diff --cached",
+            "A moved, M top",
+        ),
+        ("chmod +x moved", "M moved"),
         ("ln -s src/a link; ln -s src dir-link", "A dir-link, A link"),
         ("rm link dir-link", "D dir-link, D link"),
+        ("mv lib old && ln -s old lib", "A lib, D lib/d, A old/d"),
+        ("rm lib; mv old lib", "D lib, A lib/d, D old/d"),
         ("mv @types @kinds", "A @kinds/env, D @types/env"),
         ("echo x > '-ü\t*'", "A \"-ü\\t*\""),
         (
             "echo log > .gitignore; echo x > log; git add --force log",
             "A .gitignore, A log",
         ),
-        ("git rm -r --cached lib", "D lib/d"),
         ("git update-index --chmod=+x top", "M top"),
+        ("git rm -r --cached lib", "D lib/d"),
     ] {
         ann.shell(0, command);
         ann.pause();
-        ann.commit();
-        assert_eq!(checkout.last_commit(), expected, "{command}");
+        let output = ann.commit();
+        assert_eq!(checkout.last_commit(), expected, "{command}: {output}");
+        assert!(
+            !output.contains("left out: lib") && !output.contains("left out: src"),
+            "{command}: {output}"
+        );
     }
     assert_eq!(checkout.sh("git ls-tree --format='%(objectmode)' HEAD top"), "100755");
     ann.shell(3, "agentcoord commit -m 'nothing is left'");
@@ -273,4 +284,105 @@ fn advice_to_wait_works_where_the_agent_is() {
         let advice = find_advice(&refusal, "To wait").replace("10m", "0");
         assert_eq!(bob.run_unseen(&advice).exit, 4, "{advice}");
     }
+}
+
+#[test]
+fn secret_stays_out_however_it_was_kept_out() {
+    for (before, command) in [
+        ("true", "echo secret > .env; git add -A; git rm --cached .env"),
+        (
+            "true",
+            "git rm --cached top && git commit -m untrack && echo secret > top",
+        ),
+        (
+            "echo /src/.env > .git/info/exclude; echo secret > src/.env",
+            "git mv src lib",
+        ),
+    ] {
+        let (checkout, ann, _) = with_two_agents();
+        checkout.sh(before);
+        ann.shell(0, command);
+        ann.edit("new");
+
+        let output = ann.commit();
+
+        assert_eq!(checkout.sh("git log --oneline -S secret"), "", "{command}");
+        assert!(output.contains("left out"), "{command}: {output}");
+    }
+}
+
+#[test]
+fn undone_commit_keeps_what_was_staged() {
+    let (checkout, ann, _) = with_two_agents();
+    checkout.add_hook("echo formatted >> src/a; git add src/a");
+    ann.shell(
+        0,
+        "git rm --cached top; echo log > .gitignore; echo x > log; git add -f log",
+    );
+    ann.edit("src/a");
+
+    ann.shell(
+        1,
+        "AGENTCOORD_CHECK='! grep formatted src/a' agentcoord commit --try -m work",
+    );
+    ann.commit();
+
+    assert_eq!(checkout.last_commit(), "A .gitignore, A log, M src/a, D top");
+}
+
+#[test]
+fn leftover_locks_and_records_decide_nothing() {
+    let (checkout, ann, bob) = with_two_agents();
+    bob.edit("top");
+    bob.pause();
+    ann.shell(0, "sed -i s/nothing/x/ src/*; echo x >> src/a");
+    ann.commit();
+
+    checkout.sh("echo person | tee -a src/b top");
+    ann.edit("src/a");
+
+    let output = ann.commit();
+    assert!(output.contains("left out: src/b, top\n"), "{output}");
+}
+
+#[test]
+fn own_change_is_not_left_out_in_silence_because_a_subagent_has_the_file() {
+    let (_checkout, ann, _) = with_two_agents();
+    ann.edit("src/a");
+    ann.edit("src/b");
+    ann.subagent("helper").edit("src/a");
+
+    assert!(ann.shell(5, "agentcoord commit -m work").contains("src/a"));
+}
+
+#[test]
+fn line_endings_that_git_normalizes_are_nobodys_change() {
+    let (checkout, ann, _) = with_two_agents();
+    checkout.sh(r"echo '* text=auto' > .gitattributes; printf 'a\r\n' > top; git add -A; git commit -qm crlf");
+    ann.edit("top");
+
+    let output = ann.commit();
+    assert!(!output.contains("a person"), "{output}");
+}
+
+#[test]
+fn submodule_moves_along_with_its_registration() {
+    let (checkout, ann, _) = with_two_agents();
+    checkout.sh("git -c protocol.file.allow=always submodule -q add \"$PWD\" old; git commit -qm submodule");
+
+    ann.shell(0, "git mv old new");
+    ann.commit();
+
+    assert_eq!(checkout.last_commit(), "M .gitmodules, A new, D old");
+}
+
+#[test]
+fn first_commit_has_the_staged_mode() {
+    let (checkout, ann, _) = with_two_agents();
+    checkout.sh("git switch --quiet --orphan empty");
+
+    ann.shell(0, "echo x > run; git add run; git update-index --chmod=+x run");
+    ann.commit();
+
+    assert_eq!(checkout.sh("git ls-tree --format='%(objectmode)' HEAD"), "100755");
 }

@@ -24,7 +24,7 @@ const SUBCOMMANDS: &[(&[&str], Syntax)] = &[
     (&["rebase"], Syntax::new("s:x:X:S::", "autostash exec= interactive onto= strategy= strategy-option=")),
     (&["reset"], Syntax::new("", "hard keep merge pathspec-from-file=")),
     (&["restore"], Syntax::new("s:", "source= staged worktree conflict= pathspec-from-file=")),
-    (&["rm"], Syntax::new("", "dry-run pathspec-from-file=")),
+    (&["rm"], Syntax::new("", "cached dry-run pathspec-from-file=")),
     (&["stash"], Syntax::new("m:", "message= pathspec-from-file=")),
     (&["switch"], Syntax::new("c:C:", "create= force force-create= orphan= conflict= detach")),
     (&["symbolic-ref", "update-ref"], Syntax::new("m:", "")),

@@ -43,9 +43,32 @@ pub(super) fn add_effects(words: &[String], command: &Command, scope: &Scope<'_>
 
     match predict_change(&call, || read_stdin(command, scope)) {
         CheckoutChange::Nothing => {}
-        CheckoutChange::Files(files) => effects.files.extend(files),
+        CheckoutChange::Files(files) => {
+            add_index_changes(&call, &files, effects);
+            effects.files.extend(files);
+        }
         CheckoutChange::TreeWide(command) => effects.tree_wide.push(command),
     }
+}
+
+/// Adds what a call that changes `files` does to the index, where that can't be seen from the files afterward.
+fn add_index_changes(call: &GitCall<'_>, files: &[PathBuf], effects: &mut Effects) {
+    let removed: Vec<PathBuf> = match (call.subcommand, call.arguments.operands.as_slice()) {
+        ("update-index", _) => return effects.index_only.extend_from_slice(files),
+        ("rm", _) if call.arguments.has("--cached") => return effects.index_only.extend_from_slice(files),
+        ("rm", _) => files.to_vec(),
+        ("mv", [sources @ .., _]) => sources
+            .iter()
+            .filter_map(|name| call.scope.resolve_target(name))
+            .collect(),
+        _ => return,
+    };
+
+    for submodule in removed.iter().filter(|path| path.join(".git").exists()) {
+        let mut lists = submodule.ancestors().skip(1).map(|dir| dir.join(".gitmodules"));
+        effects.files.extend(lists.find(|list| list.exists()));
+    }
+    effects.removed_by_git.extend(removed);
 }
 
 /// Adds the effects of calling GitHub's CLI with `words`.
