@@ -218,6 +218,8 @@ class Handler(BaseHTTPRequestHandler):
         word = prompt_in(self.server.scripts, first)
         if word and len(results) > len(self.server.results.get(word, [])):
             self.server.results[word] = results
+        if word and body.get("tools"):
+            self.server.tools[word] = body["tools"]
         answer = api(step, body)
         if path.endswith(":streamGenerateContent"):
             answer = [answer]
@@ -227,8 +229,9 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def serve(port):
-    """Starts the model. Set its `scripts`; `results` has what the tools of each script have answered."""
+    """Starts the model. Set its `scripts`; `results` has what the tools of each script have answered, and `tools` what was offered."""
     server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
     server.daemon_threads, server.scripts, server.results = True, {}, {}
+    server.tools = {}
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server

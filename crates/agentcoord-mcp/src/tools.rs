@@ -48,9 +48,9 @@ pub(crate) static TOOLS: [Entry; 15] = [
     entry::<TaskWait>("task_wait", Kind::Reads),
     entry::<TaskList>("task_list", Kind::Reads),
     entry::<BoardPost>("board_post", Kind::Writes),
-    entry::<BoardRead>("board_read", Kind::Reads),
+    entry::<BoardRead>("board_read", Kind::Writes),
     entry::<ApprovalRequest>("approval_request", Kind::Writes),
-    entry::<ApprovalWait>("approval_wait", Kind::Reads),
+    entry::<ApprovalWait>("approval_wait", Kind::Writes),
     entry::<DecisionLog>("decision_log", Kind::Writes),
     entry::<Land>("land", Kind::Runs),
 ];

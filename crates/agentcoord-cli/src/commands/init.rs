@@ -120,7 +120,7 @@ fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
 
 /// Shows the planned changes, and fails unless the user agrees to them.
 fn confirm_plan(context: &Context, plan: &Plan) -> Result<(), CliError> {
-    let question = format!("{}Make these changes?", describe_files(plan.files()));
+    let question = format!("{}Make these changes?", describe_files(plan.files(), true));
 
     let message = match input::confirm(context, &question)? {
         Some(true) => return Ok(()),
@@ -161,7 +161,7 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let report = &self.report;
         if !self.was_listed {
-            page.block(describe_files(&report.files), 0);
+            page.block(describe_files(&report.files, !report.written), 0);
         }
 
         if report.written {
@@ -222,12 +222,12 @@ impl Render for View {
     }
 }
 
-/// Describes the changes, with one line for each file.
-fn describe_files(changes: &[FileChange]) -> String {
-    changes.iter().map(describe_file).collect()
+/// Describes the changes, with one line for each file. A preview also has the shell code that goes into it.
+fn describe_files(changes: &[FileChange], is_preview: bool) -> String {
+    changes.iter().map(|change| describe_file(change, is_preview)).collect()
 }
 
-fn describe_file(change: &FileChange) -> String {
+fn describe_file(change: &FileChange, is_preview: bool) -> String {
     let file = &change.file;
     let verb = match change.kind {
         ChangeKind::Create => "create",
@@ -237,11 +237,14 @@ fn describe_file(change: &FileChange) -> String {
     };
 
     let consumers: Vec<&str> = change.consumers.iter().map(|consumer| consumer.title()).collect();
-    format!(
-        "{verb}  {file}   {}: {}\n",
+    let summary = format!(
+        "{verb}  {file}   {}: {}",
         consumers.join(", "),
         change.commands.join(", ")
-    )
+    );
+    let code = change.lines.iter().filter(|_| is_preview).flat_map(|code| code.lines());
+    let lines: Vec<&str> = std::iter::once(summary.as_str()).chain(code).collect();
+    lines.join("\n          ") + "\n"
 }
 
 fn describe_gap(gap: &Gap) -> String {

@@ -24,6 +24,7 @@ mod flow;
 mod formats;
 mod full_redis;
 mod history;
+mod hook_events;
 mod hooks;
 mod http;
 mod identity;

@@ -54,17 +54,32 @@ local function forget_task(key, pass)
     return true
 end
 
--- Deletes a deleted agent's read mark, unless its inbox still has messages. Otherwise an agent that came back under
--- this name would receive them again.
-local function forget_mark(address)
+local function has_mail(name)
+    return scan_under(1, 'inbox', 'agent:' .. name)[1] ~= nil
+end
+
+-- Deletes what was only kept because an inbox had messages: an agent without a session, and its read mark.
+local function forget_recipient(address, pruned)
     local name = string.match(address, '^agent:(.*)$')
-    if name and not scan_under(1, 'name', name)[1] and not scan_under(1, 'inbox', address)[1] then
-        delete('inbox', address)
+    if not name or has_mail(name) then
+        return
     end
+
+    local entry = scan_under(1, 'name', name)[1]
+    local key = entry and entry[#entry]
+    local agent = key and get('agent', key)
+    if agent then
+        if scan_under(1, 'live', key)[1] or get('session', agent.session) then
+            return
+        end
+        delete('agent', key)
+        pruned.agents = pruned.agents + 1
+    end
+    delete('inbox', address)
 end
 
 -- Deletes a thread's messages, newest first, then the thread. The thread keeps count of the remaining messages.
-local function forget_thread(key)
+local function forget_thread(key, pruned)
     local thread = edit('thread', key)
     if not thread then
         return true
@@ -84,7 +99,7 @@ local function forget_thread(key)
     end
     delete('thread', key)
     for _, address in ipairs(thread.audience or {}) do
-        forget_mark(address)
+        forget_recipient(address, pruned)
     end
     return true
 end
@@ -99,7 +114,8 @@ local function forget_approval(key)
     return true
 end
 
--- Deletes a session, and also its agent if this was the agent's last session.
+-- Deletes a session, and also its agent if this was the agent's last session. A conversation can be resumed, so
+-- its agent stays for as long as it has messages.
 local function forget_session(key, pruned)
     local session = get('session', key)
     if not session then
@@ -107,9 +123,10 @@ local function forget_session(key, pruned)
     end
     delete('session', key)
     local record = get('agent', session.agent)
-    if record and record.session == key and not scan_under(1, 'live', session.agent)[1] then
+    local is_last = record and record.session == key and not scan_under(1, 'live', session.agent)[1]
+    if is_last and (record.key == '' or not has_mail(record.name)) then
         delete('agent', session.agent)
-        forget_mark('agent:' .. session.name)
+        forget_recipient('agent:' .. session.name, pruned)
         pruned.agents = pruned.agents + 1
     end
     return true

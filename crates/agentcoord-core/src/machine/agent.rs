@@ -215,7 +215,7 @@ fn free_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool) -> 
 }
 
 /// Messages can outlive the agent that they were for, and their threads still address it by name.
-fn has_mail(step: &mut Step<'_>, name: &str) -> Ruled<bool> {
+pub(super) fn has_mail(step: &mut Step<'_>, name: &str) -> Ruled<bool> {
     let address = format!("agent:{name}");
     Ok(!step.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
 }

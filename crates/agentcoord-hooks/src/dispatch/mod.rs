@@ -27,6 +27,7 @@ impl EventHandler {
             EventKind::PermissionRequest => self.on_permission_request().await,
             EventKind::PostToolUse => self.on_post_tool_use().await,
             EventKind::Stop => self.on_stop().await,
+            EventKind::Interrupt => self.on_interrupt().await,
             EventKind::SubagentStop => self.on_subagent_stop().await,
             EventKind::SessionEnd => self.on_session_end().await,
         }
@@ -34,10 +35,10 @@ impl EventHandler {
 
     /// Prunes and seals if that's due, since a workspace in which only hooks run has no leader.
     pub(crate) async fn help_with_upkeep(&self) {
-        // A tool call is waiting for the first two, and the last one has very little time.
+        // A tool call is waiting for the first two, and the others have very little time.
         let is_urgent = matches!(
             self.event.kind,
-            EventKind::PreToolUse | EventKind::PermissionRequest | EventKind::SessionEnd
+            EventKind::PreToolUse | EventKind::PermissionRequest | EventKind::Interrupt | EventKind::SessionEnd
         );
 
         if !is_urgent && let Some(connection) = self.invocation.existing_connection() {

@@ -5,7 +5,7 @@ use agentcoord::core::agent::Deregister;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{CodingAgent, IfUnknown, nearest_coding_agent};
+use agentcoord_caller::{CodingAgent, IfUnknown, nearest_coding_agent, session_id_from_process};
 
 use crate::handler::EventHandler;
 use crate::handler::error::Result;
@@ -49,7 +49,10 @@ impl EventHandler {
     }
 
     pub(super) async fn on_subagent_stop(&self) -> Result<Reply> {
-        self.deregister_ending_agents().await?;
+        // Cursor may not say which one has stopped. That one then stays until the conversation ends.
+        if self.event.subagent.is_some() {
+            self.deregister_ending_agents().await?;
+        }
         Ok(Reply::Silence)
     }
 
@@ -81,6 +84,10 @@ impl EventHandler {
         let Some(coding_agent) = nearest_coding_agent().filter(CodingAgent::has_single_conversation) else {
             return Ok(());
         };
+        // An event without a session ID may well be from one of those conversations.
+        if session_id_from_process().as_ref() == Some(&self.event.reported_session_id) {
+            return Ok(());
+        }
         let store = self.store().await?;
         let own_key = self.invocation.host_key();
 

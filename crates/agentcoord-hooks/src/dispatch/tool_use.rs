@@ -20,6 +20,7 @@ impl EventHandler {
         }
         if is_command {
             self.record_command_start(&agent);
+            self.record_locked_files().await?;
         }
 
         // Files that have been committed are no reason to refuse a command such as `git switch`.

@@ -15,7 +15,7 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         self.set_activity(&agent, Activity::Working).await?;
 
-        // No event ends a turn that the user has interrupted.
+        // Some coding agents don't report that the user has interrupted a turn.
         self.finish_turn(&agent);
 
         let locks = agent.held_locks(&self.store().await?).await?;
@@ -56,6 +56,15 @@ impl EventHandler {
                 return Ok(Reply::ContinueTurn(vec![reminder]));
             }
         }
+
+        self.set_activity(&agent, Activity::Idle).await?;
+        Ok(Reply::Silence)
+    }
+
+    /// Marks the agent as idle. Nothing that we say would reach the model.
+    pub(super) async fn on_interrupt(&self) -> Result<Reply> {
+        let agent = self.identify_agent().await?;
+        self.finish_turn(&agent);
 
         self.set_activity(&agent, Activity::Idle).await?;
         Ok(Reply::Silence)

@@ -42,8 +42,8 @@ const DIRECTORY_ARGUMENTS: [&str; 7] = [
     "workingDirectory",
 ];
 
-/// Arguments that say whether a shell command runs in the background.
-const BACKGROUND_ARGUMENTS: [&str; 2] = ["run_in_background", "isBackground"];
+/// Arguments that are true if a shell command runs in the background. Copilot CLI has a mode instead.
+const BACKGROUND_ARGUMENTS: [&str; 3] = ["run_in_background", "isBackground", "is_background"];
 
 /// What a tool changes. It's stored in state files, so its serialized names are fixed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,13 +106,12 @@ impl Change {
         };
 
         let directory = DIRECTORY_ARGUMENTS.iter().find_map(|name| input.get(name)?.as_str());
-        let background = BACKGROUND_ARGUMENTS.iter().find_map(|name| input.get(name));
 
         Self::Shell(ShellCommand {
             command,
             dialect,
             directory: directory.map(str::to_owned),
-            runs_in_background: background == Some(&Value::Bool(true)),
+            runs_in_background: BACKGROUND_ARGUMENTS.iter().any(|name| input[name] == true) || input["mode"] == "async",
         })
     }
 

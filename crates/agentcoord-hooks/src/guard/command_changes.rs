@@ -36,6 +36,20 @@ enum FileChange {
 }
 
 impl EventHandler {
+    /// Records which explicitly locked files exist before a command runs. Their holders may have no hooks to do that.
+    pub(crate) async fn record_locked_files(&self) -> Result<()> {
+        let mut files = Vec::new();
+        for (path, state) in self.store().await?.locks().list().await? {
+            let is_explicit = |lock: &Lock| lock.checkout.is_none() && is_on_file(lock, &path);
+            if state.holders.iter().any(is_explicit) && changed_at(&self.settings().root, &path).is_some() {
+                files.push(path);
+            }
+        }
+
+        self.state.update(|state| state.locked_files = files);
+        Ok(())
+    }
+
     /// Checks all locked files in all checkouts for changes since the given time. Notifies their holders, and returns
     /// the warnings for this agent.
     ///
@@ -82,6 +96,7 @@ impl EventHandler {
                     Some(at) if record.as_ref().is_some_and(|record| record.edited_at >= at) => None,
                     Some(at) => Some(FileChange::Modified { at }),
                     None => identify_removal(lock, record.as_ref(), &root, &path, since)
+                        .or_else(|| self.state.read().locked_files.contains(&path).then_some(lock.number.0))
                         // Each later change to the directory looks like another removal, so only the first counts.
                         .filter(|&version| self.state.mark_told(Topic::RemovedFile { file: &file, version }))
                         .map(|version| FileChange::Removed { version }),
@@ -170,7 +185,7 @@ fn identify_removal(lock: &Lock, record: Option<&FileRecord>, root: &Path, path:
         return record.existed_at(since).then_some(record.seen_change_at);
     }
 
-    // No hook has seen a file that was only locked explicitly. Outside git, we can't know that it was ever there.
+    // No hook has seen a file that was only locked explicitly. If git has it, it was there.
     let pathspec = RepoPath::new(path.as_str()).pathspec();
     let tracked = Git::at(root).match_tracked_files(pathspec.to_str()?).ok()?;
     (!tracked.is_empty()).then_some(lock.number.0)

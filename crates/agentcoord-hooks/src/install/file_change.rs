@@ -90,6 +90,8 @@ pub struct FileChange {
     pub consumers: Vec<Consumer>,
     /// The commands that it makes them run.
     pub commands: Vec<String>,
+    /// The shell code that's written to run them.
+    pub lines: Vec<String>,
     /// What a person has to do once it's written.
     #[serde(rename = "next")]
     pub next_steps: Vec<String>,
@@ -115,6 +117,7 @@ impl FileChange {
             kind: ChangeKind::None,
             consumers: Vec::new(),
             commands: Vec::new(),
+            lines: Vec::new(),
             next_steps: Vec::new(),
             path,
             new_text: old_text.clone(),

@@ -204,6 +204,9 @@ impl<'a> Planner<'a> {
 
                 let change = &mut self.plan.files[index];
                 change.add_consumer(consumer, edit.command());
+                change
+                    .lines
+                    .extend(edit.line().filter(|_| self.action == Action::Install));
                 Some(change)
             }
             Err(reason) => {

@@ -47,7 +47,7 @@ pub fn path_hidden_from_desktop() -> Option<String> {
 /// Calls a coding agent's hook with an event that changes nothing, and returns whether it succeeded silently.
 pub fn hook_accepts_sample_event(integration: &Integration, cwd: &Path, environment: &Environment) -> bool {
     let mut command = if integration.needs_sh() {
-        in_sh(&integration.sh_command(HookCall::SelfTest))
+        in_sh(&integration.installed_command(HookCall::SelfTest))
     } else {
         without_shell(&integration.bare_command(HookCall::SelfTest), environment)
     };

@@ -76,20 +76,42 @@ impl Integration {
         format!("sh -c '{find} && {hook} || {{ {forward_block}cat <&3 >/dev/null 2>&1 & }} 3<&0'")
     }
 
-    /// Returns a command line that works in both `sh` and PowerShell, escaped for use inside a JSON string. Claude Code
-    /// and Copilot CLI run the same text in either shell, and block every edit if PowerShell fails on it.
+    /// Returns a command line that's short enough to review, and works in `sh`, fish and PowerShell.
+    ///
+    /// It's only for coding agents that hide a hook's stderr and don't need its exit code. Copilot CLI would block every
+    /// edit if the hook failed.
+    fn short_command(&self, call: HookCall) -> String {
+        let (dirs, hook) = (INSTALL_DIRS.join(":"), self.bare_command(call));
+        format!(r#"export PATH="$PATH":{dirs}; {hook}; exit 0"#)
+    }
+
+    /// Returns a command line that works in both `sh` and PowerShell, and prints nothing if `agentcoord` is missing.
     ///
     /// The two shells read `\''` differently. For `sh` it opens a quote, which hides the PowerShell part. PowerShell runs
     /// that part, and treats the rest as a comment.
-    pub(crate) fn polyglot_command(&self, call: HookCall) -> String {
+    fn polyglot_command(&self, call: HookCall) -> String {
         let hook = self.bare_command(call);
         let powershell = format!("if (Get-Command agentcoord -ErrorAction Ignore) {{ {hook} }}");
         let sh = self.sh_command(call);
 
-        format!(r"echo \\'' | Out-Null; {powershell}; exit 0 #' >/dev/null; {sh}")
+        format!(r"echo \'' | Out-Null; {powershell}; exit 0 #' >/dev/null; {sh}")
     }
 
-    /// Returns the command line that an earlier version installed.
+    /// Returns the command line that `init` writes for this coding agent.
+    pub(crate) fn installed_command(&self, call: HookCall) -> String {
+        match self.hooks.main_template() {
+            template if template.contains("$SHORT") => self.short_command(call),
+            template if template.contains("$EITHER") => self.polyglot_command(call),
+            _ => self.sh_command(call),
+        }
+    }
+
+    /// Lists the command lines that earlier versions of `init` may have written instead, with the same timeout.
+    pub(crate) fn earlier_commands(&self, call: HookCall) -> [String; 2] {
+        [self.sh_command(call), self.polyglot_command(call)]
+    }
+
+    /// Returns the command line that the first version installed.
     pub(crate) fn legacy_command(&self) -> String {
         let on_failure = match self.response_format {
             ResponseFormat::ExitCode => "[ $? -ne 2 ] || exit 2",
@@ -103,10 +125,8 @@ impl Integration {
     /// Returns whether a command line is exactly one that some version of `init` has written.
     pub(crate) fn is_generated_command(&self, command: &str) -> bool {
         let matches_call = |call| {
-            let polyglot_unescaped = self.polyglot_command(call).replace(r"\\", r"\");
-            [self.bare_command(call), self.sh_command(call), polyglot_unescaped]
-                .iter()
-                .any(|ours| ours == command)
+            let current = [self.bare_command(call), self.installed_command(call)];
+            (current.into_iter().chain(self.earlier_commands(call))).any(|ours| ours == command)
         };
         matches_call(HookCall::Standard) || matches_call(HookCall::BeforeShell) || command == self.legacy_command()
     }
@@ -114,7 +134,9 @@ impl Integration {
     /// Returns whether this coding agent's hooks run through `sh` on the current system.
     pub(crate) fn needs_sh(&self) -> bool {
         let template = self.hooks.main_template();
-        let has_windows_command = template.contains("$BARE") || template.contains("$EITHER");
+        let has_windows_command = ["$BARE", "$EITHER", "$SHORT"]
+            .iter()
+            .any(|name| template.contains(name));
 
         !(USES_POWERSHELL && has_windows_command)
     }

@@ -7,6 +7,7 @@
 //! | `$CALL` | the hook's command line for `sh` |
 //! | `$BARE` | its command line for Windows |
 //! | `$EITHER` | a command line that works in both `sh` and PowerShell (JSON entries only) |
+//! | `$SHORT` | a shorter one, for coding agents that hide a hook's stderr (JSON entries only) |
 //! | `$MATCHER` | the field that selects tools, if the event has one (JSON entries only) |
 //! | `$SECONDS` | the hook's timeout (JSON entries only) |
 //! | `$TURN` | the command line for `sh` that may wait for a build slot (owned files only) |
@@ -52,6 +53,8 @@ pub(crate) struct JsonHookConfig {
     pub(crate) edit_matcher: &'static str,
     /// A pattern that matches the tools that run shell commands.
     pub(crate) shell_matcher: &'static str,
+    /// The events whose hooks may only run for a few seconds. A longer timeout causes a warning.
+    pub(crate) brief_events: &'static [&'static str],
     pub(crate) competing_file: Option<CompetingFile>,
     pub(crate) off_switch: Option<OffSwitch>,
 }

@@ -21,6 +21,8 @@ pub enum EventKind {
     SubagentStop,
     /// The session is ending.
     SessionEnd,
+    /// The model's turn has been cut short, by the user or by an error, and can't be continued.
+    Interrupt,
 }
 
 /// What a tool does.

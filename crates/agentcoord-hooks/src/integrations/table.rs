@@ -14,11 +14,12 @@ const STANDARD_EVENTS: &[(&str, EventKind)] = &[
     ("PermissionRequest", EventKind::PermissionRequest),
     ("PostToolUse", EventKind::PostToolUse),
     ("Stop", EventKind::Stop),
+    ("Interrupt", EventKind::Interrupt),
     ("SubagentStop", EventKind::SubagentStop),
     ("SessionEnd", EventKind::SessionEnd),
 ];
 
-/// The standard events, plus a separate one for a tool that failed.
+/// The standard events, plus separate ones for a tool or a turn that failed.
 const CLAUDE_EVENTS: &[(&str, EventKind)] = &[
     ("SessionStart", EventKind::SessionStart),
     ("SubagentStart", EventKind::SubagentStart),
@@ -28,6 +29,8 @@ const CLAUDE_EVENTS: &[(&str, EventKind)] = &[
     ("PostToolUse", EventKind::PostToolUse),
     ("PostToolUseFailure", EventKind::PostToolUse),
     ("Stop", EventKind::Stop),
+    ("StopFailure", EventKind::Interrupt),
+    ("Interrupt", EventKind::Interrupt),
     ("SubagentStop", EventKind::SubagentStop),
     ("SessionEnd", EventKind::SessionEnd),
 ];
@@ -50,10 +53,10 @@ const STANDARD_FIELDS: EventFields = EventFields {
 };
 
 /// A hook entry that holds a list of commands.
-const CLAUDE_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS }] }"#;
+const CLAUDE_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$SHORT", "timeout": $SECONDS }] }"#;
 
 /// The entry for shell commands. The status message is shown while the hook waits for a build slot.
-const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$EITHER", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for a build slot" }] }"#;
+const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$SHORT", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for a build slot" }] }"#;
 
 /// Codex has a separate field for the command to run on Windows.
 const CODEX_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS }] }"#;
@@ -121,6 +124,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "Edit|Write|MultiEdit|NotebookEdit",
             shell_matcher: "Bash|Monitor|PowerShell",
             shell_entry: Some(CLAUDE_SHELL_ENTRY),
+            brief_events: &[],
             competing_file: None,
             off_switch: Some(OffSwitch {
                 files: &[
@@ -158,6 +162,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "apply_patch",
             shell_matcher: "Bash",
             shell_entry: Some(CODEX_SHELL_ENTRY),
+            brief_events: &["Interrupt", "SessionEnd"],
             competing_file: Some(CompetingFile {
                 path: ".codex/config.toml",
                 key: "hooks",
@@ -206,6 +211,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "Write|Delete",
             shell_matcher: "Shell",
             shell_entry: None,
+            brief_events: &[],
             competing_file: None,
             off_switch: None,
         }),
@@ -253,6 +259,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             shell_entry: Some(
                 r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for a build slot", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             ),
+            brief_events: &[],
             competing_file: None,
             off_switch: None,
         }),
@@ -429,6 +436,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "",
             shell_matcher: "",
             shell_entry: None,
+            brief_events: &[],
             competing_file: None,
             off_switch: None,
         }),

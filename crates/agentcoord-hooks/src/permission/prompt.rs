@@ -109,7 +109,7 @@ fn is_closed_by(prompt: &OpenPrompt, event: &Event) -> bool {
 
     match event.kind {
         EventKind::SessionEnd => true,
-        EventKind::UserPromptSubmit | EventKind::Stop | EventKind::SubagentStop => is_same_agent,
+        EventKind::UserPromptSubmit | EventKind::Stop | EventKind::Interrupt | EventKind::SubagentStop => is_same_agent,
         // Other tools may run while this one waits.
         EventKind::PostToolUse => is_same_agent && prompt.change == event.change.to_stored(),
         EventKind::SessionStart | EventKind::SubagentStart | EventKind::PreToolUse | EventKind::PermissionRequest => {

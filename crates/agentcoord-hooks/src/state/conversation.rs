@@ -107,6 +107,9 @@ impl StateFile {
 pub(crate) struct ConversationState {
     /// The files that it has changed. A sorted map would compare the keys' long common prefixes on every read.
     pub(crate) files: IndexMap<FileKey, FileRecord>,
+    /// The files that were locked explicitly when its latest command started, and existed then.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) locked_files: Vec<LockPath>,
     /// The files that it was refused, until they're free again.
     #[serde(rename = "wanted")]
     pub(crate) refused_files: BTreeSet<FileKey>,

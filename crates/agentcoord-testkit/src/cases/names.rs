@@ -1,7 +1,7 @@
 //! Generated names: each belongs to one conversation, and so does the mail that's sent to it.
 
 use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
-use agentcoord_core::board::{OpenThread, PostMessage};
+use agentcoord_core::board::{OpenThread, PostMessage, ThreadStatus, UpdateThread};
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
@@ -25,12 +25,12 @@ async fn wren(scene: &Scene, key: &str) -> Player {
         .await
 }
 
-async fn tell(scene: &Scene, recipient: &Player) {
+async fn tell(scene: &Scene, recipient: &Player) -> String {
     let thread = OpenThread {
         to: strings(&[recipient.name()]),
         ..OpenThread::new("an order", Some("discard your changes".to_owned()))
     };
-    scene.human("ann").await.ask(thread).await.expect("accepted");
+    scene.human("ann").await.ask(thread).await.expect("accepted").thread
 }
 
 async fn count_unread(scene: &Scene, reader: &Player) -> usize {
@@ -38,7 +38,8 @@ async fn count_unread(scene: &Scene, reader: &Player) -> usize {
     scene.store().board().unread(&address, 10).await.expect("readable")
 }
 
-async fn leave_and_prune(scene: &Scene, agent: &Player) {
+/// Returns how many agents were pruned.
+async fn leave_and_prune(scene: &Scene, agent: &Player) -> u64 {
     agent.leave().await;
     scene.pass(1_000).await;
 
@@ -46,8 +47,7 @@ async fn leave_and_prune(scene: &Scene, agent: &Player) {
         older_than: 0,
         keep: 1_000,
     };
-    let pruned = scene.system().await.ask(prune).await.expect("accepted");
-    assert_eq!(pruned.agents, 1);
+    scene.system().await.ask(prune).await.expect("accepted").agents
 }
 
 /// Checks that a later conversation gets a number, and that the earlier one finds its mail when it resumes.
@@ -65,16 +65,25 @@ pub async fn generated_name_stays_with_its_conversation(scene: Scene) {
     assert_eq!(count_unread(&scene, &resumed).await, 1);
 }
 
-/// Checks that pruning an agent frees its generated name, unless messages to it are still on the board.
+/// Checks that pruning an agent frees its generated name, unless it has messages to come back to.
 pub async fn generated_name_is_reused_only_without_its_mail(scene: Scene) {
-    leave_and_prune(&scene, &wren(&scene, "one").await).await;
+    assert_eq!(leave_and_prune(&scene, &wren(&scene, "one").await).await, 1);
 
     let second = wren(&scene, "two").await;
     assert_eq!(second.name(), "wren");
-    tell(&scene, &second).await;
-    leave_and_prune(&scene, &second).await;
+    let thread = tell(&scene, &second).await;
+    assert_eq!(leave_and_prune(&scene, &second).await, 0);
 
-    assert_eq!(wren(&scene, "three").await.name(), "wren-2");
+    let third = wren(&scene, "three").await;
+    assert_eq!(third.name(), "wren-2");
+    let resumed = wren(&scene, "two").await;
+    assert_eq!((resumed.name(), count_unread(&scene, &resumed).await), ("wren", 1));
+    assert_eq!(leave_and_prune(&scene, &resumed).await, 0);
+
+    let resolve = UpdateThread::to(thread, ThreadStatus::Resolved);
+    scene.human("ann").await.ask(resolve).await.expect("accepted");
+    assert_eq!(leave_and_prune(&scene, &third).await, 2);
+    assert_eq!(wren(&scene, "four").await.name(), "wren");
 }
 
 /// Checks that the answer to a pruned agent's question doesn't reach the next conversation with its name.

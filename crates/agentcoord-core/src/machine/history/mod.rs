@@ -9,6 +9,7 @@ pub(super) use self::outcome::record;
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;
+use crate::machine::agent::has_mail;
 use crate::machine::step::{Ruled, Step};
 use crate::op::Actor;
 use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
@@ -50,7 +51,7 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
 /// has been deleted.
 fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> Ruled<bool> {
     let (is_gone, counter) = match table {
-        Table::Thread => (forget_thread(step, key)?, &mut pruned.threads),
+        Table::Thread => (forget_thread(step, key, &mut pruned.agents)?, &mut pruned.threads),
         Table::Approval => (forget_approval(step, key)?, &mut pruned.approvals),
         _ => (forget_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
@@ -59,7 +60,7 @@ fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> 
 }
 
 /// Deletes a thread's messages, newest first, and then the thread. The thread's count tracks how many are left.
-fn forget_thread(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
+fn forget_thread(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
     let Some(mut thread) = step.get::<ThreadRecord>(key)? else {
         return Ok(true);
     };
@@ -78,21 +79,31 @@ fn forget_thread(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
     }
     step.delete::<ThreadRecord>(key)?;
     for address in thread.audience.iter().flatten() {
-        forget_mark(step, address)?;
+        forget_recipient(step, address, agents)?;
     }
     Ok(true)
 }
 
-/// Deletes a deleted agent's read mark, unless its inbox still has messages, which an agent that came back under this
-/// name would receive again.
-fn forget_mark(step: &mut Step<'_>, address: &str) -> Ruled<()> {
-    if let Some(name) = address.strip_prefix("agent:")
-        && step.scan(&Range::under(&["name", name]), 1)?.is_empty()
-        && step.scan(&Range::under(&["inbox", address]), 1)?.is_empty()
-    {
-        step.delete::<InboxRecord>(address)?;
+/// Deletes what was only kept because an inbox had messages: an agent without a session, and its read mark.
+fn forget_recipient(step: &mut Step<'_>, address: &str, agents: &mut u64) -> Ruled<()> {
+    let Some(name) = address.strip_prefix("agent:") else {
+        return Ok(());
+    };
+    if has_mail(step, name)? {
+        return Ok(());
     }
-    Ok(())
+
+    if let Some(entry) = step.scan(&Range::under(&["name", name]), 1)?.pop()
+        && let Some(agent) = step.get::<AgentRecord>(entry.key())?
+    {
+        let is_live = !step.scan(&Range::under(&["live", entry.key()]), 1)?.is_empty();
+        if is_live || step.get::<SessionRecord>(agent.session.as_str())?.is_some() {
+            return Ok(());
+        }
+        step.delete::<AgentRecord>(entry.key())?;
+        *agents += 1;
+    }
+    step.delete::<InboxRecord>(address)
 }
 
 fn forget_approval(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
@@ -123,21 +134,23 @@ fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Rule
     Ok(())
 }
 
-/// Deletes a session, along with its agent if this was the agent's last session.
+/// Deletes a session, along with its agent if this was the agent's last session. A conversation can be resumed, so its
+/// agent stays for as long as it has messages.
 fn forget_session(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
     let Some(session) = step.get::<SessionRecord>(key)? else {
         return Ok(true);
     };
     step.delete::<SessionRecord>(key)?;
-    let agent = session.agent;
+
     // The agent may have started another session since.
-    let is_last = step
-        .get::<AgentRecord>(&agent)?
-        .is_some_and(|record| record.session.as_str() == key);
-    if is_last && step.scan(&Range::under(&["live", &agent]), 1)?.is_empty() {
-        step.delete::<AgentRecord>(&agent)?;
-        forget_mark(step, &format!("agent:{}", session.name))?;
+    let agent = step.get::<AgentRecord>(&session.agent)?;
+    if let Some(agent) = agent.filter(|agent| agent.session.as_str() == key)
+        && step.scan(&Range::under(&["live", &session.agent]), 1)?.is_empty()
+        && (agent.key.is_empty() || !has_mail(step, &agent.name)?)
+    {
+        step.delete::<AgentRecord>(&session.agent)?;
         *agents += 1;
+        forget_recipient(step, &format!("agent:{}", session.name), agents)?;
     }
     Ok(true)
 }

@@ -24,6 +24,11 @@ pub(super) trait Edit {
     /// Returns the command that this part causes to be run, for showing to the user.
     fn command(&self) -> String;
 
+    /// Returns the line of shell code that's written to run that command, if it's more than the command itself.
+    fn line(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the file's text with this part in it. `text` is `None` if the file doesn't exist yet.
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError>;
 

@@ -26,6 +26,10 @@ impl Edit for PreCommitLines {
         CHECK_COMMAND.to_owned()
     }
 
+    fn line(&self) -> Option<String> {
+        Some(current_lines().trim_start_matches(COMMENT).trim_end().to_owned())
+    }
+
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
         let lines = current_lines();
         let Some(text) = text else {

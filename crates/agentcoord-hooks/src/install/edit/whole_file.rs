@@ -81,6 +81,11 @@ impl Edit for WholeFile {
         self.command.clone()
     }
 
+    fn line(&self) -> Option<String> {
+        let line = self.integration.sh_command(HookCall::Standard);
+        self.contents.contains(&line).then_some(line)
+    }
+
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
         let Some(text) = text else {
             return Ok(self.contents.clone());

@@ -20,6 +20,9 @@ const HOOKS_KEY: &str = "hooks";
 /// How long a coding agent lets a hook run before killing it.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The longest timeout that Codex accepts at the end of a session or an interrupted turn.
+const BRIEF_HOOK_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The timeout for a hook that may wait for a person or a build slot. The hook itself gives up sooner.
 const WAITING_HOOK_TIMEOUT: Duration = Duration::from_secs(MAX_PROMPT_WAIT.as_secs() + 100);
 
@@ -43,8 +46,8 @@ impl JsonHooks {
         Self { integration, config }
     }
 
-    /// Returns the text of our entries for one kind of event.
-    fn render_entries(&self, kind: EventKind) -> Vec<String> {
+    /// Returns the text of our entries for an event.
+    fn render_entries(&self, event: &str, kind: EventKind) -> Vec<String> {
         let config = self.config;
         let render = |matcher, timeout| self.render_entry(config.entry, matcher, timeout, HookCall::Standard);
 
@@ -63,6 +66,7 @@ impl JsonHooks {
                 vec![render(&all_tools, HOOK_TIMEOUT)]
             }
             (EventKind::PermissionRequest, _) => vec![render("", WAITING_HOOK_TIMEOUT)],
+            _ if config.brief_events.contains(&event) => vec![render("", BRIEF_HOOK_TIMEOUT)],
             _ => vec![render("", HOOK_TIMEOUT)],
         }
     }
@@ -74,28 +78,46 @@ impl JsonHooks {
         } else {
             format!(r#""matcher": "{matcher}", "#)
         };
+        let command = escape(&self.integration.installed_command(call));
 
         template
             .replace("$MATCHER", &matcher_field)
             .replace("$SECONDS", &timeout.as_secs().to_string())
-            .replace("$EITHER", &self.integration.polyglot_command(call))
-            .replace("$CALL", &self.integration.sh_command(call))
+            .replace("$EITHER", &command)
+            .replace("$SHORT", &command)
+            .replace("$CALL", &command)
             .replace("$BARE", &self.integration.bare_command(call))
     }
 
-    /// Replaces commands that only work in `sh`, if this coding agent may also run them in PowerShell.
-    fn upgrade_to_polyglot(&self, text: &str) -> String {
+    /// Replaces the command lines and timeouts that earlier versions wrote.
+    fn upgrade(&self, text: &str) -> Result<String, ConfigError> {
         let mut text = text.to_owned();
-        if !self.config.entry.contains("$EITHER") {
-            return text;
-        }
+        let quote = |command: &str| format!("\"{}\"", escape(command));
 
         for call in [HookCall::Standard, HookCall::BeforeShell] {
-            let old = format!("\"{}\"", self.integration.sh_command(call));
-            let new = format!("\"{}\"", self.integration.polyglot_command(call));
-            text = text.replace(&old, &new);
+            for earlier in self.integration.earlier_commands(call) {
+                text = text.replace(&quote(&earlier), &quote(&self.integration.installed_command(call)));
+            }
         }
-        text
+
+        for event in self
+            .config
+            .brief_events
+            .iter()
+            .filter(|event| text.contains(**event))
+            .collect::<Vec<_>>()
+        {
+            let root = parse_root(&text)?;
+            let ours = find_entry_list(&root, event).and_then(|list| self.find_our_command(list));
+            let Some(range) = ours.map(|found| found.own_range()) else {
+                continue;
+            };
+
+            let timeout = |limit: Duration| format!(r#""timeout": {} "#, limit.as_secs());
+            let entry = text[range.clone()].replace(&timeout(HOOK_TIMEOUT), &timeout(BRIEF_HOOK_TIMEOUT));
+            text.replace_range(range, &entry);
+        }
+        Ok(text)
     }
 
     fn add_entries(&self, text: Option<&str>) -> Result<String, ConfigError> {
@@ -105,7 +127,7 @@ impl JsonHooks {
 
         // Each event is inserted at the start, so going backwards leaves them in order.
         for &(event, kind) in self.integration.events.iter().rev() {
-            let entries = self.render_entries(kind);
+            let entries = self.render_entries(event, kind);
             let new_list = format!("[{entry_break}{}{list_break}]", join_lines(&entries, &entry_break));
             if document.insert_if_absent(event_path(event), &new_list)? {
                 continue;
@@ -145,7 +167,7 @@ impl JsonHooks {
 
         let legacy_command = self.integration.legacy_command();
         if let Some(legacy) = find_command(list, |command| command == legacy_command)
-            && legacy::is_unedited(legacy.own_text(text))
+            && legacy::is_unedited(&text[legacy.own_range()])
         {
             return Ok(
                 match legacy.in_shared_group.and_then(|command| command.plan_removal(text)) {
@@ -190,9 +212,13 @@ impl Edit for JsonHooks {
         self.integration.bare_command(HookCall::Standard)
     }
 
+    fn line(&self) -> Option<String> {
+        Some(self.integration.installed_command(HookCall::Standard))
+    }
+
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
         match text {
-            Some(text) => self.add_entries(Some(&self.upgrade_to_polyglot(text))),
+            Some(text) => self.add_entries(Some(&self.upgrade(text)?)),
             None => self.add_entries(self.config.skeleton),
         }
     }
@@ -220,9 +246,9 @@ struct FoundCommand {
 
 impl FoundCommand {
     /// Returns the part of the file that exists only for this command.
-    fn own_text<'a>(&self, text: &'a str) -> &'a str {
+    fn own_range(&self) -> std::ops::Range<usize> {
         let range = self.in_shared_group.as_ref().unwrap_or(&self.entry).range();
-        &text[range.start..range.end]
+        range.start..range.end
     }
 }
 
@@ -258,6 +284,11 @@ fn event_path(event: &'static str) -> KeyPath {
         section: HOOKS_KEY,
         key: event,
     }
+}
+
+/// Escapes text for use inside a JSON string.
+fn escape(text: &str) -> String {
+    text.replace('\\', r"\\").replace('"', r#"\""#)
 }
 
 fn join_lines(entries: &[String], line_break: &str) -> String {
@@ -300,7 +331,7 @@ mod tests {
     #[test]
     fn users_hooks_next_to_ours_are_kept() {
         let claude = hooks_for("claude-code");
-        let ours = claude.render_entries(EventKind::Stop).remove(0);
+        let ours = claude.render_entries("Stop", EventKind::Stop).remove(0);
         let shared_group = ours.replace("[{", r#"[{"command":"beep"}, {"#);
 
         for (entries, rest) in [
@@ -331,6 +362,25 @@ mod tests {
         ] {
             assert_eq!(install_over(&entries), install_over(rest));
         }
+    }
+
+    #[test]
+    fn files_of_earlier_releases_are_brought_up_to_date() -> Result<(), ConfigError> {
+        for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
+            let current = hooks.add_to(None)?;
+            let mut earlier = current.replace(r#""timeout": 3 "#, r#""timeout": 10 "#);
+            if hooks.integration.name == "claude-code" {
+                for call in [HookCall::Standard, HookCall::BeforeShell] {
+                    let [_, polyglot] = hooks.integration.earlier_commands(call);
+                    earlier = earlier.replace(&escape(&hooks.integration.installed_command(call)), &escape(&polyglot));
+                }
+                assert!(earlier.contains("Out-Null") && !current.contains("Out-Null"));
+            }
+
+            assert_eq!(hooks.add_to(Some(&earlier))?, current);
+            assert_eq!(hooks.remove_from(&earlier)?, None);
+        }
+        Ok(())
     }
 
     #[test]

@@ -1,0 +1,81 @@
+//! Turns that are cut short, events that lack an ID, and commands that change files unannounced.
+
+use serde_json::{Value, json};
+
+use crate::conversation::{Conversation, refused, told};
+use crate::terminal::Repository;
+
+#[test]
+fn interrupted_or_failed_turn_leaves_the_agent_idle_with_its_locks() {
+    for (program, event) in [
+        ("claude-code", "Interrupt"),
+        ("claude-code", "StopFailure"),
+        ("codex", "Interrupt"),
+    ] {
+        let repository = Repository::new();
+        let one = Conversation::new(&repository, program, "one");
+        let status = || one.terminal.data(&["agents"])["items"][0]["status"].take();
+        one.fire("Stop");
+        let idle = status();
+        one.shell("PreToolUse", "touch src/a.rs; sleep 500");
+        assert_ne!(status(), idle);
+
+        assert_eq!(one.fire(event), Value::Null);
+
+        assert_eq!(status(), idle, "{event}");
+        assert_eq!(one.terminal.data(&["locks"])["items"].as_array().unwrap().len(), 1);
+    }
+}
+
+#[test]
+fn event_without_an_id_releases_nobodys_locks() {
+    let repository = Repository::new();
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let two = Conversation::new(&repository, "claude-code", "two");
+    one.edit("src/a.rs");
+
+    one.fire("SubagentStop");
+    let cursor = Conversation::new(&repository, "cursor", "one");
+    cursor.send(json!({"hook_event_name": "subagentStop", "subagent_type": "explore"}));
+
+    assert!(refused(&two.edit("src/a.rs")).contains("is locked by"));
+}
+
+#[test]
+fn background_command_is_watched_after_its_tool_has_returned() {
+    for (argument, value) in [
+        ("run_in_background", json!(true)),
+        ("is_background", json!(true)),
+        ("mode", json!("async")),
+    ] {
+        let repository = Repository::new();
+        let one = Conversation::new(&repository, "claude-code", "one");
+        one.terminal.data(&["--as", "heron", "locks", "acquire", "src/a.rs"]);
+        for event in ["PreToolUse", "PostToolUse"] {
+            one.tool(event, "Bash", json!({"command": "sh generate.sh", argument: value}));
+        }
+
+        std::fs::write(repository.root().join("src/a.rs"), "generated").unwrap();
+
+        let answer = one.tool("PostToolUse", "Edit", json!({"file_path": "src/b.rs"}));
+        assert!(told(&answer).contains("src/a.rs"), "{argument}: {answer}");
+    }
+}
+
+#[test]
+fn holder_hears_that_a_script_removed_its_uncommitted_file() {
+    let repository = Repository::new();
+    let one = Conversation::new(&repository, "claude-code", "one");
+    one.terminal
+        .data(&["--as", "heron", "locks", "acquire", "src/draft.rs", "src/planned.rs"]);
+    let draft = repository.root().join("src/draft.rs");
+    std::fs::write(&draft, "").unwrap();
+
+    one.shell("PreToolUse", "sh clean.sh");
+    std::fs::remove_file(draft).unwrap();
+    one.shell("PostToolUse", "sh clean.sh");
+
+    let mail = one.terminal.data(&["--as", "heron", "board", "read"]).to_string();
+    assert!(mail.contains("draft.rs, which you hold, was removed"), "{mail}");
+    assert!(!mail.contains("planned.rs"), "{mail}");
+}
