@@ -348,28 +348,23 @@ fn plan_of_cursor_has_its_tasks_in_the_head() {
 }
 
 #[test]
-fn other_formats_get_one_error_that_names_them() {
+fn other_formats_get_one_error() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+    let unsupported = "in an unsupported format";
     let files: [(&[u8], &str); 10] = [
-        (
-            b"title,priority\nFix the login,1\nTest it,2\n",
-            "a CSV file or similar table",
-        ),
-        (
-            b"title;priority\nFix the login;1\nTest it;2\n",
-            "a CSV file or similar table",
-        ),
+        (b"title,priority\nFix the login,1\nTest it,2\n", unsupported),
+        (b"title;priority\nFix the login;1\nTest it;2\n", unsupported),
         (
             b"tasks:\n  - title: Fix the login\n    priority: 1\n  - title: Test it\n",
             "YAML",
         ),
         (
             b"<!DOCTYPE html>\n<html><body><ul><li>Fix</li></ul></body></html>\n",
-            "an HTML page",
+            unsupported,
         ),
         (b"#+TITLE: Plan\n* DONE Fix the login\n** DONE Test it\n", "an Org file"),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a PNG image"),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a binary file"),
         (b"- [ ] Gr\xf6\xdfe\n", "text in an encoding other than UTF-8"),
         (
             b"{\n  \"name\": \"shop\",\n  \"version\": \"1\"\n}\n",
@@ -379,7 +374,7 @@ fn other_formats_get_one_error_that_names_them() {
             b"My tasks:\n{\"title\": \"Fix the login\"}\n",
             "JSON with other text around it",
         ),
-        (b"PK\x03\x04\x14\0", "a ZIP archive or an Office document"),
+        (b"PK\x03\x04\x14\0", "a binary file"),
     ];
     for (content, format) in files {
         write(&repository, "file", content);

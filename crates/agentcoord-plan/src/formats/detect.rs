@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::json::{self, ObjectKind};
 use super::trackers::TaskList;
-use super::{cursor, payloads, unsupported};
+use super::{cursor, payloads};
 use crate::error::PlanError;
 use crate::reporter::Reporter;
 use crate::source::{Source, text};
@@ -36,8 +36,8 @@ pub(crate) fn detect_content(source: &mut Source, reporter: &dyn Reporter) -> Re
         source.replace_content(&decoded)?;
         return detect_content(source, reporter);
     }
-    if let Some(format) = unsupported::detect_binary_format(&head) {
-        return Err(unsupported_format(source, format));
+    if head.contains(&0) || head.starts_with(b"%PDF") {
+        return Err(unsupported_format(source, "a binary file"));
     }
 
     let head = String::from_utf8_lossy(&head);
@@ -201,7 +201,7 @@ mod tests {
             (b"{\"main\": {\"tasks\": [{\"id\": 1, \"title\": \"a\"}]}}", "tracker"),
             (b"---\nname: x\ntodos:\n  - id: a\n    content: b\n---\n", "tracker"),
             (b"{\n\"name\": \"x\"\n}", "a JSON object without a list of tasks"),
-            (b"%PDF-1.7", "a PDF document"),
+            (b"%PDF-1.7", "a binary file"),
             (b"a\0b", "a binary file"),
             (b"gr\xf6\xdfe", "text in an encoding other than UTF-8"),
         ];
