@@ -57,8 +57,8 @@ pub enum SkipReason {
     UnknownMark,
     /// The checkbox is inside a code block, a quote or a comment.
     NotInList,
-    /// The numbered step has no checkbox, although other items do.
-    StepWithoutCheckbox,
+    /// The section or numbered item could be work, but something else was taken for the plan's tasks.
+    PossibleWork,
     /// The item is neither open nor done, as with `deferred`.
     OtherStatus,
     /// The item isn't ticked, but the text says that the item is done.
@@ -159,7 +159,7 @@ impl SkipReason {
         match self {
             Self::UnknownMark => "items with marks other than [ ] and [x]",
             Self::NotInList => "items in code, quotes and comments",
-            Self::StepWithoutCheckbox => "numbered steps without a checkbox",
+            Self::PossibleWork => "parts that look like work (to import one, give it a checkbox)",
             Self::OtherStatus => "items because of their status",
             Self::DoneInWords => "items that are described as done",
             Self::Postponed => "items that can't start yet (import the plan again when they can)",

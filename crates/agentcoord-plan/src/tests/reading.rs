@@ -168,6 +168,16 @@ async fn phases_waves_and_steps_follow_one_another() {
         ("## Steps\n1. [ ] a\n2. [ ] b\n3. [ ] c", "a; b < a; c < b", PHASES),
         ("## Step 1: a\n## Step 2: b", "a; b < a", PHASES),
         (
+            "## Task 1: a\n## Task 2: b\n## Checks\n- [ ] c",
+            "a; b; c < a, b",
+            PHASES,
+        ),
+        (
+            "## Task 1: a\n## Task 2: b\n## Progress\n- [ ] Task 2",
+            "Task 2",
+            "line 1: Task 1: a",
+        ),
+        (
             "## Phase 1\n- [ ] a\n## Phase 2\n- [x] b\n## Phase 3\n- [ ] c",
             "a; c < a",
             PHASES,

@@ -216,6 +216,18 @@ async fn nested_items_are_ticked_and_nothing_is_unticked() {
 }
 
 #[tokio::test]
+async fn a_checklist_below_task_headings_can_be_ticked() {
+    let workspace = Workspace::new().await;
+    let plan = "## Task 1: a\n## Task 2: b\n## Checks\n- [ ] c\n";
+    workspace.import(plan).await;
+    for title in ["a", "b", "c"] {
+        workspace.complete(title).await;
+    }
+
+    assert_eq!(find_ticks(&workspace, plan).await.expect("ticks").ticked.len(), 1);
+}
+
+#[tokio::test]
 async fn other_formats_and_unknown_plans_are_refused() {
     let workspace = Workspace::new().await;
 

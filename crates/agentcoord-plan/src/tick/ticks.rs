@@ -181,10 +181,12 @@ fn read_file(location: &Path, cwd: &Path, file: &str) -> Result<Vec<u8>, PlanErr
 fn parse_plan(bytes: &[u8], file: &str, path: &str) -> Result<Plan, TickError> {
     // The warnings are about what an import would do, so they don't belong here.
     let import = Import::read(Source::from_reader(file, bytes)?, Some(path), Phases::InOrder, &())?;
-    let has_checkbox = |item: &Item| item.is_group() || item.checkbox.is_some();
+    let has_checkbox = |item: &Item| item.checkbox.is_some();
 
     let format = match import {
-        Import::Plan(plan) if plan.items().iter().all(has_checkbox) => return Ok(plan),
+        Import::Plan(plan) if plan.items().iter().any(has_checkbox) || plan.items().iter().all(Item::is_group) => {
+            return Ok(plan);
+        }
         Import::Plan(plan) if plan.items().iter().any(|item| item.id.is_some()) => "another tool's task list",
         Import::Plan(_) => "a plan without checkboxes",
         Import::Issues(_) => "a list of GitHub issues",

@@ -35,8 +35,8 @@ pub(crate) struct TooDeep;
 pub(super) struct Block {
     pub(super) kind: BlockKind,
     pub(super) mark: Option<Mark>,
-    /// The byte offset of its mark, if it has one.
-    pub(super) mark_offset: usize,
+    /// The line of its mark, or else the line on which it starts, counted from 1.
+    pub(super) line: usize,
     /// The index of the item or heading that encloses it.
     pub(super) parent: Option<usize>,
     pub(super) title: String,
@@ -68,6 +68,7 @@ pub(super) fn parse_blocks(text: &str) -> Result<Blocks, TooDeep> {
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES | Options::ENABLE_YAML_STYLE_METADATA_BLOCKS;
     let mut parser = BlockParser {
         text,
+        line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
         ..BlockParser::default()
     };
 
@@ -94,6 +95,7 @@ pub(super) fn parse_blocks(text: &str) -> Result<Blocks, TooDeep> {
 #[derive(Default)]
 struct BlockParser<'a> {
     text: &'a str,
+    line_breaks: Vec<usize>,
     blocks: Vec<Block>,
     /// The indices of the headings that enclose the current position.
     open_headings: Vec<usize>,
@@ -161,7 +163,7 @@ impl BlockParser<'_> {
         let block = Block {
             kind,
             mark: None,
-            mark_offset: range.start,
+            line: find_line(&self.line_breaks, range.start),
             parent: self.open_items.last().or(self.open_headings.last()).copied(),
             title: String::new(),
             is_struck_out: false,
@@ -196,7 +198,7 @@ impl BlockParser<'_> {
 
         let start = *title
             .start
-            .get_or_insert_with(|| consume_mark(self.text, block, range.start));
+            .get_or_insert_with(|| consume_mark(self.text, &self.line_breaks, block, range.start));
         title.builder.add_event(event, range, self.text, start);
     }
 
@@ -214,8 +216,12 @@ impl BlockParser<'_> {
     }
 }
 
+fn find_line(line_breaks: &[usize], offset: usize) -> usize {
+    line_breaks.partition_point(|&line_break| line_break < offset) + 1
+}
+
 /// Records the mark at `offset` in the block, if there is one, and returns the offset at which the title starts.
-fn consume_mark(text: &str, block: &mut Block, offset: usize) -> usize {
+fn consume_mark(text: &str, line_breaks: &[usize], block: &mut Block, offset: usize) -> usize {
     // `\[ ]` isn't a checkbox.
     let is_escaped = text[..offset].ends_with('\\');
     if is_escaped || block.is_heading() {
@@ -226,6 +232,6 @@ fn consume_mark(text: &str, block: &mut Block, offset: usize) -> usize {
         return offset;
     };
     block.mark = Some(marked.mark);
-    block.mark_offset = offset;
+    block.line = find_line(line_breaks, offset);
     block.range.end - marked.rest.len()
 }

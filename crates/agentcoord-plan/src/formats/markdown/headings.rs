@@ -2,7 +2,13 @@
 
 use pulldown_cmark::HeadingLevel;
 
-const STEP_LABELS: &[&str] = &["step ", "task "];
+use super::blocks::{Block, BlockKind};
+
+const STEP_LABELS: &[(&str, StepKind)] = &[
+    ("step ", StepKind::Task),
+    ("task ", StepKind::Task),
+    ("story ", StepKind::Story),
+];
 const PLAN_WORDS: &[&str] = &[
     "plan",
     "steps",
@@ -15,11 +21,24 @@ const PLAN_WORDS: &[&str] = &[
     "next",
 ];
 
-/// Returns the title without its number, if the heading is a step such as `Step 2: Add a reader` or
-/// `### 2. Add a reader`.
-pub(super) fn step_title(heading: &str, level: HeadingLevel) -> Option<&str> {
-    let after_label = strip_step_label(heading);
-    let numbered = after_label.unwrap_or(heading);
+/// What a heading calls its step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StepKind {
+    /// `Task 2: Add a reader` or `Step 2: Add a reader`
+    Task,
+    /// `Story 1.2: Add a reader`
+    Story,
+    /// `### 2. Add a reader`
+    Number,
+}
+
+/// Returns the kind of step that a heading is, and its title without its number.
+pub(super) fn parse_step(block: &Block) -> Option<(StepKind, &str)> {
+    let BlockKind::Heading(level) = block.kind else {
+        return None;
+    };
+
+    let (kind, numbered) = strip_step_label(&block.title).unwrap_or((StepKind::Number, &block.title));
     if !numbered.starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
@@ -31,21 +50,23 @@ pub(super) fn step_title(heading: &str, level: HeadingLevel) -> Option<&str> {
 
     // Above level 3, a bare number belongs to a chapter rather than a step.
     let is_bare_step = level >= HeadingLevel::H3 && (number.contains('.') || rest.starts_with([')', ':']));
-    let is_step = after_label.is_some() || is_bare_step;
-    (is_step && has_separator && !title.is_empty()).then_some(title)
+    let is_step = kind != StepKind::Number || is_bare_step;
+    (is_step && has_separator && !title.is_empty()).then_some((kind, title))
 }
 
-fn strip_step_label(heading: &str) -> Option<&str> {
-    STEP_LABELS.iter().find_map(|label| {
+fn strip_step_label(heading: &str) -> Option<(StepKind, &str)> {
+    STEP_LABELS.iter().find_map(|&(label, kind)| {
         let (start, rest) = heading.split_at_checked(label.len())?;
-        start.eq_ignore_ascii_case(label).then_some(rest)
+        start.eq_ignore_ascii_case(label).then_some((kind, rest))
     })
 }
 
-/// Whether a heading says that the plan is below it, as opposed to goals or risks.
-pub(super) fn introduces_plan(heading: &str) -> bool {
-    heading
-        .to_lowercase()
-        .split(|c: char| !c.is_alphanumeric())
-        .any(|word| PLAN_WORDS.contains(&word))
+/// Whether a heading says that the plan is below it, as opposed to goals or risks. A top-level heading never does,
+/// because it's the title of the whole document.
+pub(super) fn is_plan_heading(block: &Block) -> bool {
+    let is_plan_word = |word: &str| PLAN_WORDS.contains(&word.to_lowercase().as_str());
+
+    matches!(block.kind, BlockKind::Heading(level) if level > HeadingLevel::H1)
+        && block.title.split(|c: char| !c.is_alphanumeric()).any(is_plan_word)
+        && parse_step(block).is_none()
 }

@@ -23,8 +23,8 @@ mod status;
 mod title;
 mod waves;
 
+use self::blocks::Block;
 pub(crate) use self::blocks::TooDeep;
-use self::blocks::{Block, BlockKind};
 use self::checkbox::Mark;
 pub(crate) use self::checkbox::tick_checkbox;
 use self::outline::Outline;
@@ -63,7 +63,7 @@ pub(crate) fn parse_document(text: &str, phases: Phases) -> Result<Document, Too
     let mut items = build_items(&text, &parsed.blocks, &selection);
     items.resize(outline.nodes.len(), Item::group(Vec::new()));
 
-    let unticked = status::apply_stated_states(&mut items, &outline, selection.guess.is_none());
+    let unticked = status::apply_stated_states(&mut items, &outline);
     let unticked = unticked.into_iter().map(|task| items[task].title.clone()).collect();
 
     let mut warnings = skipped::warn_about_skipped_items(&text, &parsed.blocks, &selection, &items);
@@ -80,7 +80,6 @@ pub(crate) fn parse_document(text: &str, phases: Phases) -> Result<Document, Too
 fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item> {
     let tasks = &selection.tasks;
     let is_kiro = text.contains("_Requirements:") || text.contains("\"waves\"");
-    let line_breaks: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
     let mut items: Vec<Item> = Vec::with_capacity(tasks.len());
 
     for (index, &block_index) in tasks.iter().enumerate() {
@@ -94,12 +93,12 @@ fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item>
         items.push(Item {
             state: item_state(block, is_kiro),
             checkbox: block.mark.map(|mark| Checkbox {
-                line: line_breaks.partition_point(|&offset| offset < block.mark_offset) + 1,
+                line: block.line,
                 is_ticked: mark == Mark::Done,
             }),
             context: item_context(block, blocks),
             description: description::extract_description(text, block, nested_tasks),
-            ..Item::titled(item_title(block))
+            ..Item::titled(headings::parse_step(block).map_or(&block.title, |(_, title)| title))
         });
     }
     items
@@ -114,13 +113,6 @@ fn item_state(block: &Block, is_kiro: bool) -> ItemState {
         Some(Mark::Other('-')) if !is_kiro => ItemState::Cancelled,
         Some(Mark::Other('>')) => ItemState::Deferred,
         Some(Mark::Other(_)) => ItemState::Unknown,
-    }
-}
-
-fn item_title(block: &Block) -> &str {
-    match block.kind {
-        BlockKind::Heading(level) => headings::step_title(&block.title, level).unwrap_or(&block.title),
-        BlockKind::BulletItem | BlockKind::NumberedItem => &block.title,
     }
 }
 

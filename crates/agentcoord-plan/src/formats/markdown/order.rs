@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::blocks::Blocks;
 use super::dependencies::{Leftovers, add_stated_dependencies};
 use super::names::Names;
-use super::outline::Outline;
+use super::outline::{NodeKind, Outline};
 use super::phases::find_series;
 use super::spec_kit;
 use super::waves::Waves;
@@ -52,8 +52,9 @@ pub(super) fn link_items(
     }
 
     let mut warnings = Vec::from_iter(Warning::skipped(SkipReason::UnclearOrder, unresolved));
-    if phases == Phases::InOrder && has_only_numbers(items, outline) {
-        warnings.push(Warning::NumbersIgnored);
+    if phases == Phases::InOrder {
+        warnings.extend(has_only_numbers(items, outline).then_some(Warning::NumbersIgnored));
+        order_closing_checklist(items, outline);
     }
 
     link_nested_items(items, &outline.parents);
@@ -69,6 +70,16 @@ pub(super) fn link_items(
         }
     }
     warnings
+}
+
+/// Makes a checklist wait for the task headings above it, since it's about their result.
+fn order_closing_checklist(items: &mut Vec<Item>, outline: &Outline) {
+    let outermost =
+        (0..outline.task_count).filter(|&task| !outline.ancestors(task).any(|outer| outline.is_task(outer)));
+    let (checklist, headings): (Vec<_>, Vec<_>) =
+        outermost.partition(|&task| outline.nodes[task].kind == NodeKind::ListItem);
+
+    order_phases(items, [headings, checklist]);
 }
 
 /// Whether several open tasks or their sections are numbered, but nothing else puts them in order.

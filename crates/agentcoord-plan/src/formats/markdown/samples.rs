@@ -224,6 +224,14 @@ const SAMPLES: &[(&str, &[&str])] = &[
         &["Add a reader"],
     ),
     ("## Risks\n1. slow\n## Next steps\n1. Add a reader", &["Add a reader"]),
+    (
+        "### Story 1.1: Read\n### Story 1.2: Write\n## Next steps",
+        &["Read", "Write"],
+    ),
+    (
+        "## Story 1: a\n### Task 1: b\n## Story 2: c\n### Task 2: d",
+        &["b", "d"],
+    ),
     ("# Plan\n\nOnly prose.", &[]),
     ("", &[]),
 ];
@@ -303,7 +311,7 @@ fn headings_and_items_around_a_task_are_its_context() {
 
 #[test]
 fn skipped_items_are_reported_with_their_lines() {
-    let text = "- [?] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted";
+    let text = "- [?] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted\n\n## Task 1: Ship\n1. Tag\n## Next steps\n- Rest";
     let skipped = |reason, items: &[&str]| Warning::Skipped {
         reason,
         items: items.iter().map(ToString::to_string).collect(),
@@ -315,7 +323,10 @@ fn skipped_items_are_reported_with_their_lines() {
             SkipReason::NotInList,
             &["line 7: - [ ] example", "line 9: > - [ ] quoted"],
         ),
-        skipped(SkipReason::StepWithoutCheckbox, &["line 4: Build"]),
+        skipped(
+            SkipReason::PossibleWork,
+            &["line 11: Task 1: Ship", "line 13: Next steps", "line 4: Build"],
+        ),
     ];
     assert_eq!(parse_document(text).warnings, expected);
 }

@@ -1,13 +1,14 @@
 //! Decides which blocks of a Markdown text are its tasks.
 //!
-//! If there are checkboxes, those are the tasks. Otherwise it's the numbered headings, failing that the items of
-//! numbered lists, and failing that the items of bulleted lists.
+//! If there are checkboxes, those are tasks, along with any task headings above them. Otherwise it's the numbered
+//! headings, failing that the items of numbered lists, and failing that the items of bulleted lists.
 
-use pulldown_cmark::HeadingLevel;
+use std::collections::BTreeSet;
 
 use super::blocks::{Block, BlockKind};
 use super::checkbox::Mark;
-use super::headings;
+use super::headings::{StepKind, is_plan_heading, parse_step};
+use crate::formats::prose::parse_title_label;
 use crate::warning::Guess;
 
 /// The blocks that are tasks.
@@ -23,36 +24,37 @@ pub(super) fn select_tasks(blocks: &[Block]) -> Selection {
     let has_checkboxes = blocks
         .iter()
         .any(|block| matches!(block.mark, Some(Mark::Open | Mark::Done)));
-
-    if has_checkboxes {
-        Selection {
-            tasks: find_titled_blocks(blocks, |block| block.mark.is_some()),
-            guess: None,
-        }
-    } else {
-        guess_tasks(blocks)
+    if !has_checkboxes {
+        return guess_tasks(blocks);
     }
+
+    let checkboxes = find_titled_blocks(blocks, |block| block.mark.is_some());
+    let mut tasks = find_steps(blocks, |_, kind| kind != StepKind::Number);
+    if !is_closing_checklist(blocks, &checkboxes, &tasks) {
+        tasks.clear();
+    }
+
+    tasks.extend(checkboxes);
+    Selection { tasks, guess: None }
+}
+
+/// Whether the checkboxes come after the steps, and don't merely list them again to track their progress.
+fn is_closing_checklist(blocks: &[Block], checkboxes: &[usize], steps: &[usize]) -> bool {
+    let collect_labels = |indices: &[usize]| {
+        let labels = indices
+            .iter()
+            .filter_map(|&index| parse_title_label(&blocks[index].title));
+        BTreeSet::from_iter(labels.map(|(label, _)| label))
+    };
+
+    steps.last() < checkboxes.first() && collect_labels(steps).is_disjoint(&collect_labels(checkboxes))
 }
 
 fn guess_tasks(blocks: &[Block]) -> Selection {
-    let guessed = |tasks, guess| Selection {
-        tasks,
-        guess: Some(guess),
-    };
-
     // If some headings introduce the plan, only what's below them counts.
     let has_plan_heading = blocks.iter().any(is_plan_heading);
     let is_in_plan =
         |block: &Block| !has_plan_heading || block.ancestors(blocks).any(|index| is_plan_heading(&blocks[index]));
-
-    let mut steps = find_titled_blocks(blocks, |block| is_step_heading(block) && is_in_plan(block));
-    if let Some(&first) = steps.first() {
-        // Deeper headings are details of a step.
-        steps.retain(|&step| blocks[step].kind == blocks[first].kind);
-    }
-    if steps.len() > 1 {
-        return guessed(steps, Guess::NumberedHeadings);
-    }
 
     // An item that's nested in another one is a detail of it.
     let is_top_level = |block: &Block| block.parent.is_none_or(|parent| blocks[parent].is_heading());
@@ -62,27 +64,42 @@ fn guess_tasks(blocks: &[Block]) -> Selection {
         })
     };
 
+    let steps = find_steps(blocks, |block, kind| kind == StepKind::Story || is_in_plan(block));
     let numbered_items = find_items(BlockKind::NumberedItem);
-    if numbered_items.is_empty() {
-        guessed(find_items(BlockKind::BulletItem), Guess::BulletLists)
+    let (tasks, guess) = if !steps.is_empty() {
+        (steps, Guess::NumberedHeadings)
+    } else if !numbered_items.is_empty() {
+        (numbered_items, Guess::NumberedLists)
     } else {
-        guessed(numbered_items, Guess::NumberedLists)
+        (find_items(BlockKind::BulletItem), Guess::BulletLists)
+    };
+
+    Selection {
+        tasks,
+        guess: Some(guess),
     }
+}
+
+/// Finds a series of two or more eligible headings. Stories only count if they aren't broken down into tasks.
+fn find_steps(blocks: &[Block], is_eligible: impl Fn(&Block, StepKind) -> bool) -> Vec<usize> {
+    for wants_stories in [false, true] {
+        let mut steps = find_titled_blocks(blocks, |block| {
+            parse_step(block)
+                .is_some_and(|(kind, _)| (kind == StepKind::Story) == wants_stories && is_eligible(block, kind))
+        });
+
+        // Deeper headings are details of a step.
+        let level = steps.first().map(|&first| blocks[first].kind);
+        steps.retain(|&step| Some(blocks[step].kind) == level);
+        if steps.len() > 1 {
+            return steps;
+        }
+    }
+    Vec::new()
 }
 
 fn find_titled_blocks(blocks: &[Block], predicate: impl Fn(&Block) -> bool) -> Vec<usize> {
     (0..blocks.len())
         .filter(|&index| !blocks[index].title.is_empty() && predicate(&blocks[index]))
         .collect()
-}
-
-fn is_step_heading(block: &Block) -> bool {
-    matches!(block.kind, BlockKind::Heading(level) if headings::step_title(&block.title, level).is_some())
-}
-
-/// A top-level heading never counts, because it's the title of the whole document.
-fn is_plan_heading(block: &Block) -> bool {
-    matches!(block.kind, BlockKind::Heading(level) if level > HeadingLevel::H1)
-        && headings::introduces_plan(&block.title)
-        && !is_step_heading(block)
 }

@@ -1,7 +1,10 @@
-//! Finds what the author of a Markdown plan may have meant as a task, but that isn't imported.
+//! Finds what the author of a Markdown plan may have meant as work, but that isn't imported.
+
+use std::collections::BTreeSet;
 
 use super::blocks::{Block, BlockKind};
 use super::checkbox::{self, Mark};
+use super::headings::{is_plan_heading, parse_step};
 use super::selection::Selection;
 use crate::item::{Item, ItemState};
 use crate::warning::{SkipReason, Warning};
@@ -13,48 +16,30 @@ pub(super) fn warn_about_skipped_items(
     selection: &Selection,
     items: &[Item],
 ) -> Vec<Warning> {
-    let lines = find_start_lines(text, blocks);
-
-    let mut warnings = Vec::new();
-    warnings.extend(find_unknown_marks(blocks, &lines, selection, items));
-    warnings.extend(find_checkboxes_outside_lists(text, &lines));
-    if selection.guess.is_none() {
-        warnings.extend(find_steps_without_checkbox(blocks, &lines));
-    }
-    warnings
-}
-
-/// Returns the line on which each block starts, counted from 1.
-fn find_start_lines(text: &str, blocks: &[Block]) -> Vec<usize> {
-    let line_ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
-
-    blocks
-        .iter()
-        .map(|block| line_ends.partition_point(|&end| end < block.range.start) + 1)
-        .collect()
-}
-
-fn find_unknown_marks(blocks: &[Block], lines: &[usize], selection: &Selection, items: &[Item]) -> Option<Warning> {
-    let unknown = selection
-        .tasks
-        .iter()
-        .zip(items)
-        .filter(|(_, item)| item.state == ItemState::Unknown);
-    let items = unknown.filter_map(|(&index, _)| match blocks[index].mark {
-        Some(Mark::Other(symbol)) => Some(format!("line {}: [{symbol}] {}", lines[index], blocks[index].title)),
+    let tasks = selection.tasks.iter().map(|&index| &blocks[index]).zip(items);
+    let unknown_marks = tasks.filter_map(|(block, item)| match (block.mark, item.state) {
+        (Some(Mark::Other(symbol)), ItemState::Unknown) => {
+            Some(format!("line {}: [{symbol}] {}", block.line, block.title))
+        }
         _ => None,
     });
 
-    Warning::skipped(SkipReason::UnknownMark, items.collect())
+    let warnings = [
+        Warning::skipped(SkipReason::UnknownMark, unknown_marks.collect()),
+        Warning::skipped(SkipReason::NotInList, find_checkboxes_outside_lists(text, blocks)),
+        Warning::skipped(SkipReason::PossibleWork, find_possible_work(blocks, selection)),
+    ];
+    warnings.into_iter().flatten().collect()
 }
 
-fn find_checkboxes_outside_lists(text: &str, block_lines: &[usize]) -> Option<Warning> {
-    let items = (1..)
-        .zip(text.lines())
-        .filter(|(number, line)| looks_like_open_item(line) && block_lines.binary_search(number).is_err())
-        .map(|(number, line)| format!("line {number}: {}", line.trim()));
+fn find_checkboxes_outside_lists(text: &str, blocks: &[Block]) -> Vec<String> {
+    let starts_block = |number: &usize| blocks.binary_search_by_key(number, |block| block.line).is_ok();
 
-    Warning::skipped(SkipReason::NotInList, items.collect())
+    (1..)
+        .zip(text.lines())
+        .filter(|(number, line)| looks_like_open_item(line) && !starts_block(number))
+        .map(|(number, line)| format!("line {number}: {}", line.trim()))
+        .collect()
 }
 
 fn looks_like_open_item(line: &str) -> bool {
@@ -62,16 +47,33 @@ fn looks_like_open_item(line: &str) -> bool {
     checkbox::parse_checkbox(item).is_some_and(|item| item.mark == Mark::Open && !item.rest.trim().is_empty())
 }
 
-/// In a text that also has checkboxes, the numbered steps are often the actual plan.
-fn find_steps_without_checkbox(blocks: &[Block], lines: &[usize]) -> Option<Warning> {
-    let is_step = |block: &Block| block.kind == BlockKind::NumberedItem && block.mark.is_none();
-    let is_in_task = |block: &Block| block.ancestors(blocks).any(|index| blocks[index].mark.is_some());
+/// Describes the steps, numbered items and lists such as `Next steps` that neither contain a task nor are part of one.
+fn find_possible_work(blocks: &[Block], selection: &Selection) -> Vec<String> {
+    let lineage = |index: usize| blocks[index].ancestors(blocks).chain([index]);
+    let has_tasks = BTreeSet::from_iter(selection.tasks.iter().flat_map(|&task| lineage(task)));
+    let has_list = BTreeSet::from_iter(blocks.iter().filter(|b| !b.is_heading()).filter_map(|item| item.parent));
 
-    let items = blocks
-        .iter()
-        .zip(lines)
-        .filter(|(block, _)| is_step(block) && !is_in_task(block) && !block.title.is_empty())
-        .map(|(block, line)| format!("line {line}: {}", block.title));
+    let looks_like_work = |index: usize| {
+        let block = &blocks[index];
+        let is_plan = is_plan_heading(block) && has_list.contains(&index);
+        is_plan || parse_step(block).is_some() || (block.kind == BlockKind::NumberedItem && !block.title.is_empty())
+    };
+    let is_in_task = |index: usize| lineage(index).any(|outer| selection.tasks.binary_search(&outer).is_ok());
 
-    Warning::skipped(SkipReason::StepWithoutCheckbox, items.collect())
+    // A part is named once, without the parts inside it.
+    let mut named: Vec<&Block> = Vec::new();
+    for (index, block) in blocks.iter().enumerate() {
+        let is_named = named.last().is_some_and(|last| last.range.contains(&block.range.start));
+        if !is_named && looks_like_work(index) && !has_tasks.contains(&index) && !is_in_task(index) {
+            named.push(block);
+        }
+    }
+
+    // A note only has room for a few, and a heading stands for more than an item does.
+    named.sort_by_key(|block| !block.is_heading());
+    Vec::from_iter(
+        named
+            .iter()
+            .map(|block| format!("line {}: {}", block.line, block.title)),
+    )
 }

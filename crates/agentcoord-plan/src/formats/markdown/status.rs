@@ -17,7 +17,7 @@ const CONTINUATIONS: &[&str] = &[",", " until ", " to ", " for "];
 
 /// Refines the state that each task has from its checkbox. Returns the tasks that are done without being
 /// ticked.
-pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline, has_checkboxes: bool) -> Vec<usize> {
+pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline) -> Vec<usize> {
     let stated: Vec<Option<(ItemState, Option<Wording>)>> =
         (0..outline.nodes.len()).map(|node| find_state(outline, node)).collect();
     let mut unticked = Vec::new();
@@ -26,7 +26,7 @@ pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline, has_che
         // An empty checkbox is better evidence than a heading that says its phase is done or has begun.
         let is_inherited = |(state, _): &(ItemState, _)| match state {
             ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => true,
-            ItemState::Done => !has_checkboxes,
+            ItemState::Done => items[task].checkbox.is_none(),
             _ => false,
         };
         let state_of = |outer: usize| {
