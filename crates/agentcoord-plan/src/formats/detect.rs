@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::json::{self, ObjectKind};
 use super::trackers::TaskList;
-use super::{cursor, payloads};
+use super::{cursor, gsd, payloads};
 use crate::error::PlanError;
 use crate::reporter::Reporter;
 use crate::source::{Source, text};
@@ -152,8 +152,8 @@ fn detect_text(source: &mut Source) -> Result<Content, PlanError> {
         file: source.name().to_owned(),
         reason: error.to_string(),
     })?;
-    Ok(match todos {
-        Some(todos) => Content::Tracker(vec![TaskList::unnamed(todos)]),
+    Ok(match todos.or_else(|| gsd::parse_tasks(&text)) {
+        Some(entries) => Content::Tracker(vec![TaskList::unnamed(entries)]),
         None => Content::Text(text),
     })
 }

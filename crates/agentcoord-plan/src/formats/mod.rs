@@ -4,6 +4,7 @@ pub(crate) mod backlog;
 mod cursor;
 mod detect;
 mod front_matter;
+mod gsd;
 pub(crate) mod issues;
 mod json;
 pub(crate) mod json_lines;
