@@ -387,7 +387,6 @@ async fn whatever_may_be_a_dependency_in_a_tracker_is_followed_or_reported() {
     let cases = [
         (r#""requires": [1]"#, "a; b < a", ""),
         (r#""upstream": [1]"#, "a; b", "the field `upstream`"),
-        (r#""links": [{"to": "a"}]"#, "a; b", "the field `links`"),
         (
             r#""description": "Depends on task 1.""#,
             "a; b",

@@ -70,8 +70,8 @@ pub(super) struct Entry {
     /// The index of the entry that lists it among its subtasks.
     pub(super) nested_in: Option<usize>,
     pub(super) phase: Option<Label>,
-    /// The fields that weren't read, by name.
-    pub(super) unknown_fields: Vec<(String, Value)>,
+    /// The lists that weren't read, each with its name.
+    pub(super) other_lists: Vec<(String, Vec<String>)>,
 }
 
 /// The ids that an entry refers to.
@@ -188,32 +188,23 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         status,
         nested_in: parent.map(|parent| parent.index),
         phase: read_phase(object, title),
-        unknown_fields: object
-            .iter()
-            .filter(|(key, _)| !is_known_field(key))
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect(),
+        other_lists: read_other_lists(object),
     })
 }
 
-fn is_known_field(key: &str) -> bool {
-    let lists = [
-        &["id", "status", "state", "priority", "blocks"],
-        TITLE_FIELDS,
-        DEPENDENCY_FIELDS,
-        PARENT_FIELDS,
-        SUBTASK_FIELDS,
-        PHASE_FIELDS,
-        TAG_FIELDS,
-    ];
-    let flags = STATUS_FLAGS.iter().map(|&(_, names)| names);
+fn read_other_lists(object: &Object) -> Vec<(String, Vec<String>)> {
+    let known = [DEPENDENCY_FIELDS, SUBTASK_FIELDS, TAG_FIELDS, &["blocks"]].concat();
 
-    lists
-        .into_iter()
-        .chain(flags)
-        .flatten()
-        .any(|name| is_spelling_of(key, name))
-        || DESCRIPTION_FIELDS.iter().any(|&(name, _)| key == name)
+    object
+        .iter()
+        .filter(|(key, value)| value.is_array() && !known.iter().any(|name| is_spelling_of(key, name)))
+        .map(|(key, list)| {
+            (
+                key.clone(),
+                elements(list).iter().filter_map(scalar_to_string).collect(),
+            )
+        })
+        .collect()
 }
 
 fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Option<String> {

@@ -59,7 +59,7 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         .map(|entry| format!("{} ({})", entry.item.title, entry.status))
         .collect();
     let (items, missing_dependencies) = links::link_entries(&mut entries, phases);
-    let unread_dependencies = unread::find_unread_dependencies(&entries, &items);
+    let unread_dependencies = unread::find_unread_dependencies(&entries);
 
     let warnings = [
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
