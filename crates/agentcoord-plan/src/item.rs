@@ -18,6 +18,8 @@ pub(crate) struct Item {
     pub(crate) description: Option<String>,
     pub(crate) priority: Option<u8>,
     pub(crate) tags: Vec<String>,
+    /// The files that its text names.
+    pub(crate) touches: Vec<String>,
     /// What the plan says it depends on. It can't start without these, even if they're cancelled or deferred.
     pub(crate) dependencies: Vec<usize>,
     /// What it consists of. It waits for these, unless they're cancelled or deferred.

@@ -31,6 +31,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod tick;
+mod touches;
 mod validation;
 mod warning;
 

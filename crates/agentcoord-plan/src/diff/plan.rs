@@ -16,6 +16,7 @@ use crate::matching::{ImportedTask, Matches, find_imported_tasks};
 use crate::order::sort_topologically;
 use crate::progress::Progress;
 use crate::reporter::Reporter;
+use crate::touches::find_touched_paths;
 use crate::warning::{Mismatch, SkipReason, Warning};
 
 /// Starts the last line of a task's description, which says where its item is.
@@ -35,6 +36,9 @@ pub struct Plan {
 impl Plan {
     /// `path` is what the descriptions of the tasks refer to.
     pub(crate) fn new(key: String, file: String, path: Option<&str>, mut items: Vec<Item>) -> Self {
+        for item in &mut items {
+            item.touches = find_touched_paths(item);
+        }
         append_origins(&mut items, path);
         Self { key, file, items }
     }
@@ -204,6 +208,7 @@ fn desired_task(item: &Item) -> NewTask {
     NewTask {
         description: item.description.clone(),
         tags: item.tags.clone(),
+        touches: item.touches.clone(),
         priority: item.priority.unwrap_or(defaults.priority),
         ..defaults
     }

@@ -26,6 +26,25 @@ async fn the_queue_follows_an_edited_plan() {
 }
 
 #[tokio::test]
+async fn a_task_touches_the_files_that_its_item_names() {
+    let workspace = Workspace::new().await;
+    let many: String = (0..=limits::TOUCHES).map(|n| format!(" src/{n}.rs")).collect();
+    let plan = format!(
+        "# In docs/old.md\n- [ ] Fix ./src/a.rs.\n  See `b.py:3-9`, Node.js, `a.enabled`, ../c.rs, src/*.rs and \
+         https://example.org/d.rs\n  ```\n  cat src/e.rs\n  ```\n- [ ] Lint\n  In{many}"
+    );
+    workspace.import(&plan).await;
+
+    let touches = async |title| workspace.task(title).await.record.touches.unwrap_or_default();
+    let named = touches("Fix ./src/a.rs.").await;
+    assert_eq!(
+        Vec::from_iter(named.iter().map(ToString::to_string)),
+        ["b.py", "src/a.rs"]
+    );
+    assert_eq!(touches("Lint").await.len(), limits::TOUCHES);
+}
+
+#[tokio::test]
 async fn phases_only_order_new_tasks() {
     let mut workspace = Workspace::new().await;
     let plan = "## Phase 1\n- [ ] a\n## Phase 2\n- [ ] b\n";
