@@ -31,6 +31,8 @@ pub enum Warning {
     PhasesInOrder,
     /// The plan's items are numbered, but that doesn't put them in order.
     NumbersIgnored,
+    /// The file has several lists of tasks, and all of them were imported.
+    SeveralLists { names: Vec<String> },
     /// The file is one task, rather than a list of them.
     SingleTask { file: String, title: String },
     /// An issue was reopened after its task had been completed.
@@ -130,6 +132,11 @@ impl fmt::Display for Warning {
             ),
             Self::NumbersIgnored => f.write_str(
                 "numbers alone don't order tasks, so these can run at once; to order them, write `Step 2` or `(depends on 1)`",
+            ),
+            Self::SeveralLists { names } => write!(
+                f,
+                "importing several lists; to work on one, pass its name to `tasks claim --tag`: {}",
+                abbreviate_list(names)
             ),
             Self::SingleTask { file, title } => write!(f, "{file} describes a single task: {title}"),
             Self::IssueReopened { number, task_id } => write!(

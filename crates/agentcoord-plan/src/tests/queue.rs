@@ -45,6 +45,17 @@ async fn a_task_touches_the_files_that_its_item_names() {
 }
 
 #[tokio::test]
+async fn the_tasks_of_several_lists_are_tagged_with_their_list() {
+    let workspace = Workspace::new().await;
+    let list = |title| json!({"tasks": [{"id": 1, "title": title}]});
+    let plan = json!({"main": list("a"), "trial": list("b"), " not a tag": list("c")});
+
+    assert_eq!(workspace.import(&plan.to_string()).await, [3, 0, 0, 0]);
+    assert_eq!(workspace.task("b").await.tags, ["trial"]);
+    assert!(workspace.notes.take().ends_with("main; trial"));
+}
+
+#[tokio::test]
 async fn phases_only_order_new_tasks() {
     let mut workspace = Workspace::new().await;
     let plan = "## Phase 1\n- [ ] a\n## Phase 2\n- [ ] b\n";

@@ -332,6 +332,12 @@ async fn trackers_keep_their_order_and_their_states() {
             "a; b < a",
             "",
         ),
+        (
+            r#"[{"id": 1, "title": "c", "priority": 9}, {"id": 2, "title": "b", "priority": 5},
+                {"id": 3, "title": "a", "priority": 4}]"#,
+            "a; b; c",
+            "",
+        ),
         (r#"[{"id": 1, "title": "a", "dependencies": [9]}]"#, "a", "a (9)"),
         (
             r#"[{"id": 1, "title": "a", "passes": true}, {"id": 2, "title": "b", "State": {"name": "Done"}},

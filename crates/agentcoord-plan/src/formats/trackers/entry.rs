@@ -288,11 +288,17 @@ fn read_phase(object: &Object, title: &str) -> Option<Label> {
 fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
     match object.get("priority") {
         None | Some(Value::Null) => Ok(None),
+        Some(_) if find_low_rank(object).is_some() => Ok(Some(1)),
         // Trackers count from P0, the most urgent.
         Some(Value::Number(number)) => priority::parse(format!("p{number}").trim_end_matches(".0")).map(Some),
         Some(Value::String(word)) => priority::parse(word).map(Some),
         Some(_) => Err(PriorityError),
     }
+}
+
+/// Returns a task's priority, if it's a number past P4. Ralph gives each story a rank of its own.
+pub(super) fn find_low_rank(object: &Object) -> Option<u64> {
+    object.get("priority")?.as_u64().filter(|&rank| rank > 4)
 }
 
 fn read_tags(object: &Object) -> Vec<String> {

@@ -5,12 +5,14 @@ mod fields;
 mod links;
 mod unread;
 
+use agentcoord::core::task::NewTask;
 use serde_json::Value;
 
 pub(super) use self::entry::find_title;
-use self::entry::{EntryError, add_entry_and_subtasks};
+use self::entry::{EntryError, add_entry_and_subtasks, find_low_rank};
 use crate::item::{Item, ItemState};
 use crate::order::Phases;
+use crate::validation::seal_and_validate;
 use crate::warning::{SkipReason, Warning};
 
 /// One of the lists of tasks in a file.
@@ -40,9 +42,14 @@ pub(crate) struct TrackerExport {
 /// Turns a file's lists into items, and resolves the references between them.
 pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<TrackerExport, EntryError> {
     let has_several_lists = lists.len() > 1;
+    let names = Vec::from_iter(lists.iter().map(|list| list.name.clone()));
 
     let mut entries = Vec::new();
-    for list in lists {
+    for mut list in lists {
+        // Low ranks all get the same priority, and such tasks are claimed in the order in which they're created.
+        list.entries.sort_by_key(|value| find_low_rank(value.as_object()?));
+
+        let first = entries.len();
         let id_prefix = if has_several_lists {
             format!("{}/", list.name)
         } else {
@@ -50,6 +57,9 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         };
         for value in &list.entries {
             add_entry_and_subtasks(&mut entries, value, &id_prefix, None)?;
+        }
+        for entry in entries[first..].iter_mut().filter(|_| has_several_lists) {
+            add_tag_if_valid(&mut entry.item, &list.name);
         }
     }
 
@@ -62,6 +72,7 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
     let unread_dependencies = unread::find_unread_dependencies(&entries);
 
     let warnings = [
+        has_several_lists.then_some(Warning::SeveralLists { names }),
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
         Warning::skipped(SkipReason::MissingDependency, missing_dependencies),
         Warning::skipped(SkipReason::UnreadDependency, unread_dependencies),
@@ -70,4 +81,14 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         items,
         warnings: warnings.into_iter().flatten().collect(),
     })
+}
+
+/// A tag that the file didn't ask for is no reason to refuse it.
+fn add_tag_if_valid(item: &mut Item, tag: &str) {
+    let mut task = NewTask::titled("tagged");
+    task.tags = [item.tags.as_slice(), &[tag.to_owned()]].concat();
+
+    if let Ok(task) = seal_and_validate(task) {
+        item.tags = task.tags;
+    }
 }
