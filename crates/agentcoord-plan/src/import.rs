@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::diff::{Issues, Plan};
 use crate::error::PlanError;
 use crate::formats::markdown::{Document, TooDeep};
-use crate::formats::trackers::{TaskList, TrackerExport};
+use crate::formats::trackers::TaskList;
 use crate::formats::{Content, backlog, detect_content, issues, markdown, trackers, unsupported};
 use crate::item::{Item, ItemState};
 use crate::order::{MAX_DEPTH, Phases, find_cycles, resolve_conflicts, set_aside_cycles};
@@ -144,19 +144,8 @@ impl PlanReader<'_> {
     fn read_task_file(&self, task: Value) -> Result<Plan, PlanError> {
         let entries = backlog::with_dependencies(task);
         let export = trackers::parse_export(vec![TaskList::unnamed(entries)], self.phases);
-        let TrackerExport { items, mut warnings } = export.map_err(|error| self.invalid_entry(error))?;
-
-        // The other warnings are about the stand-ins for its dependencies.
-        warnings.retain(|warning| {
-            matches!(
-                warning,
-                Warning::Skipped {
-                    reason: SkipReason::UnreadDependency,
-                    ..
-                }
-            )
-        });
-        self.warn(warnings);
+        // The export's warnings would be about the stand-ins for its dependencies.
+        let items = export.map_err(|error| self.invalid_entry(error))?.items;
 
         let file = self.path.unwrap_or(self.file).to_owned();
         let title = items[0].title.clone();

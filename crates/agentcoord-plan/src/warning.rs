@@ -77,8 +77,6 @@ pub enum SkipReason {
     OtherList,
     /// The dependency refers to an id that isn't in the file.
     MissingDependency,
-    /// A tracker's task seems to state a dependency in its text, or in a field that isn't understood.
-    UnreadDependency,
 }
 
 /// How a task differs from its plan. Warnings are reported in this order.
@@ -175,7 +173,6 @@ impl SkipReason {
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that don't exist",
-            Self::UnreadDependency => "possible dependencies (to make a task wait, list them in `dependencies`)",
         }
     }
 }

@@ -313,8 +313,9 @@ async fn trackers_keep_their_order_and_their_states() {
             "",
         ),
         (
-            r#"[{"id": 1, "title": "b", "dependsOn": "2"}, {"id": 2, "title": "a"}]"#,
-            "a; b < a",
+            r#"[{"id": 1, "title": "b", "dependsOn": "2"}, {"id": 2, "title": "a"},
+                {"id": 3, "title": "c", "requires": [1]}]"#,
+            "a; b < a; c < b",
             "",
         ),
         (
@@ -385,37 +386,4 @@ async fn trackers_keep_their_order_and_their_states() {
         ),
     ];
     check(Phases::InOrder, &cases).await;
-}
-
-#[tokio::test]
-async fn whatever_may_be_a_dependency_in_a_tracker_is_followed_or_reported() {
-    let workspace = Workspace::new().await;
-    let cases = [
-        (r#""requires": [1]"#, "a; b < a", ""),
-        (r#""upstream": [1]"#, "a; b", "the field `upstream`"),
-        (
-            r#""description": "Depends on task 1.""#,
-            "a; b",
-            "b (Depends on task 1.)",
-        ),
-        (r#""details": "Start after #1""#, "a; b", "b (Start after #1)"),
-        (r#""description": "Blocked by legal""#, "a; b", "b (Blocked by legal)"),
-        (r#""description": "Depends on task 1.", "deps": [1]"#, "a; b < a", ""),
-        (
-            r#""description": "Stop after 1 retry", "complexity": 1, "owner": "Ann""#,
-            "a; b",
-            "",
-        ),
-    ];
-
-    for (fields, expected, note) in cases {
-        let plan = format!(r#"[{{"id": 1, "title": "a"}}, {{"id": 2, "title": "b", {fields}}}]"#);
-        assert_eq!(workspace.preview(&plan).await.expect("a preview"), expected, "{fields}");
-
-        let notes = workspace.notes.take();
-        assert!(
-            notes.contains(note) && notes.is_empty() == note.is_empty(),
-            "{fields}: {notes}"
-        );
-    }
 }

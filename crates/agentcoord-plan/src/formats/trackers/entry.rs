@@ -3,7 +3,7 @@
 use agentcoord::priority::{self, PriorityError};
 use serde_json::Value;
 
-use super::fields::{Object, elements, find_fields, is_spelling_of, scalar_to_string};
+use super::fields::{Object, elements, find_fields, scalar_to_string};
 use crate::formats::prose::{Label, parse_label, parse_title_label};
 use crate::item::{Item, ItemState};
 
@@ -70,8 +70,6 @@ pub(super) struct Entry {
     /// The index of the entry that lists it among its subtasks.
     pub(super) nested_in: Option<usize>,
     pub(super) phase: Option<Label>,
-    /// The lists that weren't read, each with its name.
-    pub(super) other_lists: Vec<(String, Vec<String>)>,
 }
 
 /// The ids that an entry refers to.
@@ -188,23 +186,7 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         status,
         nested_in: parent.map(|parent| parent.index),
         phase: read_phase(object, title),
-        other_lists: read_other_lists(object),
     })
-}
-
-fn read_other_lists(object: &Object) -> Vec<(String, Vec<String>)> {
-    let known = [DEPENDENCY_FIELDS, SUBTASK_FIELDS, TAG_FIELDS, &["blocks"]].concat();
-
-    object
-        .iter()
-        .filter(|(key, value)| value.is_array() && !known.iter().any(|name| is_spelling_of(key, name)))
-        .map(|(key, list)| {
-            (
-                key.clone(),
-                elements(list).iter().filter_map(scalar_to_string).collect(),
-            )
-        })
-        .collect()
 }
 
 fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Option<String> {

@@ -3,7 +3,6 @@
 mod entry;
 mod fields;
 mod links;
-mod unread;
 
 use agentcoord::core::task::NewTask;
 use serde_json::Value;
@@ -69,13 +68,11 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         .map(|entry| format!("{} ({})", entry.item.title, entry.status))
         .collect();
     let (items, missing_dependencies) = links::link_entries(&mut entries, phases);
-    let unread_dependencies = unread::find_unread_dependencies(&entries);
 
     let warnings = [
         has_several_lists.then_some(Warning::SeveralLists { names }),
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
         Warning::skipped(SkipReason::MissingDependency, missing_dependencies),
-        Warning::skipped(SkipReason::UnreadDependency, unread_dependencies),
     ];
     Ok(TrackerExport {
         items,
