@@ -1,16 +1,16 @@
-//! GSD's `PLAN.md` files, whose tasks are `<task>` elements. Their lists only have details.
+//! GSD's `PLAN.md` files, whose tasks are `<task>` elements or a single `<feature>`. Their lists only have details.
 
 use serde_json::{Value, json};
 
-/// Reads the tasks as a tracker's entries, or returns `None` if the text has no `<tasks>` outside a code block.
+/// Reads the tasks as a tracker's entries, or returns `None` if the text has no `<objective>` outside a code block.
 pub(super) fn parse_tasks(text: &str) -> Option<Vec<Value>> {
-    let (above, tasks) = text.split_once("\n<tasks>")?;
+    let (above, plan) = text.split_once("\n<objective>")?;
     let is_quoted = above.matches("```").count() % 2 == 1;
 
-    let bodies = tasks
-        .split("<task ")
-        .skip(1)
-        .filter_map(|task| between(task, ">", "</task>"));
+    let tasks = plan.split("<task ").skip(1);
+    let bodies = tasks.filter_map(|task| between(task, ">", "</task>"));
+    let bodies = bodies.chain(between(plan, "<feature>", "</feature>"));
+
     let entries = Vec::from_iter((1..).zip(bodies).map(|(step, body)| {
         let title = between(body, "<name>", "</name>").map_or_else(|| format!("Task {step}"), ToOwned::to_owned);
         json!({"title": title, "description": body, "step": step})

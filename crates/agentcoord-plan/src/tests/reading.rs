@@ -373,10 +373,11 @@ async fn trackers_keep_their_order_and_their_states() {
             "a single task",
         ),
         (
-            "- c\n\n<tasks>\n<task type=\"auto\"><name>a</name></task>\n<task type=\"check\">\n1. b\n</task>",
+            "- c\n\n<objective>\n<task type=\"auto\"><name>a</name></task>\n<task type=\"check\">\n1. b\n</task>",
             "a; Task 2 < a",
             PHASES,
         ),
+        ("\n<objective>\n- b\n<feature><name>a</name></feature>", "a", ""),
         ("---\nid: p-1\ntitle: Plan\nstatus: draft\n---\n- [ ] a", "a", ""),
         (
             r##"[{"number": 1, "title": "c", "body": "Depends on #2, #9.\nBroken after #3."},
