@@ -18,12 +18,7 @@ pub(super) struct Blocks {
     pub(super) blocks: Vec<Block>,
     /// The byte ranges of its code blocks and its front matter, in document order.
     pub(super) code: Vec<Range<usize>>,
-}
-
-impl Blocks {
-    pub(super) fn headings(&self) -> impl Iterator<Item = &Block> {
-        self.blocks.iter().filter(|block| block.is_heading())
-    }
+    pub(super) line_breaks: Vec<usize>,
 }
 
 /// A text's lists are nested more than [`MAX_DEPTH`] deep.
@@ -89,6 +84,7 @@ pub(super) fn parse_blocks(text: &str) -> Result<Blocks, TooDeep> {
     Ok(Blocks {
         blocks: parser.blocks,
         code,
+        line_breaks: parser.line_breaks,
     })
 }
 
@@ -216,7 +212,8 @@ impl BlockParser<'_> {
     }
 }
 
-fn find_line(line_breaks: &[usize], offset: usize) -> usize {
+/// Returns the number of the line that has this byte offset, counted from 1.
+pub(super) fn find_line(line_breaks: &[usize], offset: usize) -> usize {
     line_breaks.partition_point(|&line_break| line_break < offset) + 1
 }
 

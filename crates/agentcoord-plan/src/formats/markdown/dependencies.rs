@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::names::Names;
 use super::outline::{NodeKind, Outline};
-use crate::formats::prose::{Line, Reference, Relation, Statement, find_labels, find_statements, parse_references};
+use crate::formats::prose::{Line, Reference, Relation, Statement, find_statements, parse_references};
 use crate::item::{Item, Wording};
 use crate::order::add_group;
 use crate::warning::excerpt;
@@ -125,7 +125,7 @@ impl<'a> Linker<'a> {
 
         // People draw arrows in both directions, so these are only reported.
         let has_arrow = ARROWS.iter().any(|arrow| text.contains(arrow)) && !text.contains("<!--");
-        if has_arrow && self.find_mentions(text, place.node).len() > 1 {
+        if has_arrow && self.names.find_mentions(text, place.node).len() > 1 {
             self.unresolved.push(place.line);
         }
     }
@@ -169,7 +169,7 @@ impl<'a> Linker<'a> {
             return vec![place.node];
         }
 
-        let mentioned = self.find_mentions(statement.lead, place.node).pop();
+        let mentioned = self.names.find_mentions(statement.lead, place.node).pop();
         let titled = || self.names.find_title(statement.lead, place.node);
         let own = || (node.label.is_some() && statement.is_unambiguous()).then_some(place.node);
         Vec::from_iter(mentioned.or_else(titled).or_else(own))
@@ -217,7 +217,7 @@ impl<'a> Linker<'a> {
         for reference in parse_references(list) {
             let mut found = self.resolve(&reference, from);
             if found.nodes.is_empty() && reference.labels.is_empty() {
-                found.nodes = self.find_mentions(reference.text, from);
+                found.nodes = self.names.find_mentions(reference.text, from);
                 // Two labels that weren't understood may be the ends of a range.
                 found.is_incomplete = found.nodes.len() != 1;
             }
@@ -238,15 +238,6 @@ impl<'a> Linker<'a> {
             is_incomplete: nodes.len() < reference.labels.len().max(1),
             nodes,
         }
-    }
-
-    /// Finds the nodes whose labels appear anywhere in a text. A plain number could be anything, so it doesn't count.
-    fn find_mentions(&self, text: &str, from: usize) -> Vec<usize> {
-        find_labels(text)
-            .iter()
-            .filter(|label| !label.is_bare() || label.number.len() > 1)
-            .filter_map(|label| self.names.find_label(label, from))
-            .collect()
     }
 
     fn link(&mut self, subjects: &[usize], relation: Relation, targets: Targets, place: Place<'a>) {

@@ -60,6 +60,15 @@ impl<'a> Names<'a> {
             .find_map(|title| self.find(&Name::Title(title.to_owned()), from))?
     }
 
+    /// Finds the nodes whose labels appear anywhere in a text. A plain number could be anything, so it doesn't count.
+    pub(super) fn find_mentions(&self, text: &str, from: usize) -> Vec<usize> {
+        find_labels(text)
+            .iter()
+            .filter(|label| !label.is_bare() || label.number.len() > 1)
+            .filter_map(|label| self.find_label(label, from))
+            .collect()
+    }
+
     /// Numbers often restart in each section, so the closest section that has the name decides.
     fn find(&self, name: &Name, from: usize) -> Option<Option<usize>> {
         let by_section = self.nodes.get(name)?;

@@ -1,15 +1,12 @@
 //! Works out what each item of a Markdown plan waits for, and reports any order that the plan states in another way.
 
-use std::ops::Range;
-
-use super::blocks::Blocks;
+use super::blocks::{Blocks, find_line};
 use super::dependencies::{Leftovers, add_stated_dependencies};
 use super::names::Names;
 use super::outline::{NodeKind, Outline};
 use super::phases::find_series;
 use super::spec_kit;
 use super::waves::Waves;
-use crate::formats::prose::find_labels;
 use crate::item::{Item, ItemState};
 use crate::order::{Phases, link_nested_items, open_waiting_items, order_phases};
 use crate::warning::{SkipReason, Warning};
@@ -99,32 +96,10 @@ fn has_only_numbers(items: &[Item], outline: &Outline) -> bool {
 
 /// Describes the code blocks that seem to draw the order of the tasks.
 fn find_diagrams(text: &str, parsed: &Blocks, outline: &Outline, names: &Names<'_>) -> Vec<String> {
-    let headings = Vec::from_iter(parsed.headings());
-    let is_under_order_heading = |code: &Range<usize>| {
-        let above = &headings[..headings.partition_point(|heading| heading.range.start < code.start)];
-        let title = above.last().map(|heading| heading.title.to_lowercase());
-        title.is_some_and(|title| title.contains("dependenc") || title.contains("order"))
-    };
-    let names_tasks = |code: &str| {
-        let labels = find_labels(code).into_iter().filter(|label| !label.is_bare());
-        labels
-            .filter_map(|label| names.find_label(&label, outline.root))
-            .nth(1)
-            .is_some()
+    let is_diagram = |code: &str| {
+        DIAGRAM_SIGNS.iter().any(|sign| code.contains(sign)) && names.find_mentions(code, outline.root).len() > 1
     };
 
-    let mut diagrams = Vec::new();
-    let mut line = 1;
-    let mut counted = 0;
-    for range in &parsed.code {
-        line += text[counted..range.start].matches('\n').count();
-        counted = range.start;
-
-        let code = &text[range.clone()];
-        let is_diagram = DIAGRAM_SIGNS.iter().any(|sign| code.contains(sign));
-        if is_diagram && (is_under_order_heading(range) || names_tasks(code)) {
-            diagrams.push(format!("line {line}: a diagram"));
-        }
-    }
-    diagrams
+    let diagrams = parsed.code.iter().filter(|&code| is_diagram(&text[code.clone()]));
+    Vec::from_iter(diagrams.map(|code| format!("line {}: a diagram", find_line(&parsed.line_breaks, code.start))))
 }

@@ -97,7 +97,8 @@ impl Outline {
     fn assign_lines(&mut self, text: &str, parsed: &Blocks, node_of_block: &[Option<usize>]) {
         let mut blocks = parsed.blocks.iter().zip(node_of_block).peekable();
         let mut code = parsed.code.iter().peekable();
-        let headings = Vec::from_iter(parsed.headings().map(|heading| heading.range.start));
+        let headings = parsed.blocks.iter().filter(|block| block.is_heading());
+        let headings = Vec::from_iter(headings.map(|heading| heading.range.start));
         let mut open: Vec<OpenNode> = Vec::new();
         let mut lines = Vec::new();
 
