@@ -33,7 +33,7 @@ fn parse_path(word: &str) -> Option<String> {
 
     // Line numbers may follow, as in `src/a.rs:12-30`.
     let path = code.unwrap_or(word).split(':').next()?;
-    let (_, extension) = path.rsplit_once('.')?;
+    let (_, extension) = path.rsplit_once('.').filter(|(stem, _)| !stem.is_empty())?;
 
     let is_extension = extension.len() <= MAX_EXTENSION_BYTES
         && extension.starts_with(|c: char| c.is_ascii_lowercase())

@@ -18,8 +18,9 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
     let extension = Path::new(file).extension().unwrap_or_default().to_ascii_lowercase();
     let body = front_matter::split(text).map_or(text, |(_, body)| body).trim_start();
 
-    // A plan can quote any format in a code block.
-    let own_lines = body.lines().take_while(|line| !is_fence(line));
+    // A plan can quote any format. Without tasks, though, the code may be what the user meant to import.
+    let has_tasks = document.tasks().next().is_some();
+    let own_lines = body.lines().take_while(|line| !has_tasks || !is_fence(line));
     let lines = own_lines.filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
     let lines = Vec::from_iter(lines.take(SAMPLE_LINES));
 
@@ -38,7 +39,7 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
         Some("a CSV file or similar table")
     } else if !is_markdown && is_yaml(&lines, document) {
         Some("YAML")
-    } else if document.tasks().next().is_some() {
+    } else if has_tasks {
         None
     } else if body.lines().any(starts_json) {
         Some("JSON with other text around it")
@@ -65,7 +66,7 @@ fn has_multiline_cell(lines: &[&str]) -> bool {
 }
 
 fn is_yaml(lines: &[&str], document: &Document) -> bool {
-    // Markdown items can look like fields too, as in `- Login: fix it`, but YAML also has fields that aren't list items.
+    // Markdown items can look like fields too, as in `- Login: fix it`, but YAML also has fields outside lists.
     let unlisted = lines.iter().filter(|line| strip_list_marker(line).is_none());
     let mut values = unlisted.filter_map(|line| yaml_field_value(line));
     let field_count = lines.iter().filter_map(|line| yaml_field_value(line)).count();
@@ -145,7 +146,7 @@ mod tests {
             "Here\n```\n[{\"title\": 1}]\n```",
             "<!DOCTYPE html>\n<p>",
             "[task]\ntitle = \"a\"\ndone = false",
-            "title,priority\nLogin,1",
+            "```\ntitle,priority\nLogin,1\n```",
             "Export\n\na;b\nLogin;\"Steps:\n- [ ] open \"\"it\"\"\n\n## More\"\nBills;",
         ];
         for text in texts {

@@ -30,7 +30,7 @@ async fn a_task_touches_the_files_that_its_item_names() {
     let workspace = Workspace::new().await;
     let many: String = (0..=limits::TOUCHES).map(|n| format!(" src/{n}.rs")).collect();
     let plan = format!(
-        "# In docs/old.md\n- [ ] Fix ./src/a.rs.\n  See `b.py:3-9`, Node.js, `a.enabled`, ../c.rs, src/*.rs and \
+        "# In docs/old.md\n- [ ] Fix ./src/a.rs.\n  See `b.py:3-9`, Node.js, `.py`, `a.enabled`, ../c.rs, src/*.rs and \
          https://example.org/d.rs\n  ```\n  cat src/e.rs\n  ```\n- [ ] Lint\n  In{many}"
     );
     workspace.import(&plan).await;

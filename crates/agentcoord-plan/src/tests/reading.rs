@@ -334,7 +334,7 @@ async fn trackers_keep_their_order_and_their_states() {
             "",
         ),
         (
-            r#"[{"id": 1, "title": "c", "priority": 9}, {"id": 2, "title": "b", "priority": 5},
+            r#"[{"id": 1, "title": "c", "priority": 9}, {"id": 2, "title": "b", "priority": 5.0},
                 {"id": 3, "title": "a", "priority": 4}]"#,
             "a; b; c",
             "",

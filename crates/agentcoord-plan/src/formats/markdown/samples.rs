@@ -311,7 +311,8 @@ fn headings_and_items_around_a_task_are_its_context() {
 
 #[test]
 fn skipped_items_are_reported_with_their_lines() {
-    let text = "- [?] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted\n\n## Task 1: Ship\n1. Tag\n## Next steps\n- Rest";
+    let text = "- [?] Old\n- [ ] Open\n\n1. Build\n\n```\n- [ ] example\n```\n> - [ ] quoted\n\n\
+                ## Task 1: Ship\n1. Tag\n## Next steps\n- Rest";
     let skipped = |reason, items: &[&str]| Warning::Skipped {
         reason,
         items: items.iter().map(ToString::to_string).collect(),

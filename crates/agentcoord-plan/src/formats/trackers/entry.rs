@@ -280,7 +280,8 @@ fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
 
 /// Returns a task's priority, if it's a number past P4. Ralph gives each story a rank of its own.
 pub(super) fn find_low_rank(object: &Object) -> Option<u64> {
-    object.get("priority")?.as_u64().filter(|&rank| rank > 4)
+    let number = object.get("priority")?.as_number()?.to_string();
+    number.trim_end_matches(".0").parse().ok().filter(|&rank| rank > 4)
 }
 
 fn read_tags(object: &Object) -> Vec<String> {
