@@ -19,19 +19,37 @@ from run import BEFORE, PORT, ROOT, Claude, Codex, Copilot, Gemini, Opencode, Sc
 
 # These events say nothing about files, turns or sessions that the handled ones don't.
 IGNORED_EVENTS = {
-    Claude: "",
-    Codex: "",
-    Gemini: "",
-    Copilot: "",
+    Claude: """
+        ConfigChange CwdChanged DirectoryAdded Elicitation ElicitationResult FileChanged InstructionsLoaded
+        MessageDisplay Notification PermissionDenied PostCompact PostModelSwitch PostToolBatch PreCompact
+        PreModelSwitch PreSkillShellCommand Setup TaskCompleted TaskCreated TeammateIdle UserPromptExpansion
+        WorktreeCreate WorktreeRemove
+    """,
+    Codex: "PostCompact PreCompact",
+    Gemini: "AfterModel BeforeModel BeforeToolSelection Notification PreCompress",
+    Copilot: "errorOccurred notification postResult preCompact preMcpToolCall prePRDescription userPromptTransformed",
 }
 
 # These tools don't change the project's files themselves, except where a comment says so.
 IGNORED_TOOLS = {
-    Claude: "",
-    Codex: "",
-    Gemini: "",
-    Copilot: "",
-    Opencode: "",
+    Claude: """
+        Agent CronCreate CronDelete CronList EnterWorktree ExitWorktree ListAgents Read ReportFindings
+        ScheduleWakeup SendMessage Skill TaskStop WebFetch WebSearch Workflow
+    """,
+    # `write_stdin` can type commands into a shell, but Codex calls no hook for it.
+    Codex: """
+        list_agent_models list_mcp_resource_templates list_mcp_resources read_mcp_resource tool_search view_image
+        web_search write_stdin
+    """,
+    Gemini: """
+        activate_skill enter_plan_mode glob google_web_search grep_search invoke_agent list_background_processes
+        list_directory read_background_output read_file update_topic web_fetch write_todos
+    """,
+    Copilot: """
+        fetch_copilot_cli_documentation glob grep list_agents list_bash read_agent read_bash session_store_sql
+        skill sql stop_bash task view write_agent
+    """,
+    Opencode: "glob grep read skill task todowrite webfetch",
 }
 
 HOOK_FILES = {
@@ -102,8 +120,8 @@ def check_complete(agent: Any, noun: str, found: set[str], handled: str, ignored
     check(not unknown, f"{name} has {noun} that are neither handled nor ignored: {' '.join(sorted(unknown))}")
 
 
-def edit_a_file(agent: Any, scene: Scene) -> str:
-    """Has an agent edit a file, and returns everything that it printed or told the model."""
+def edit_a_file(agent: Any, scene: Scene) -> None:
+    """Has an agent edit a file, and checks that neither its user nor its model hears a complaint."""
     steps = agent.edit(scene.file("a.rs"), BEFORE.strip(), "fn work() { first() }") + agent.shell("true")
     scene.finish("task-one", scene.start(agent, "task-one", steps))
 
@@ -111,12 +129,13 @@ def edit_a_file(agent: Any, scene: Scene) -> str:
     check("first()" in read(scene.file("a.rs")), f"{type(agent).__name__} could not edit a file: {said}")
     complaints = re.findall(r".*hook.*(?:fail|error|timeout).*|.*not found.*", said, re.IGNORECASE)
     check(not complaints, f"{type(agent).__name__} complained: {complaints}")
-    return said
 
 
 def check_events_and_tools(agent: Any, server: Any) -> None:
     kind = type(agent)
     scene = Scene(f"{kind.__name__}-contract", [agent], server)
+    # Otherwise Claude Code only offers the most common tools.
+    scene.env["ENABLE_TOOL_SEARCH"] = "false"
     edit_a_file(agent, scene)
 
     if kind is Opencode:

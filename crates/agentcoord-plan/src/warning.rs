@@ -77,6 +77,8 @@ pub enum SkipReason {
     OtherList,
     /// The dependency refers to an id that isn't in the file.
     MissingDependency,
+    /// A tracker's task names another in a field that isn't understood.
+    UnreadDependency,
 }
 
 /// How a task differs from its plan. Warnings are reported in this order.
@@ -173,6 +175,7 @@ impl SkipReason {
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that don't exist",
+            Self::UnreadDependency => "possible dependencies (to make a task wait, list them in `dependencies`)",
         }
     }
 }

@@ -388,3 +388,18 @@ async fn trackers_keep_their_order_and_their_states() {
     ];
     check(Phases::InOrder, &cases).await;
 }
+
+#[tokio::test]
+async fn unknown_field_that_names_another_task_is_reported() {
+    let plan = r#"[{"id": 1, "title": "a"}, {"id": 2, "title": "b", FIELD}]"#;
+    let (link, amount) = (
+        plan.replace("FIELD", r#""upstream": [1]"#),
+        plan.replace("FIELD", r#""complexity": 1"#),
+    );
+
+    check(
+        Phases::InOrder,
+        &[(&link, "a; b", "the field `upstream`"), (&amount, "a; b", "")],
+    )
+    .await;
+}

@@ -3,7 +3,7 @@
 use agentcoord::priority::{self, PriorityError};
 use serde_json::Value;
 
-use super::fields::{Object, elements, find_fields, scalar_to_string};
+use super::fields::{Object, elements, find_fields, is_spelling_of, scalar_to_string};
 use crate::formats::prose::{Label, parse_label, parse_title_label};
 use crate::item::{Item, ItemState};
 
@@ -70,6 +70,8 @@ pub(super) struct Entry {
     /// The index of the entry that lists it among its subtasks.
     pub(super) nested_in: Option<usize>,
     pub(super) phase: Option<Label>,
+    /// The name of each field that may refer to other entries but wasn't read, with one of its values.
+    pub(super) unread: Vec<(String, String)>,
 }
 
 /// The ids that an entry refers to.
@@ -186,7 +188,38 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         status,
         nested_in: parent.map(|parent| parent.index),
         phase: read_phase(object, title),
+        unread: list_unread_values(object),
     })
+}
+
+/// A number only counts in a list, since it's usually an amount otherwise.
+fn list_unread_values(object: &Object) -> Vec<(String, String)> {
+    let known = [
+        &["id", "blocks", "priority"],
+        TITLE_FIELDS,
+        DEPENDENCY_FIELDS,
+        PARENT_FIELDS,
+        SUBTASK_FIELDS,
+        PHASE_FIELDS,
+        TAG_FIELDS,
+    ]
+    .concat();
+    let is_unread = |key: &str| !known.iter().any(|name| is_spelling_of(key, name));
+
+    let mut unread = Vec::new();
+    for (key, value) in object
+        .iter()
+        .filter(|(key, value)| is_unread(key) && !value.is_number())
+    {
+        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        unread.extend(
+            values
+                .iter()
+                .filter_map(scalar_to_string)
+                .map(|value| (key.clone(), value)),
+        );
+    }
+    unread
 }
 
 fn read_id(object: &Object, id_prefix: &str, parent: Option<Parent<'_>>) -> Option<String> {

@@ -13,7 +13,7 @@ pub(super) fn find_fields<'a>(object: &'a Object, names: &'a [&str]) -> impl Ite
     })
 }
 
-fn is_spelling_of(key: &str, name: &str) -> bool {
+pub(super) fn is_spelling_of(key: &str, name: &str) -> bool {
     let letters = key.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
     letters.map(|c| c.to_ascii_lowercase()).eq(name.chars())
 }

@@ -4,15 +4,17 @@ mod entry;
 mod fields;
 mod links;
 
+use std::collections::BTreeSet;
+
 use agentcoord::core::task::NewTask;
 use serde_json::Value;
 
 pub(super) use self::entry::find_title;
-use self::entry::{EntryError, add_entry_and_subtasks, find_low_rank};
+use self::entry::{Entry, EntryError, add_entry_and_subtasks, find_low_rank};
 use crate::item::{Item, ItemState};
 use crate::order::Phases;
 use crate::validation::seal_and_validate;
-use crate::warning::{SkipReason, Warning};
+use crate::warning::{SkipReason, Warning, excerpt};
 
 /// One of the lists of tasks in a file.
 #[derive(Debug)]
@@ -73,11 +75,28 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
         has_several_lists.then_some(Warning::SeveralLists { names }),
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
         Warning::skipped(SkipReason::MissingDependency, missing_dependencies),
+        Warning::skipped(SkipReason::UnreadDependency, list_unread_links(&entries)),
     ];
     Ok(TrackerExport {
         items,
         warnings: warnings.into_iter().flatten().collect(),
     })
+}
+
+/// Names the unknown fields that have the ID of another entry. They're only reported, since they could mean anything.
+fn list_unread_links(entries: &[Entry]) -> Vec<String> {
+    let ids: BTreeSet<&String> = entries.iter().filter_map(|entry| entry.item.id.as_ref()).collect();
+
+    let mut fields = BTreeSet::new();
+    for entry in entries {
+        for (field, value) in &entry.unread {
+            let id = format!("{}{value}", entry.id_prefix);
+            if ids.contains(&id) && entry.item.id.as_ref() != Some(&id) {
+                fields.insert(format!("the field `{}`", excerpt(field)));
+            }
+        }
+    }
+    fields.into_iter().collect()
 }
 
 /// A tag that the file didn't ask for is no reason to refuse it.
