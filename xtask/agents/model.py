@@ -182,8 +182,10 @@ class Handler(BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
-    def answer(self, data, kind="application/json", status=200):
+    def answer(self, data, kind="application/json", status=200, headers=None):
         self.send_response(status)
+        for name, value in (headers or {}).items():
+            self.send_header(name, value)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(data)))
         self.end_headers()
@@ -212,6 +214,9 @@ class Handler(BaseHTTPRequestHandler):
         api = next((api for end, api in APIS.items() if path.endswith(end)), None)
         if api is None:
             return self.answer(b'{"input_tokens": 9, "totalTokens": 9}')
+        if self.server.refusal:
+            status, headers, error = self.server.refusal
+            return self.answer(json.dumps({"type": "error", "error": error}).encode(), status=status, headers=headers)
         first, calls, results = history(body)
         # Requests without tools ask for a title or a summary.
         step = next_step(self.server.scripts, first, calls) if body.get("tools") else []
@@ -232,6 +237,7 @@ def serve(port):
     """Starts the model. Set its `scripts`; `results` has what the tools of each script have answered, and `tools` what was offered."""
     server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
     server.daemon_threads, server.scripts, server.results = True, {}, {}
-    server.tools = {}
+    # A refusal has the status, the headers and the error with which every request is answered.
+    server.tools, server.refusal = {}, None
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server

@@ -291,7 +291,8 @@ fn hooks_that_only_sh_understands_are_replaced() {
 
     // An upgrade only changes the commands, so an entry keeps its status message.
     let upgraded = read(&old.root(), CLAUDE).replace("waiting for its turn", "waiting for a build slot");
-    assert_eq!(upgraded, read(&new.root(), CLAUDE));
+    let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+    assert_eq!(parse(&upgraded), parse(&read(&new.root(), CLAUDE)));
 }
 
 #[test]
@@ -332,7 +333,15 @@ fn hook_takes_its_event_where_the_command_is_missing() {
     let (root, terminal) = (repository.root(), repository.terminal());
     assert_eq!(terminal.run(&everything()).exit, 0);
     for shell in ["sh", "bash"] {
-        for file in [CLAUDE, CODEX, ".agents/plugins/agentcoord/hooks/hooks.json"] {
+        // Claude Code hides stderr, and doesn't mind if its event isn't read.
+        let claude = Command::new(shell)
+            .args(["-c", &command(&root, CLAUDE)])
+            .envs([("PATH", Path::new("/usr/bin:/bin")), ("HOME", &root)])
+            .output()
+            .unwrap();
+        assert!(claude.status.success() && claude.stdout.is_empty(), "{claude:?}");
+
+        for file in [CODEX, ".agents/plugins/agentcoord/hooks/hooks.json"] {
             let mut hook = Command::new(shell);
             hook.args(["-c", &command(&root, file)])
                 .env_clear()

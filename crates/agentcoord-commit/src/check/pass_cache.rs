@@ -25,14 +25,22 @@ impl PassCache {
     }
 
     pub(super) fn contains(&self, tree: &TreeId, recipe: &Recipe) -> bool {
-        cache_file::read::<Vec<String>>(&self.file).contains(&recipe.key_for(tree))
+        cache_file::read::<Vec<String>>(&self.file).contains(&pass_key(tree, recipe))
     }
 
     pub(super) fn insert(&self, tree: &TreeId, recipe: &Recipe) {
         cache_file::update(&self.file, |passes: &mut Vec<String>| {
-            passes.push(recipe.key_for(tree));
+            passes.push(pass_key(tree, recipe));
             passes.drain(..passes.len().saturating_sub(MAX_PASSES));
         });
+    }
+}
+
+/// Earlier releases have stored their passes under the same keys.
+fn pass_key(tree: &TreeId, Recipe { check, setup }: &Recipe) -> String {
+    match setup {
+        Some(setup) => format!("{tree} {check}\0{}", setup.command),
+        None => format!("{tree} {check}"),
     }
 }
 

@@ -391,15 +391,9 @@ async fn trackers_keep_their_order_and_their_states() {
 
 #[tokio::test]
 async fn unknown_field_that_names_another_task_is_reported() {
-    let plan = r#"[{"id": 1, "title": "a"}, {"id": 2, "title": "b", FIELD}]"#;
-    let (link, amount) = (
-        plan.replace("FIELD", r#""upstream": [1]"#),
-        plan.replace("FIELD", r#""complexity": 1"#),
-    );
+    let link = r#"[{"id": 1, "title": "a"}, {"id": 2, "title": "b", "upstream": [1]}]"#;
+    let amount = r#"[{"id": 1, "title": "a"}, {"id": 2, "title": "b", "complexity": 1}]"#;
 
-    check(
-        Phases::InOrder,
-        &[(&link, "a; b", "the field `upstream`"), (&amount, "a; b", "")],
-    )
-    .await;
+    let cases = [(link, "a; b", "the field `upstream`"), (amount, "a; b", "")];
+    check(Phases::InOrder, &cases).await;
 }

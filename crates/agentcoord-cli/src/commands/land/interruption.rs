@@ -7,10 +7,10 @@ use agentcoord::core::ids::Id;
 use agentcoord_land::{LandContext, LandError, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::Signal;
 
-use super::spawn::resume_interrupted;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::land_workers::resume_interrupted;
 
 /// How long Ctrl-C waits to confirm that the landing was cancelled.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(5);

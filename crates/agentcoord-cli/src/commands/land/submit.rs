@@ -10,12 +10,12 @@ use agentcoord_land::{
 
 use super::args::Args;
 use super::follow::Follower;
-use super::spawn::{resume_interrupted, start_worker};
 use super::view::View;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
+use crate::operations::land_workers::{resume_interrupted, start_worker};
 use crate::operations::tasks::claimed::assigned_claim;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::Render;

@@ -108,7 +108,8 @@ impl JsonHooks {
             .collect::<Vec<_>>()
         {
             let root = parse_root(&text)?;
-            let ours = find_entry_list(&root, event).and_then(|list| self.find_our_command(list));
+            let line = self.integration.installed_command(HookCall::Standard);
+            let ours = find_entry_list(&root, event).and_then(|list| find_command(list, |command| command == line));
             let Some(range) = ours.map(|found| found.own_range()) else {
                 continue;
             };

@@ -1,4 +1,4 @@
-//! Starts the process that lands a submission.
+//! Starts the processes that land submissions, and replaces those that are killed.
 
 use std::convert::Infallible;
 use std::io::Read;
@@ -12,12 +12,12 @@ use agentcoord_system::signals::in_background;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
 
+use super::landings::Repository;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::landings::Repository;
 
 /// Starts a submission's worker. When this returns, the worker either holds its lock or has exited.
-pub(super) async fn start_worker(
+pub(crate) async fn start_worker(
     context: &Context,
     queue: LandContext<'_>,
     submission: &Submission,
@@ -56,7 +56,7 @@ pub(super) async fn start_worker(
 }
 
 /// Starts a new worker for each submission whose last one was killed.
-pub(super) async fn resume_interrupted(context: &Context, queue: LandContext<'_>) -> Result<(), CliError> {
+pub(crate) async fn resume_interrupted(context: &Context, queue: LandContext<'_>) -> Result<(), CliError> {
     let _lock = Queue::lock_worktree(queue.checkout)?;
 
     for submission in queue.list_interrupted()? {
