@@ -50,13 +50,15 @@ pub(crate) fn meet() -> Result<()> {
         command::root().join("target/debug/agentcoord"),
         place.join("bin/agentcoord"),
     )?;
-    for file in ["contracts.py", "model.py", "run.py"] {
+    for file in ["contracts.py", "model.py", "run.py", "team.py"] {
         fs::copy(sources().join(file), place.join(file))?;
     }
     let plugin = command::root().join("packaging/claude-code/.");
     command::run(Command::new("cp").arg("-r").arg(plugin).arg(place.join("plugin")))?;
-    boxed(&["/usr/bin/python3", "contracts.py"])?;
-    boxed(&["/usr/bin/python3", "run.py"])
+    for script in ["contracts.py", "team.py", "run.py"] {
+        boxed(&["/usr/bin/python3", script])?;
+    }
+    Ok(())
 }
 
 fn sources() -> PathBuf {

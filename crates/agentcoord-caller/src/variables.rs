@@ -30,5 +30,8 @@ pub const TASK_ID: &str = "AGENTCOORD_TASK_ID";
 /// The token of the claim on that task. Unlike the fencing token, `locks run` doesn't replace it.
 pub const TASK_TOKEN: &str = "AGENTCOORD_TASK_TOKEN";
 
+/// The name of the run, for an agent that `team` has started.
+pub const TEAM: &str = "AGENTCOORD_TEAM";
+
 /// The number of the permit that `locks run --slots` holds for its command.
 pub const PERMIT: &str = "AGENTCOORD_PERMIT";

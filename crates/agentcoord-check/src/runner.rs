@@ -80,20 +80,49 @@ impl CheckRunner<'_> {
         stop: impl Future<Output = ()>,
     ) -> Result<Verdict> {
         let mut stop = pin!(stop);
-        let log = match self.output {
-            CheckOutput::Log(path) => Some(create_log(path).map_err(CheckError::io("create", path))?),
-            CheckOutput::Terminal => None,
-        };
+        let log = self.open_log()?;
 
-        if worktree.needs_setup() {
-            let started = Instant::now();
-            let setup = self.run_step(worktree, recipe, Step::Setup, log.as_ref(), stop.as_mut());
-            match setup.await? {
-                Verdict::Passed => worktree.record_setup(started.elapsed())?,
-                verdict => return Ok(verdict),
-            }
+        match self.run_setup(worktree, recipe, log.as_ref(), stop.as_mut()).await? {
+            Verdict::Passed => self.run_step(worktree, recipe, Step::Check, log.as_ref(), stop).await,
+            verdict => Ok(verdict),
         }
-        self.run_step(worktree, recipe, Step::Check, log.as_ref(), stop).await
+    }
+
+    /// Only runs the setup command, if necessary.
+    pub async fn set_up(
+        &self,
+        worktree: &mut PreparedWorktree,
+        recipe: &Recipe,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Verdict> {
+        self.run_setup(worktree, recipe, self.open_log()?.as_ref(), pin!(stop))
+            .await
+    }
+
+    fn open_log(&self) -> Result<Option<File>> {
+        match self.output {
+            CheckOutput::Log(path) => create_log(path).map(Some).map_err(CheckError::io("create", path)),
+            CheckOutput::Terminal => Ok(None),
+        }
+    }
+
+    async fn run_setup(
+        &self,
+        worktree: &mut PreparedWorktree,
+        recipe: &Recipe,
+        log: Option<&File>,
+        stop: Pin<&mut dyn Future<Output = ()>>,
+    ) -> Result<Verdict> {
+        if !worktree.needs_setup() {
+            return Ok(Verdict::Passed);
+        }
+
+        let started = Instant::now();
+        let verdict = self.run_step(worktree, recipe, Step::Setup, log, stop).await?;
+        if verdict == Verdict::Passed {
+            worktree.record_setup(started.elapsed())?;
+        }
+        Ok(verdict)
     }
 
     async fn run_step(

@@ -19,8 +19,8 @@ use crate::commands::demo::agent as demo_agent;
 use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, locks, log, me, report, run, status, store, switch, tasks, trust, r#try,
-    turn_keeper, version, watch,
+    hung, inbox, init, land, land_worker, locks, log, me, report, run, status, store, switch, tasks, team, trust,
+    r#try, turn_keeper, version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -37,6 +37,8 @@ commands! {
     pub(crate) enum Command {
         /// Set up this repository for your coding agents
         Init(init),
+        /// Have coding agents work through a plan until it has landed
+        Team(team, dispatch),
         /// Show what needs your attention and what each agent is doing
         #[command(aliases = ["ls"])]
         Status(status),

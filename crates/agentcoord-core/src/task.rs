@@ -14,6 +14,7 @@ mod settle;
 mod status;
 mod turn;
 mod update;
+mod wake;
 
 use std::ops::Deref;
 
@@ -32,6 +33,7 @@ pub use settle::SettleTask;
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 pub use update::UpdateTask;
+pub use wake::WakeTask;
 
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};

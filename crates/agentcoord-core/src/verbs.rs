@@ -37,6 +37,7 @@ macro_rules! with_all_verbs {
             task/turn: TurnTasks,
             task/release: ReleaseTask,
             task/snooze: SnoozeTask,
+            task/wake: WakeTask,
             task/assign: AssignTask,
             task/delegate: DelegateTask,
             task/settle: SettleTask,

@@ -69,6 +69,16 @@ impl ScratchWorktree {
         Err(failure)
     }
 
+    /// Treats an ordinary worktree as a scratch worktree, outside any pool. Whatever it has uncommitted will be lost.
+    pub fn adopt(worktree: &Checkout) -> Result<Self> {
+        Ok(Self {
+            git: worktree.git.clone(),
+            root: worktree.root.clone(),
+            git_dir: worktree.git_dir.clone(),
+            _lock: open_lock(&worktree.git_dir).map_err(GitError::io("lock", &worktree.git_dir))?,
+        })
+    }
+
     /// Returns the worktree to its pool. Call this once every process that was started there has exited.
     pub fn release(self) {
         // If this fails, the next user creates a new worktree.

@@ -8,7 +8,7 @@ use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
 use agentcoord::{Connection, Error};
 use agentcoord_caller::Invocation;
 use agentcoord_check::Recipe;
-use agentcoord_git::{Checkout, Interrupt, RepoPath};
+use agentcoord_git::{Checkout, CommitId, Interrupt, RepoPath};
 
 use crate::error::{LandError, Result};
 use crate::queue::Queue;
@@ -23,17 +23,52 @@ pub struct LandContext<'a> {
     pub checkout: &'a Checkout,
     /// The repository's queue.
     pub queue: &'a Queue,
+    /// The target, if it isn't the one in the settings.
+    pub onto: Option<&'a str>,
 }
 
 impl<'a> LandContext<'a> {
-    /// Finds the target that the settings name, or else the usual one.
+    /// Creates a context with the target that the settings name.
+    pub fn new(invocation: &'a Invocation, checkout: &'a Checkout, queue: &'a Queue) -> Self {
+        Self {
+            invocation,
+            checkout,
+            queue,
+            onto: None,
+        }
+    }
+
+    /// Returns the same context with another target.
+    #[must_use]
+    pub fn landing_on(self, branch: &'a str) -> Self {
+        let onto = Some(branch);
+        Self { onto, ..self }
+    }
+
+    /// Finds the target: this context's, or the one that the settings name, or else the usual one.
     pub fn target(self, uses_pull_request: bool) -> Result<Target> {
-        let delivery = match self.settings().value(LAND_REMOTE) {
+        let named = self.onto.or(self.settings().value(LAND_ONTO));
+        Target::find(&self.checkout.git, named, self.delivery(uses_pull_request))
+    }
+
+    /// Returns how commits reach the target.
+    pub fn delivery(self, uses_pull_request: bool) -> Delivery {
+        match self.settings().value(LAND_REMOTE) {
             remote if uses_pull_request => Delivery::PullRequest(remote.unwrap_or("origin").to_owned()),
             Some(remote) => Delivery::Push(remote.to_owned()),
             None => Delivery::Local,
-        };
-        Target::find(&self.checkout.git, self.settings().value(LAND_ONTO), delivery)
+        }
+    }
+
+    /// Returns where the target is, as of the last fetch.
+    pub fn resolve_target(self) -> Result<CommitId> {
+        Ok(self.target(false)?.state(&self.checkout.git)?.base)
+    }
+
+    /// Returns where the target is, after fetching it if it has a remote.
+    pub fn fetch_target(self) -> Result<CommitId> {
+        self.target(false)?.fetch(&self.checkout.git, &self.time_limit())?;
+        self.resolve_target()
     }
 
     pub(crate) fn settings(self) -> &'a Settings {

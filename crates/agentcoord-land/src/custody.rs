@@ -28,7 +28,7 @@ const ROLE: &str = "command";
 /// How long a task stays claimed after its worker was killed, in milliseconds.
 const HOLDER_TTL: u64 = 24 * 3_600_000;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
-/// How long a task waits for its next try if the target was broken and nobody is there to repair it, in milliseconds.
+/// How long a task waits for its next try if the target or the reviewer was broken and nobody is there to repair it, in milliseconds.
 const BROKEN_TARGET_DELAY: u64 = 5 * 60_000;
 
 /// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
@@ -160,8 +160,11 @@ impl Custody<'_> {
             return Err(LandError::NotClaimed(Box::new(task)));
         };
 
-        let result = json!({"commit": commit}).to_string();
-        let request = CompleteTask::new(task.key.clone(), task.record.id, token, Some(result));
+        let mut result = json!({"commit": commit});
+        if let Some(summary) = &self.submission.options.summary {
+            result["summary"] = summary.as_str().into();
+        }
+        let request = CompleteTask::new(task.key.clone(), task.record.id, token, Some(result.to_string()));
         let connection = self.context.connection().await?;
         connection.run(&Actor::Session(session), request).await?;
         Ok(task.key)
@@ -179,7 +182,7 @@ impl Custody<'_> {
         let agent = self.submission.agent.as_deref().unwrap_or_default();
 
         // A task worker would count the attempt as failed.
-        let is_blameless = self.submission.has_broken_target();
+        let is_blameless = self.submission.is_blameless();
         if !(is_blameless && claim.is_from_worker) && self.return_to_agent(claim, &task, &reason).await? {
             return Ok(Some(format!("task {label} is yours again")));
         }

@@ -37,7 +37,7 @@ mod target;
 mod worker;
 
 pub use auto_merge::{AutoMerge, AutoMergeScope};
-pub use branch::{Switched, Work};
+pub use branch::{Switched, Work, find_free_name};
 pub use checkout_updates::was_changed_by_landing;
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use context::LandContext;
@@ -48,8 +48,8 @@ pub use queue::{OlderWorker, Position, Queue};
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
 pub use report::{Listener, Reports, describe_outcome, list_steps};
 pub use submission::{
-    CheckRun, Claim, FailedCheck, Failure, Options, Seen, State, Submission, Withdrawal, WorkerError,
+    CheckRun, Claim, FailedCheck, Failure, Options, ReviewFailure, Seen, State, Submission, Withdrawal, WorkerError,
 };
 pub use submit::{Draft, Plan, Request, TaskChoice};
-pub use target::{Delivery, Target};
+pub use target::{Delivery, Target, is_target_tag, target_of, target_tag};
 pub use worker::{Worker, to_landing_result};

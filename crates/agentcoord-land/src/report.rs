@@ -10,7 +10,7 @@ use agentcoord_system::quote::shell_quote;
 use crate::branch::{find_free_name, find_way_back};
 use crate::error::Result;
 use crate::queue::Queue;
-use crate::submission::{Claim, Failure, Seen, State, Submission, Withdrawal};
+use crate::submission::{Claim, Failure, ReviewFailure, Seen, State, Submission, Withdrawal};
 
 /// An agent that may have noticed a change to its task should hear why, so a worker that's settling gets this long.
 const SETTLE_WAIT: Duration = Duration::from_secs(2);
@@ -184,7 +184,11 @@ pub fn describe_outcome(submission: &Submission) -> String {
                 failure.why
             )
         }
-        State::Failed(Failure::CheckFailed(failure)) => format!("the check failed ({})", failure.why),
+        State::Failed(Failure::CheckFailed(failure)) => match failure.review {
+            Some(ReviewFailure::Rejected) => "the review rejected it".to_owned(),
+            Some(ReviewFailure::NoVerdict) => format!("the review came to no verdict ({})", failure.why),
+            None => format!("the check failed ({})", failure.why),
+        },
         State::Failed(Failure::Rewritten) => "it was amended or rebased while it waited".to_owned(),
         State::Failed(Failure::Error(error)) => error.message.replace('\n', "; "),
         State::Replaced { .. } => "a newer version has taken its place".to_owned(),

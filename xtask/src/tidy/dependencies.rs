@@ -47,6 +47,18 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("agentcoord-plan", &["agentcoord", "agentcoord-system"]),
+    (
+        "agentcoord-team",
+        &[
+            "agentcoord",
+            "agentcoord-caller",
+            "agentcoord-check",
+            "agentcoord-commit",
+            "agentcoord-git",
+            "agentcoord-land",
+            "agentcoord-system",
+        ],
+    ),
     ("agentcoord-history", &["agentcoord"]),
     (
         "agentcoord-hooks",
@@ -88,6 +100,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-mcp",
             "agentcoord-plan",
             "agentcoord-system",
+            "agentcoord-team",
         ],
     ),
     ("agentcoord-http", &[]),

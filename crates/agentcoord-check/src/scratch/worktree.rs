@@ -1,6 +1,6 @@
 //! A scratch worktree that's ready for a check or for hooks.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::process::Command;
 use std::time::Duration;
 
@@ -54,6 +54,24 @@ impl PreparedWorktree {
                 }
             }
         }
+    }
+
+    /// Fills a worktree that the caller manages, in the same way. Whatever it has uncommitted is lost.
+    pub fn within(
+        checkout: &Checkout,
+        worktree: &Checkout,
+        contents: Contents<'_>,
+        settings: &ScratchSettings,
+        interrupt: &Interrupt,
+    ) -> Result<Self> {
+        let worktree = ScratchWorktree::adopt(worktree)?;
+        let filling = Filling::new(checkout, &worktree, &Purpose::Try, contents, settings, interrupt)?;
+        Ok(Self { worktree, filling })
+    }
+
+    /// Lists the variables that [`command`](Self::command) sets, or removes if they have no value.
+    pub fn variables(&self) -> Vec<(OsString, Option<OsString>)> {
+        self.filling.variables.clone().into_iter().collect()
     }
 
     /// Runs git in the worktree.

@@ -35,6 +35,7 @@ pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod switch;
 pub(crate) mod tasks;
+pub(crate) mod team;
 pub(crate) mod trust;
 pub(crate) mod r#try;
 pub(crate) mod turn_keeper;

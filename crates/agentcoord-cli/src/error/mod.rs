@@ -7,6 +7,7 @@ mod caller;
 mod commit;
 mod landing;
 mod plan;
+mod team;
 
 use std::error::Error as _;
 

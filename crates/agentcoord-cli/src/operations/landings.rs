@@ -2,7 +2,7 @@
 
 use agentcoord::escape::escape_line;
 use agentcoord_caller::IfUnknown;
-use agentcoord_caller::variables::LOCK;
+use agentcoord_caller::variables::{LOCK, TEAM};
 use agentcoord_git::{Checkout, find_root};
 use agentcoord_land::{Claim, LandContext, Listener, Queue, Reports, Seen, Switched};
 
@@ -35,11 +35,7 @@ impl Repository {
     }
 
     pub(crate) fn land_context<'a>(&'a self, context: &'a Context) -> LandContext<'a> {
-        LandContext {
-            invocation: context.invocation(),
-            checkout: &self.checkout,
-            queue: &self.queue,
-        }
+        LandContext::new(context.invocation(), &self.checkout, &self.queue)
     }
 }
 
@@ -61,8 +57,10 @@ pub(crate) fn describe_switch(switched: &Switched, page: &mut Page) {
 
 /// Prints the outcomes that the caller hasn't heard yet. If that fails, they're kept for the next command.
 pub(crate) async fn announce_landings(context: &Context) {
-    // A command that runs under a lock, as a check's commands do, has the agent's name but not its attention.
-    if context.options().quiet || context.environment().variable(LOCK).is_some() {
+    // A command that runs under a lock, as a check's commands do, has the agent's name but not its attention. And
+    // `team` deals with its agents' landings itself.
+    let is_set = |name| context.environment().variable(name).is_some();
+    if context.options().quiet || is_set(LOCK) || is_set(TEAM) {
         return;
     }
 

@@ -67,6 +67,7 @@ mod store;
 mod task_results;
 mod task_titles;
 mod tasks;
+mod team;
 mod terminal;
 mod top;
 mod trust;

@@ -15,7 +15,7 @@ use crate::credits::CommitCredits;
 use crate::error::{CommitError, Conflict, Result};
 
 /// This is set for the git hooks of a commit that we make ourselves, whose files have already been checked.
-pub(crate) const OWN_COMMIT_VARIABLE: &str = "AGENTCOORD_COMMITTING";
+pub const OWN_COMMIT_VARIABLE: &str = "AGENTCOORD_COMMITTING";
 
 /// Fails if another agent has locked one of the selected files.
 pub async fn check_selection(invocation: &Invocation, owner: Option<&LockOwner>, selection: &Selection) -> Result<()> {

@@ -43,6 +43,10 @@ impl EventHandler {
         agent: &Agent,
         read: impl FnOnce(&Reports<'_>) -> agentcoord_land::Result<Vec<String>>,
     ) -> Vec<String> {
+        if self.is_in_team() {
+            return Vec::new();
+        }
+
         // Inside `agentcoord run`, hooks act for a child of the agent that the model's own commands act for.
         let mut names = vec![agent.name.as_str()];
         if self.event.subagent.is_none() {

@@ -34,7 +34,9 @@ impl EventHandler {
                  each other. Tell the user."
             ));
         }
-        lines.extend(self.write_brief(&agent).await?);
+        if !self.is_in_team() {
+            lines.extend(self.write_brief(&agent).await?);
+        }
         lines.extend(self.announce_landings(&agent));
         Ok(Reply::from_lines(&lines))
     }

@@ -45,8 +45,8 @@ impl EventHandler {
             return Ok(Reply::ContinueTurn(failures));
         }
 
-        // A turn that we've already extended must be allowed to end.
-        if !self.event.is_stop_hook_active {
+        // A turn that we've already extended must be allowed to end. In a team, the last message is the agent's report.
+        if !self.event.is_stop_hook_active && !self.is_in_team() {
             let messages = self.peek_urgent_messages(&agent).await?;
             if !messages.is_empty() {
                 return Ok(Reply::ContinueTurn(messages));

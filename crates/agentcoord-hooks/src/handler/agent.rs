@@ -9,7 +9,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::escape::quote_excerpt;
 use agentcoord::{Error, Store};
-use agentcoord_caller::variables::{OWNER, SESSION};
+use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
 use agentcoord_caller::{CallerError, IfUnknown, Principal};
 
 use super::error::Result;
@@ -110,8 +110,8 @@ impl EventHandler {
         let mut agent = self.identify_main_agent().await?;
         let lead = agent.lead.clone();
 
-        if self.is_inside_agentcoord_command() {
-            // That command may start several coding agents, which have to exclude each other too.
+        // That command may start several coding agents, which have to exclude each other too. `team` gives each a session.
+        if self.is_inside_agentcoord_command() && !self.is_in_team() {
             let conversation = Subagent {
                 id: self.event.session_id.clone(),
                 kind: self.event.sender.to_owned(),
@@ -131,6 +131,11 @@ impl EventHandler {
     pub(crate) fn is_inside_agentcoord_command(&self) -> bool {
         let environment = self.invocation.environment();
         environment.variable(SESSION).is_some() || environment.variable(OWNER).is_some()
+    }
+
+    /// Whether `agentcoord team` has started the coding agent. That briefs it, and looks after its task and its landings.
+    pub(crate) fn is_in_team(&self) -> bool {
+        self.invocation.environment().variable(TEAM).is_some()
     }
 
     async fn identify_main_agent(&self) -> Result<Agent> {

@@ -196,6 +196,7 @@ impl Checker<'_> {
             onto: self.base.clone(),
             notes,
             is_target_broken: false,
+            review: None,
             key: key.clone(),
         };
 

@@ -23,7 +23,7 @@ pub(crate) struct Environment<'a> {
 
 impl Environment<'_> {
     /// Resolves once the submission is withdrawn or replaced.
-    pub(super) async fn wait_for_withdrawal(self) {
+    pub(crate) async fn wait_for_withdrawal(self) {
         let mut changes = self.feed.latest.clone();
         while !self.interrupt.is_cancelled() {
             drop(changes.changed().await);

@@ -27,7 +27,8 @@ pub(super) fn find_companions(context: LandContext<'_>, own: &Submission) -> Res
 
     for other in &contents.submissions {
         let is_alike = other.id != own.id && own.can_share_check_with(other);
-        let is_ready = is_alike && other.state.is_waiting() && context.queue.has_worker(&other.id);
+        let is_waiting = other.state.is_waiting() && other.review.is_none();
+        let is_ready = is_alike && is_waiting && context.queue.has_worker(&other.id);
         if is_ready && contents.find_reservation(&context.checkout.git, other)?.is_none() {
             companions.push(other.clone());
         }

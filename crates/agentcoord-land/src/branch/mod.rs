@@ -6,5 +6,5 @@ mod switch;
 
 pub(crate) use aside::has_work_set_aside;
 pub(crate) use binding::{Binding, list_bindings};
-pub use switch::{Switched, Work};
-pub(crate) use switch::{find_free_name, find_way_back};
+pub(crate) use switch::find_way_back;
+pub use switch::{Switched, Work, find_free_name};

@@ -15,6 +15,7 @@ use crate::error::{LandError, Result};
 use crate::history::Lineage;
 use crate::queue::Queue;
 use crate::submission::{State, Submission};
+use crate::target::target_of;
 
 /// A branch that starts a little behind the remote lands just as well.
 const MAX_FETCH_TIME: Duration = Duration::from_secs(10);
@@ -99,7 +100,8 @@ impl LandContext<'_> {
             Work::Branch(name) => (Some(name), None),
         };
         self.ensure_can_switch(name, None)?;
-        let (branch, created_at) = self.find_destination(work, from)?;
+        let onto = task.and_then(target_of).or(self.onto);
+        let (branch, created_at) = LandContext { onto, ..self }.find_destination(work, from)?;
 
         // The agent may have come back to this branch with plain git.
         let current = git.current_branch()?;
@@ -263,7 +265,7 @@ fn name_branch(task: &Task) -> String {
 
 /// Finds the first name among `base`, `base-2`, `base-3` and so on that no branch has. A deleted branch keeps its name
 /// while it has work set aside.
-pub(crate) fn find_free_name(git: &Git, base: &str) -> Result<String> {
+pub fn find_free_name(git: &Git, base: &str) -> Result<String> {
     let mut name = base.to_owned();
     let mut number = 1;
 

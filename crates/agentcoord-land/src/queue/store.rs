@@ -183,7 +183,7 @@ impl Queue {
         });
     }
 
-    pub(super) fn dir_of(&self, id: &Id) -> PathBuf {
+    pub(crate) fn dir_of(&self, id: &Id) -> PathBuf {
         self.dir.join("branches").join(&id.as_str()[..16])
     }
 

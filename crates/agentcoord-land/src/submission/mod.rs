@@ -5,4 +5,4 @@ mod state;
 
 pub use record::{CheckRun, Claim, Options, Seen, Submission};
 pub(crate) use state::Event;
-pub use state::{FailedCheck, Failure, State, Withdrawal, WorkerError};
+pub use state::{FailedCheck, Failure, ReviewFailure, State, Withdrawal, WorkerError};

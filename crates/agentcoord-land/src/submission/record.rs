@@ -9,7 +9,7 @@ use agentcoord::escape::quote_excerpt;
 use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
 use serde::{Deserialize, Serialize};
 
-use super::state::{Event, FailedCheck, Failure, State};
+use super::state::{Event, FailedCheck, Failure, ReviewFailure, State};
 use crate::auto_merge::{AutoMerge, AutoMergeScope};
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Lineage};
@@ -34,6 +34,9 @@ pub struct Options {
     pub task: Option<String>,
     /// Which files may be auto-merged.
     pub auto_merge: AutoMergeScope,
+    /// What the agent has said about its work, for the task's result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
 }
 
 impl Options {
@@ -98,6 +101,9 @@ pub struct Submission {
     /// The task that its branch was started for.
     #[serde(default)]
     pub(crate) bound_task: Option<String>,
+    /// The command that has yet to approve it. Until then, it isn't checked.
+    #[serde(default)]
+    pub(crate) review: Option<String>,
     /// The submissions that it's stacked on, which have to land first.
     pub(crate) bases: Vec<Id>,
     /// Stands for the settings that the check runs with. Submissions share a check only if this is the same.
@@ -210,6 +216,7 @@ impl Submission {
             notes: Vec::new(),
             start: None,
             bound_task: None,
+            review: None,
             bases: Vec::new(),
             batch_key: String::new(),
             slot_tokens: Vec::new(),
@@ -270,6 +277,12 @@ impl Submission {
     /// Returns whether it failed a check that the target fails too.
     pub fn has_broken_target(&self) -> bool {
         matches!(&self.state, State::Failed(Failure::CheckFailed(failure)) if failure.is_target_broken)
+    }
+
+    /// Returns whether it failed for a reason that says nothing about the branch, so that its task keeps the attempt.
+    pub fn is_blameless(&self) -> bool {
+        let is_undecided = |failure: &FailedCheck| failure.review == Some(ReviewFailure::NoVerdict);
+        self.has_broken_target() || matches!(&self.state, State::Failed(Failure::CheckFailed(one)) if is_undecided(one))
     }
 
     /// Creates the error for a branch that has its commits, although they haven't landed.

@@ -178,8 +178,21 @@ pub struct FailedCheck {
     /// Whether the target fails the check without the branch too.
     #[serde(default)]
     pub is_target_broken: bool,
+    /// Set if the command was the review, rather than the check.
+    #[serde(default)]
+    pub review: Option<ReviewFailure>,
     /// The tree and the commands.
     pub(crate) key: String,
+}
+
+/// Why a review didn't approve a branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReviewFailure {
+    /// The reviewer doesn't want it.
+    Rejected,
+    /// The reviewer crashed, ran out of time or couldn't be started.
+    NoVerdict,
 }
 
 /// A worker's error, in the form in which the caller shows it.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use agentcoord::core::op::sha256;
 use agentcoord::settings::keys::{
-    CHECK, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP, SETUP_INPUTS,
+    CHECK, LAND_REVIEW, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
+    SETUP_INPUTS,
 };
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::Caller;
@@ -22,7 +23,7 @@ use crate::deliver::record_later_merges;
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Lineage, Replay, Series, ensure_nothing_is_undone, replay};
 use crate::submission::{Event, Failure, Options, Seen, State, Submission, Withdrawal};
-use crate::target::Target;
+use crate::target::{Target, target_of};
 use crate::worker::settle;
 
 /// A rebase that goes through without the agent's help is followed by another attempt. The target could move each time.
@@ -163,6 +164,15 @@ impl LandContext<'_> {
         }
 
         let intent = self.find_intent(&mut request, branch, &target, &series).await?;
+        if let Some(task) = &intent.task
+            && let Some(onto) = target_of(task).filter(|onto| *onto != target.branch)
+        {
+            if request.task == TaskChoice::Default {
+                request.task = TaskChoice::Named(task.key.clone());
+            }
+            return Box::pin(self.landing_on(onto).plan_branch(request, branch, auto_merged)).await;
+        }
+
         let mut options = request.options.clone();
         options.task = intent.task.as_ref().map(|task| task.key.clone());
         for earlier in intent.replaced.iter().filter(|one| is_continued_by_default(one)) {
@@ -298,6 +308,10 @@ impl LandContext<'_> {
                  person can approve it with `agentcoord trust`"
             ));
         }
+
+        // The target's settings decide, so that a branch can't turn its own review off.
+        let of_target = self.read_committed_settings(&branch_ref(&draft.submission.target.branch))?;
+        draft.submission.review = settings.approved_command(LAND_REVIEW, of_target.as_ref())?;
 
         // One worker may land another's submission only if it would check and sign it in the same way.
         let values = [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS]

@@ -1,6 +1,7 @@
 //! Takes one submission from the queue to its outcome, and then settles it.
 
 mod recording;
+mod review;
 mod settle;
 mod turn;
 
@@ -14,6 +15,7 @@ use agentcoord_git::Interrupt;
 use agentcoord_system::locks::LockFile;
 
 pub use self::recording::to_landing_result;
+use self::review::review;
 pub(crate) use self::settle::{retire, settle};
 use self::turn::Turn;
 use crate::batch::{Environment, PEOPLE, recover_delivery};
@@ -164,6 +166,7 @@ async fn advance(environment: Environment<'_>, id: &Id, explain: impl Fn(LandErr
     loop {
         let own = &queue.get(id)?;
         let step = match &own.state {
+            State::Queued if own.review.is_some() => review(environment, own).await,
             State::Queued | State::Checking { .. } => Turn { environment, own }.take().await,
             State::Delivering { by, .. } => wait_for_delivery(environment, own, by).await.map(|()| None),
             _ => return Ok(()),

@@ -3,7 +3,9 @@
 use agentcoord_core::Error;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::limits;
-use agentcoord_core::task::{Claim, CreateTasks, DependencyState, NewTask, SettleTask, TaskStatus};
+use agentcoord_core::task::{
+    Claim, CreateTasks, DependencyState, NewTask, SettleTask, SnoozeTask, TaskStatus, WakeTask,
+};
 
 use crate::actor::{Player, Scene, claimed, waiting};
 use crate::refused;
@@ -218,6 +220,26 @@ pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
     refused!(ada.ask(settle(&second)).await, Error::WrongState { .. });
     claimed(ada.claim_id(&last).await.expect("pending"));
     refused!(grace.ask(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
+}
+
+/// Checks that waking ends a snooze, and does nothing to a task in any other state.
+pub async fn a_woken_task_can_be_claimed_at_once(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let key = ada.create_titled("first").await;
+    let wake = || WakeTask { key: key.clone() };
+    refused!(ada.ask(wake()).await, Error::WrongState { .. });
+
+    claimed(ada.claim_id(&key).await.expect("pending"));
+    let snooze = SnoozeTask {
+        key: key.clone(),
+        token: scene.task(&key).await.token.expect("claimed"),
+        delay: 3_600_000,
+        reason: None,
+    };
+    ada.ask(snooze).await.expect("claimed");
+
+    assert_eq!(ada.ask(wake()).await.expect("scheduled").status, TaskStatus::Pending);
+    claimed(ada.claim_id(&key).await.expect("pending"));
 }
 
 /// Checks that a cancelled dependent stays cancelled until it's retried, even after its dependencies complete.

@@ -6,7 +6,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, DelegateTask, EditTask,
     EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask,
-    SnoozeTask, StartTask, TurnTasks, UpdateTask, WithdrawTask,
+    SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
 use super::known::Asking;
@@ -335,6 +335,9 @@ impl Generator {
             45..47 => {
                 let (actor, key) = (self.actor(), self.fated());
                 let note = self.maybe(2, "done elsewhere".to_owned());
+                if self.random.one_in(3) {
+                    return self.ask(actor, WakeTask { key });
+                }
                 self.ask(actor, SettleTask { key, note })
             }
             47..49 => {

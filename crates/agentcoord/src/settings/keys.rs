@@ -126,6 +126,10 @@ keys! {
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),
         "the remote that `land` pushes the merged result to";
+    LAND_REVIEW = "land.review", NeedsApproval, Text("a command"),
+        "a command that gets each branch's diff before it's checked, and rejects it by failing";
+    LAND_REVIEW_TIMEOUT = "land.review_timeout", AnyFile, timeout(HOUR / 2),
+        "the time limit for a review";
     LAND_TIMEOUT = "land.timeout", AnyFile, timeout(HOUR / 2),
         "the time limit for each check, setup command, fetch or push";
     NAMESPACE = "namespace", NeedsApproval, Text("a name"),
@@ -162,4 +166,6 @@ keys! {
         "where to store the workspace's state; defaults to `agentcoord/` in the git directory";
     STUCK_AFTER = "stuck_after", AnyFile, Kind::Duration { default: limits::HUNG_THRESHOLD, min: 1, max: limits::DURATION },
         "how long an agent can go without progress before it's reported as stuck";
+    TEAM_PROMPT = "team.prompt", NeedsApproval, Text("a text"),
+        "instructions that `team` adds to every agent's prompt";
 }

@@ -15,7 +15,17 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ),
     (
         "Coordinate work",
-        &["locks", "tasks", "board", "approvals", "audit", "agents", "me", "run"],
+        &[
+            "team",
+            "locks",
+            "tasks",
+            "board",
+            "approvals",
+            "audit",
+            "agents",
+            "me",
+            "run",
+        ],
     ),
     ("Test, commit and merge", &["try", "commit", "switch", "land"]),
     ("Manage the workspace", &["config", "trust", "store", "export"]),

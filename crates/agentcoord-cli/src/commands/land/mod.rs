@@ -16,7 +16,7 @@ pub(crate) mod worker;
 use std::time::Duration;
 
 use agentcoord_caller::IfUnknown;
-use agentcoord_caller::variables::TASK_ID;
+use agentcoord_caller::variables::{TASK_ID, TEAM};
 use agentcoord_land::{LandContext, Submission, Withdrawal};
 use tokio::time::Instant;
 
@@ -47,6 +47,11 @@ const CANCEL_WAIT: Duration = Duration::from_secs(90);
 /// `REFUSED` if this worktree has no branch that's ready to land; `NOT_FOUND` if no check is configured; or any error
 /// from the worker.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+    if context.environment().variable(TEAM).is_some() {
+        let message = "`agentcoord team` lands your work for you, so just finish your turn";
+        return Err(CliError::new(Exit::Refused, "REFUSED", message));
+    }
+
     let default_wait = if args.cancel {
         Some(CANCEL_WAIT)
     } else {

@@ -130,6 +130,7 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
             is_background: args.no_wait,
             task: None,
             auto_merge: AutoMergeScope::of(context.settings()),
+            summary: None,
         },
         may_revert: args.allow_revert,
         // These flags say that the current work is finished.
@@ -195,6 +196,11 @@ async fn wait_for_rest(
     Ok(view)
 }
 
+/// Returns the name of the target. A branch whose task has one of its own has been submitted for that.
 fn onto(queue: LandContext<'_>) -> Result<String, CliError> {
-    Ok(queue.target(false)?.branch)
+    let is_current = |one: &Submission| one.root == queue.checkout.root && one.state.is_failed();
+    match queue.queue.submissions()?.pop().filter(is_current) {
+        Some(latest) => Ok(latest.target.branch),
+        None => Ok(queue.target(false)?.branch),
+    }
 }

@@ -7,8 +7,8 @@ use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_check::last_lines;
 use agentcoord_git::Checkout;
 use agentcoord_land::{
-    AutoMerge, CheckRun, Claim, ConflictKind, Conflicts, Failure, Position, State, Submission, Withdrawal,
-    describe_outcome,
+    AutoMerge, CheckRun, Claim, ConflictKind, Conflicts, Failure, Position, ReviewFailure, State, Submission,
+    Withdrawal, describe_outcome,
 };
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
@@ -86,6 +86,9 @@ enum Status {
         output: PathBuf,
         /// Whether the target fails the check without the branch too.
         target_fails: bool,
+        /// Set if it was the review that failed, rather than the check.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        review: Option<ReviewFailure>,
         #[serde(skip)]
         tail: Vec<String>,
         #[serde(skip)]
@@ -244,6 +247,7 @@ impl View {
                 tail: last_lines(&failure.log),
                 output: failure.log,
                 target_fails: failure.is_target_broken,
+                review: failure.review,
                 retry: submission.options.command(),
             },
             State::Failed(Failure::Error(error)) => {
@@ -468,12 +472,16 @@ impl Render for View {
                 onto_commit,
                 output,
                 target_fails,
+                review,
                 tail,
                 retry,
             } => {
-                page.line(format!(
-                    "check failed ({why}) with {branch} on top of {onto} ({onto_commit}). Nothing has landed."
-                ));
+                let what = match review {
+                    None => format!("check failed ({why}) with {branch} on top of {onto} ({onto_commit})"),
+                    Some(ReviewFailure::Rejected) => format!("the review rejected {branch}"),
+                    Some(ReviewFailure::NoVerdict) => format!("the review of {branch} came to no verdict ({why})"),
+                };
+                page.line(format!("{what}. Nothing has landed."));
                 if *target_fails {
                     page.line(format!(
                         "The check fails on {onto} itself too, without your branch, so it may not be yours to fix."

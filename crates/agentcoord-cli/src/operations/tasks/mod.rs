@@ -2,6 +2,7 @@
 
 pub(crate) mod claimed;
 pub(crate) mod id;
+pub(crate) mod import;
 pub(crate) mod lookup;
 pub(crate) mod next;
 pub(crate) mod remaining;

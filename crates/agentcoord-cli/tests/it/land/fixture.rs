@@ -62,7 +62,7 @@ impl Project {
     }
 
     /// Like `new`, but leaves the check to the settings files.
-    pub(super) fn without_check(script: &str) -> Self {
+    pub(crate) fn without_check(script: &str) -> Self {
         let repository = Repository::new();
         let root = repository.root();
         let top = root.parent().unwrap();
@@ -92,7 +92,7 @@ impl Project {
     }
 
     /// Resolves a path relative to `$TOP`.
-    pub(super) fn path(&self, path: &str) -> PathBuf {
+    pub(crate) fn path(&self, path: &str) -> PathBuf {
         self.repository.root().parent().unwrap().join(path)
     }
 
@@ -119,7 +119,7 @@ impl Project {
 
     /// Runs a script and asserts its exit code.
     #[track_caller]
-    pub(super) fn expect(&self, dir: &str, exit: i32, script: &str) -> Output {
+    pub(crate) fn expect(&self, dir: &str, exit: i32, script: &str) -> Output {
         expect_exit(self.start(dir, script), exit)
     }
 
@@ -131,25 +131,25 @@ impl Project {
 
     /// Runs `land` and asserts its exit code.
     #[track_caller]
-    pub(super) fn land(&self, dir: &str, exit: i32) -> Output {
+    pub(crate) fn land(&self, dir: &str, exit: i32) -> Output {
         self.expect(dir, exit, "land")
     }
 
     /// Approves the settings in `dir`, as a person.
     #[track_caller]
-    pub(super) fn trust(&self, dir: &str) {
+    pub(crate) fn trust(&self, dir: &str) {
         let said = self.person(dir).typing("y", &["trust"]);
         assert_eq!(said.exit, 0, "{}", said.stderr);
     }
 
     /// Returns a file as it is on main.
     #[track_caller]
-    pub(super) fn show(&self, file: &str) -> String {
+    pub(crate) fn show(&self, file: &str) -> String {
         self.sh("repo", &format!("git cat-file blob main:{file}"))
     }
 
     /// Returns the subjects of main's commits, oldest first and separated by commas.
-    pub(super) fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         self.sh(
             "repo",
             "git log --no-show-signature --first-parent --reverse --format=%s main",
@@ -163,7 +163,7 @@ impl Project {
     }
 
     /// Counts the lines of a file in `$TOP`, to which a command appends each time it runs.
-    pub(super) fn count_lines(&self, file: &str) -> usize {
+    pub(crate) fn count_lines(&self, file: &str) -> usize {
         std::fs::read_to_string(self.path(file))
             .unwrap_or_default()
             .lines()
@@ -173,22 +173,22 @@ impl Project {
 
 /// Waits for a script and asserts its exit code.
 #[track_caller]
-pub(super) fn expect_exit(script: Running, exit: i32) -> Output {
+pub(crate) fn expect_exit(script: Running, exit: i32) -> Output {
     let output = Output(script.finish());
     assert_eq!(output.0.exit, exit, "{}", output.text());
     output
 }
 
 /// What a script printed.
-pub(super) struct Output(pub(super) Said);
+pub(crate) struct Output(pub(crate) Said);
 
 impl Output {
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         format!("{}{}", self.0.stdout, self.0.stderr)
     }
 
     #[track_caller]
-    pub(super) fn assert_mentions(&self, names: &[&str]) {
+    pub(crate) fn assert_mentions(&self, names: &[&str]) {
         let text = self.text();
         for name in names {
             assert!(text.contains(name), "`{name}` is missing from:\n{text}");
@@ -197,13 +197,13 @@ impl Output {
 
     /// Parses the output of a command that ran with `--json`.
     #[track_caller]
-    pub(super) fn data(&self) -> Value {
+    pub(crate) fn data(&self) -> Value {
         serde_json::from_str::<Value>(&self.0.stdout).unwrap()["data"].take()
     }
 
     /// Returns the files of a conflict that `land --json` reported, sorted.
     #[track_caller]
-    pub(super) fn conflicts(&self) -> Vec<String> {
+    pub(crate) fn conflicts(&self) -> Vec<String> {
         let data = self.data();
         assert_eq!(data["state"], "conflict");
 
@@ -218,16 +218,16 @@ impl Output {
 }
 
 /// Pauses the first process that runs `sh $TOP/gate`, until the gate is opened or dropped. Later ones pass through.
-pub(super) struct Gate {
+pub(crate) struct Gate {
     release: File,
     arrivals: Receiver<()>,
 }
 
 impl Gate {
     /// The command that waits at the gate.
-    pub(super) const WAIT: &str = r#"sh "$TOP/gate""#;
+    pub(crate) const WAIT: &str = r#"sh "$TOP/gate""#;
 
-    pub(super) fn new(project: &Project) -> Self {
+    pub(crate) fn new(project: &Project) -> Self {
         let script = r#"mkdir "$0.used" 2> /dev/null || exit 0
             exec 8< "$0.release" 9> "$0.arrived"; echo >&9; read line <&8"#;
         std::fs::write(project.path("gate"), script).unwrap();
@@ -254,13 +254,13 @@ impl Gate {
     }
 
     #[track_caller]
-    pub(super) fn wait_for_arrival(&self) {
+    pub(crate) fn wait_for_arrival(&self) {
         self.arrivals.recv_timeout(PATIENCE).expect("nothing reached the gate");
     }
 
     /// Waits until the process that arrived is gone.
     #[track_caller]
-    pub(super) fn wait_for_exit(&self) {
+    pub(crate) fn wait_for_exit(&self) {
         assert_eq!(
             self.arrivals.recv_timeout(PATIENCE),
             Err(RecvTimeoutError::Disconnected),
@@ -268,7 +268,7 @@ impl Gate {
         );
     }
 
-    pub(super) fn open(&self) {
+    pub(crate) fn open(&self) {
         (&self.release).write_all(b"\n").unwrap();
     }
 }

@@ -28,11 +28,7 @@ async fn branch_lands_and_completes_its_task_without_the_cli() {
     let settings = Settings::resolve(&Overrides::in_dir(&checkout.root), &environment).unwrap();
     let queue = &Queue::open(&checkout.root, &settings).unwrap();
     let invocation = &Invocation::new(settings, Arc::new(NoticeLog::default()));
-    let context = LandContext {
-        invocation,
-        checkout,
-        queue,
-    };
+    let context = LandContext::new(invocation, checkout, queue);
 
     let request = Request {
         caller: None,

@@ -18,6 +18,7 @@ mod no_wait;
 mod queue;
 mod recording;
 mod reinstall;
+mod review;
 mod scratch_worktree;
 mod setup;
 mod slots;

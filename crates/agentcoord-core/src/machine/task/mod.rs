@@ -28,7 +28,7 @@ use crate::machine::step::{Ruled, Step, stale_session};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
     CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
-    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus,
+    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus, WakeTask,
 };
 
 pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {
@@ -114,6 +114,18 @@ pub(super) fn settle(step: &mut Step<'_>, body: SettleTask) -> Ruled<TaskChanged
     task.note = body.note.or(task.note);
     finish(step, &key, task, TaskStatus::Completed)?;
     Ok(changed(key, TaskStatus::Completed))
+}
+
+pub(super) fn wake(step: &mut Step<'_>, body: WakeTask) -> Ruled<TaskChanged> {
+    step.principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+    if task.status != TaskStatus::Scheduled {
+        return Err(wrong_state(&key, task.status, "scheduled"));
+    }
+
+    (task.retry_at, task.note) = (None, None);
+    let status = enqueue(step, &key, task)?;
+    Ok(changed(key, status))
 }
 
 pub(super) fn cancel(step: &mut Step<'_>, body: CancelTask) -> Ruled<TaskChanged> {

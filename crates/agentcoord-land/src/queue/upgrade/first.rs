@@ -156,6 +156,7 @@ fn convert(
             onto,
             notes: Vec::new(),
             is_target_broken: false,
+            review: None,
             key: String::new(),
         })),
         Some(Outcome::Landed {

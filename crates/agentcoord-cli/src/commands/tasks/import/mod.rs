@@ -1,17 +1,16 @@
 //! `tasks import`: creates tasks from plans, issues or JSON lines, and keeps them up to date.
 
-mod reporter;
 mod view;
 
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::IfUnknown;
-use agentcoord_plan::{Import, JsonLines, Phases, PlanError, Source, TaskIds};
+use agentcoord_plan::{Import, JsonLines, TaskIds};
 
-use self::reporter::ImportReporter;
 use self::view::View;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::tasks::import::{ImportReporter, read_import};
 use crate::output::Format;
 
 /// Explains the formats and their fields.
@@ -75,7 +74,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let reporter = ImportReporter(context);
 
-    let diff = match read_import(context, &args)? {
+    let diff = match read_import(context, &args.file, args.no_phases)? {
         Import::Plan(plan) => plan.diff(&context.store().await?, &reporter).await?,
         Import::Issues(issues) => issues.diff(&context.store().await?, &reporter).await?,
         Import::JsonLines(lines) => return import_lines(context, lines, &args).await,
@@ -87,24 +86,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let actor = identify_caller(context).await?;
     let report = diff.apply(context.connection().await?, &actor).await?;
     Ok(report.into())
-}
-
-fn read_import(context: &Context, args: &Args) -> Result<Import, PlanError> {
-    let reporter = ImportReporter(context);
-    let file = args.file.as_str();
-    let phases = if args.no_phases {
-        Phases::Ignored
-    } else {
-        Phases::InOrder
-    };
-
-    if file == "-" {
-        let source = Source::from_reader("stdin", std::io::stdin().lock())?;
-        return Import::read(source, None, phases, &reporter);
-    }
-
-    let source = Source::open(&context.settings().cwd, file)?;
-    Import::read(source, Some(&context.plan_path(file)), phases, &reporter)
 }
 
 #[boxed(?Send)]

@@ -1,0 +1,150 @@
+//! The arguments of `team`, and the agents that they describe.
+
+use std::time::Duration;
+
+use agentcoord::duration;
+use agentcoord_team::{Agent, Limits, PRODUCTS, Product};
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::process::search::is_installed;
+
+const MAX_SEATS: u16 = 64;
+
+/// What to work on, and with whom.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Each task gets its own worktree. Its work is committed, checked and landed on a branch named after \
+        the plan, and conflicts and failed checks go back to the agent. Run the same command again to continue.\n\n\
+        The exit code is 0 if every task is done, 8 if one has failed, and 6 if work is left, such as a task that's \
+        waiting for an answer."
+)]
+pub(crate) struct Args {
+    /// A plan, in any format that `tasks import` reads [default: the tasks that are in the queue]
+    #[arg(value_name = "PLAN")]
+    pub(super) plan: Option<String>,
+    /// A coding agent, how many of it, and extra arguments, as in 'claude-code:2 --model opus' (can be repeated)
+    /// [default: every one that's installed]
+    #[arg(long, value_name = "AGENT", value_parser = parse_agent)]
+    with: Vec<Agent>,
+    /// How many to run of COMMAND, and of each agent that has no number
+    #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_SEATS)))]
+    jobs: u16,
+    /// The branch to land on [default: a new one, named after the plan]
+    #[arg(long, value_name = "BRANCH")]
+    pub(super) onto: Option<String>,
+    /// Start without asking
+    #[arg(short, long)]
+    pub(super) yes: bool,
+    /// Show the tasks, the agents and a sample prompt, without changing anything
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Ignore the order of the plan's Phase, Wave and Step sections
+    #[arg(long)]
+    pub(super) no_phases: bool,
+    /// Also serve the dashboard
+    #[arg(long)]
+    pub(super) serve: bool,
+    /// Stop the run after this long
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
+    deadline: Option<Duration>,
+    /// Start no more agents once this run has cost this many dollars, counting only the agents that say
+    #[arg(long, value_name = "DOLLARS", value_parser = parse_cost)]
+    max_cost: Option<f64>,
+    /// Stop an agent that has worked on a task for this long in one go
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
+    task_timeout: Duration,
+    /// Stop an agent that has printed nothing for this long
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
+    idle_timeout: Duration,
+    /// How long to pause an agent at a usage limit, unless it says when that ends
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
+    limit_pause: Duration,
+    /// Any other agent: a command that reads its prompt from stdin
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+impl Args {
+    pub(super) fn limits(&self) -> Limits {
+        Limits {
+            silence: self.idle_timeout,
+            turn: self.task_timeout,
+            pause: self.limit_pause,
+            run: self.deadline,
+            cost: self.max_cost,
+        }
+    }
+
+    /// Lists the agents that were asked for, or else those that are installed.
+    pub(super) fn list_agents(&self, context: &Context) -> Result<Vec<Agent>, CliError> {
+        let agent = |product, words| Agent {
+            product,
+            words,
+            seats: 0,
+        };
+        let mut agents = self.with.clone();
+
+        if let Some((program, arguments)) = self.command.split_first() {
+            // It runs in another directory.
+            let path = context.settings().cwd.join(program);
+            let is_path = program.contains(std::path::is_separator);
+            let program = if is_path {
+                path.display().to_string()
+            } else {
+                program.clone()
+            };
+            agents.push(agent(None, [&[program], arguments].concat()));
+        } else if agents.is_empty() {
+            let installed = PRODUCTS.iter().filter(|product| is_installed(product.program));
+            agents.extend(installed.map(|product| agent(Some(product), Vec::new())));
+        }
+
+        let is_missing = |program: &&str| !is_installed(program);
+        let problem = match agents.iter().map(Agent::program).find(is_missing) {
+            Some(program) => format!("`{program}` isn't installed"),
+            None if agents.is_empty() => format!("none of these coding agents is installed: {}", list_names()),
+            None => {
+                agents
+                    .iter_mut()
+                    .filter(|agent| agent.seats == 0)
+                    .for_each(|agent| agent.seats = self.jobs);
+                return Ok(agents);
+            }
+        };
+        let error = CliError::new(Exit::NotFound, "NOT_FOUND", problem);
+        Err(error.next("install it, or name another command", "agentcoord team PLAN -- COMMAND"))
+    }
+}
+
+/// An agent without a number gets no seats yet.
+fn parse_agent(text: &str) -> Result<Agent, String> {
+    let mut words = shlex::split(text).ok_or("a quote isn't closed")?.into_iter();
+    let first = words.next().unwrap_or_default();
+    let (name, seats) = match first.split_once(':') {
+        Some((name, number)) => (
+            name,
+            number.parse().ok().filter(|seats| (1..=MAX_SEATS).contains(seats)),
+        ),
+        None => (first.as_str(), Some(0)),
+    };
+
+    let unknown = || format!("expected one of {}; put any other command after `--`", list_names());
+    Ok(Agent {
+        product: Some(Product::find(name).ok_or_else(unknown)?),
+        seats: seats.ok_or(format!("expected a number from 1 to {MAX_SEATS} after the colon"))?,
+        words: words.collect(),
+    })
+}
+
+fn parse_cost(text: &str) -> Result<f64, &'static str> {
+    let dollars = text.trim_start_matches('$').parse().ok();
+    dollars
+        .filter(|dollars: &f64| dollars.is_finite() && *dollars > 0.0)
+        .ok_or("expected a positive number of dollars, such as 20")
+}
+
+fn list_names() -> String {
+    Vec::from_iter(PRODUCTS.iter().map(|product| product.name)).join(", ")
+}

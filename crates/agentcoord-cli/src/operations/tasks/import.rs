@@ -1,0 +1,46 @@
+//! Reads a file for an import, and shows the import's warnings as notes and its progress as a bar.
+
+use agentcoord_plan::{Import, Phases, PlanError, ProgressBar, Reporter, Source, Stage, Warning};
+
+use crate::context::Context;
+use crate::context::progress::Progress;
+
+/// Reads a file, or stdin if its name is `-`.
+pub(crate) fn read_import(context: &Context, file: &str, ignores_phases: bool) -> Result<Import, PlanError> {
+    let reporter = ImportReporter(context);
+    let phases = if ignores_phases {
+        Phases::Ignored
+    } else {
+        Phases::InOrder
+    };
+
+    if file == "-" {
+        let source = Source::from_reader("stdin", std::io::stdin().lock())?;
+        return Import::read(source, None, phases, &reporter);
+    }
+
+    let source = Source::open(&context.settings().cwd, file)?;
+    Import::read(source, Some(&context.plan_path(file)), phases, &reporter)
+}
+
+pub(crate) struct ImportReporter<'a>(pub(crate) &'a Context);
+
+impl Reporter for ImportReporter<'_> {
+    fn warn(&self, warning: &Warning) {
+        self.0.note(&warning.to_string());
+    }
+
+    fn start_stage(&self, stage: Stage, total: u64) -> Box<dyn ProgressBar> {
+        let label = match stage {
+            Stage::Validating => "check",
+            Stage::Writing => "import",
+        };
+        Box::new(Progress::new(self.0, label, total))
+    }
+}
+
+impl ProgressBar for Progress {
+    fn set_position(&self, done: u64) {
+        self.at(done);
+    }
+}

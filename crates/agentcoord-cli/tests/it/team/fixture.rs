@@ -1,0 +1,59 @@
+//! A project with a plan, and an agent that's a shell script.
+
+use agentcoord::core::task::TaskStatus;
+use serde_json::Value;
+
+use crate::land::fixture::{Output, Project};
+
+/// Defines `team FLAG...`, which runs the plan as a person would.
+pub(super) const TEAM: &str = r#"unset AGENTCOORD_AGENT
+team() { agentcoord team PLAN.md --yes --limit-pause 1ms "$@" -- sh "$TOP/agent"; }
+"#;
+
+/// Sets `$task` to the first word of the task's title, `$prompt` to the file with the prompt, and `$turn` to how often
+/// an agent has been started on the task, including this time.
+const AGENT: &str = r#"set -e
+task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[A-Za-z0-9]*' | cut -d '"' -f 4)
+echo >> "$TOP/turns-$task"; turn=$(wc -l < "$TOP/turns-$task" | tr -d ' ')
+prompt=$TOP/prompt-$task; cat > "$prompt"
+"#;
+
+/// Creates a project whose check refuses a file called `bad`.
+pub(super) fn project(items: &[&str], agent: &str) -> Project {
+    let project = Project::new("").with_check("test ! -e bad");
+    let plan: Vec<String> = items.iter().map(|item| format!("- [ ] {item}\n")).collect();
+
+    std::fs::write(project.path("repo/PLAN.md"), plan.concat()).unwrap();
+    std::fs::write(project.path("agent"), format!("{AGENT}{agent}")).unwrap();
+    project.sh("repo", "save plan");
+    project
+}
+
+#[track_caller]
+pub(super) fn run(project: &Project, exit: i32, script: &str) -> Output {
+    project.expect("repo", exit, &format!("{TEAM}{script}"))
+}
+
+/// Lists the state of each task in a JSON summary.
+pub(super) fn states(output: &Output) -> String {
+    let summary = output.data();
+    let tasks = summary["tasks"].as_array().unwrap().iter();
+    Vec::from_iter(tasks.map(|task| task["state"].as_str().unwrap())).join(" ")
+}
+
+/// Lists the files on the plan's branch, apart from those that it starts with.
+pub(super) fn landed(project: &Project) -> String {
+    project.sh("repo", "git diff --name-only main team/plan | xargs")
+}
+
+pub(super) fn tasks(project: &Project) -> Vec<Value> {
+    let statuses = TaskStatus::ALL.map(|status| ["--status", status.word()]).concat();
+    let listed = project
+        .person("repo")
+        .data(&[&["tasks", "list"], &statuses[..]].concat());
+    listed["items"].as_array().unwrap().clone()
+}
+
+pub(super) fn prompt(project: &Project, task: &str) -> String {
+    std::fs::read_to_string(project.path(&format!("prompt-{task}"))).unwrap()
+}

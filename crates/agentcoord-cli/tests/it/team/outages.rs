@@ -1,0 +1,84 @@
+//! Whatever stops a run costs no attempt and no work, and running the same command again continues it.
+
+use super::fixture::{landed, project, run, states, tasks};
+
+/// Does half of its work, and then has its runner sent the signal in `$TOP/signal`, if there is one.
+const INTERRUPTING: &str = r#"echo $turn >> work
+    if [ -s $TOP/signal ]; then signal=$(cat $TOP/signal); echo $$ > $TOP/pid; kill -$signal $PPID; sleep 600; fi"#;
+
+#[test]
+fn limit_pauses_an_agent_and_a_missing_login_ends_the_run() {
+    let agent = "echo $turn >> work; case $turn in 1 | 2 | 3 | 4) exit 75;; 5) exit 77;; esac";
+    let project = project(&["Slow"], agent);
+
+    run(&project, 1, "team").assert_mentions(&["usage limit", "isn't logged in", "team/plan-"]);
+    run(&project, 0, "team");
+
+    assert_eq!(project.sh("repo", "git show team/plan:work | xargs"), "1 2 3 4 5 6");
+    assert_eq!(tasks(&project)[0]["attempt"], 1);
+}
+
+#[test]
+fn run_continues_after_any_number_of_signals() {
+    let project = project(&["Long"], INTERRUPTING);
+
+    run(&project, 143, "echo TERM > ../signal; team").assert_mentions(&["1 unfinished", "team/plan-"]);
+    assert_eq!(project.sh("repo", "git worktree list | wc -l | xargs"), "1");
+    // Three crashes would be the end of any other task.
+    for _ in 0..4 {
+        run(&project, 137, "echo KILL > ../signal; team || exit $?");
+    }
+    run(
+        &project,
+        0,
+        "rm ../signal; team; ! ps -o stat= -p $(cat ../pid) | grep -v Z",
+    );
+
+    assert_eq!(project.sh("repo", "git show team/plan:work | xargs"), "1 2 3 4 5 6");
+}
+
+#[test]
+fn landing_continues_after_its_runner_is_killed() {
+    let check = r#"[ ! -e work ] || ! mkdir $TOP/killed || kill -9 $(cat $TOP/runner)"#;
+    let project = project(&["Once"], "echo $PPID > $TOP/runner; echo $turn > work").with_check(check);
+
+    run(&project, 137, "team || exit $?");
+    run(&project, 0, "team");
+
+    assert_eq!(project.sh("repo", "git show team/plan:work"), "1");
+}
+
+#[test]
+fn silent_agent_is_stopped_and_the_deadline_stops_the_run() {
+    let project = project(&["Hang"], "echo $turn >> work; sleep 600");
+
+    run(&project, 6, "team --deadline 1s").assert_mentions(&["reached its deadline"]);
+    run(&project, 8, "team --idle-timeout 200ms").assert_mentions(&["printed nothing"]);
+}
+
+#[test]
+fn target_that_breaks_during_the_run_costs_no_attempt() {
+    let project = project(&["Fine"], "touch work $TOP/outage").with_check("test ! -e $TOP/outage");
+    run(&project, 1, "team").assert_mentions(&["fails on team/plan without the branch too"]);
+
+    run(&project, 0, "rm ../outage; team");
+
+    assert_eq!(
+        (landed(&project), project.count_lines("turns-Fine")),
+        ("work".into(), 1)
+    );
+    assert_eq!(tasks(&project)[0]["attempt"], 1);
+}
+
+#[test]
+fn git_is_the_record_of_what_is_done() {
+    let project = project(&["Once"], "echo $turn > work");
+    run(&project, 0, "team");
+    let tip = project.sh("repo", "git rev-parse team/plan");
+
+    run(&project, 5, "git branch -D team/plan; team").assert_mentions(&["reset or deleted", "git branch --force"]);
+
+    let script = format!("git branch --force team/plan {tip}; rm -r .git/agentcoord; team --json");
+    assert_eq!(states(&run(&project, 0, &script)), "landed");
+    assert_eq!(project.count_lines("turns-Once"), 1);
+}

@@ -1,0 +1,181 @@
+//! Runs random plans with unreliable agents, kills the runner, and checks the promises of `team` against git.
+
+use std::fmt::Write;
+
+use agentcoord_testkit::random::Random;
+use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::size;
+
+use super::fixture::{TEAM, project, tasks};
+use crate::land::fixture::Project;
+
+/// Each turn, this does what the next line of `$TOP/script-TASK` says. It first adds a line to the task's own file, and
+/// notes that outside the worktree.
+const AGENT: &str = r#"
+echo $PPID > $TOP/runner
+if grep -qs '^<<<' shared; then grep -v '^[<=>|]' shared > merged; mv merged shared; exit; fi
+
+step=$(sed -n ${turn}p $TOP/script-$task)
+[ "$step" != needless ] || { echo "NOTHING NEEDED: it exists"; exit; }
+for dependency in $(cat $TOP/after-$task); do [ -e $dependency -o -e $TOP/needless-$dependency ] || touch $TOP/too-early; done
+echo "turn $turn" >> $task; echo "turn $turn" >> $TOP/wrote-$task; rm -f bad
+
+case $step in
+conflict) echo $task >> shared;;
+break) touch bad;;
+ask) echo "QUESTION: is $task needed?";;
+limit) exit 75;;
+crash) exit 1;;
+hang) sleep 600;;
+commit) git add -A; git commit -qm "part of $task"; echo more > $task-more;;
+switch) git switch -qc own-$task-$turn; git add -A; git commit -qm "$task elsewhere";;
+kill) kill -9 $PPID; sleep 600;;
+interrupt) kill -TERM $PPID; sleep 600;;
+kill-later) touch $TOP/kill-in-check;;
+failover) kill -9 $(cat $TOP/redis) || true;;
+esac"#;
+
+const CHECK: &str = "if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi; test ! -e bad";
+
+/// What an agent can do without using up an attempt or a round.
+const HARMLESS: [&str; 9] = [
+    "",
+    "conflict",
+    "conflict",
+    "ask",
+    "limit",
+    "commit",
+    "switch",
+    "kill-later",
+    "failover",
+];
+const FAULTS: [&str; 3] = ["break", "crash", "hang"];
+
+#[test]
+fn promises_hold_whatever_agents_and_runners_do() {
+    let seeds = match std::env::var("AGENTCOORD_TEST_SEED") {
+        Ok(seed) => vec![seed.parse().unwrap()],
+        Err(_) => Vec::from_iter(0..size::pick(1, 20)),
+    };
+
+    for seed in seeds {
+        let (random, size) = (&mut Random::new(seed), 30);
+        let redis = random.one_in(2).then(RedisServer::start);
+        let project = &write_plan(random, size, redis.as_ref());
+        let before = project.sh("repo", "put draft x; git status --short --branch; git rev-parse main");
+
+        let mut journal = format!("AGENTCOORD_TEST_SEED={seed}\n");
+        for _ in 0..4 * size {
+            let script = format!("{TEAM} team -j 3 --idle-timeout 2s --deadline 2m 2>&1 || echo exit $?");
+            let said = project.sh("repo", &script);
+            writeln!(journal, "{said}").unwrap();
+            check_git(project, &journal);
+
+            match said.lines().next_back().unwrap().strip_prefix("exit ") {
+                None => break,
+                Some("137" | "143") => {}
+                Some("6") if !said.contains("deadline") => answer_questions(project),
+                Some(exit) => panic!("the run ended with {exit}:\n{journal}"),
+            }
+        }
+
+        assert!(
+            tasks(project).iter().all(|task| task["status"] == "completed"),
+            "{journal}"
+        );
+        assert!(
+            !project.path("too-early").exists(),
+            "a task began without its dependencies:\n{journal}"
+        );
+        assert_eq!(
+            project.sh("repo", "git status --short --branch; git rev-parse main"),
+            before
+        );
+        assert_eq!(
+            project.sh("repo", "git worktree list | wc -l | xargs"),
+            "1",
+            "{journal}"
+        );
+    }
+}
+
+/// No task has more than two faults, so every one is bound to land unless an outage is held against it.
+fn write_plan(random: &mut Random, size: usize, redis: Option<&RedisServer>) -> Project {
+    let (mut items, mut files) = (Vec::new(), Vec::new());
+
+    for number in 1..=size {
+        let earlier = (number > 1 && random.one_in(3)).then(|| format!("T{}", 1 + random.below(number - 1)));
+        items.push(match &earlier {
+            Some(earlier) => format!("T{number} (depends on {earlier})"),
+            None => format!("T{number}"),
+        });
+
+        let mut steps = Vec::new();
+        if random.one_in(10) {
+            steps = vec!["needless"; 9];
+            files.push((format!("needless-T{number}"), String::new()));
+        }
+        for choices in [
+            &HARMLESS[..],
+            &FAULTS,
+            &["limit", "kill", "interrupt"],
+            &FAULTS,
+            &HARMLESS,
+        ] {
+            if random.one_in(3) || choices.len() == HARMLESS.len() && random.one_in(2) {
+                steps.push(choices[random.below(choices.len())]);
+            }
+        }
+        files.push((format!("script-T{number}"), steps.join("\n") + "\n"));
+        files.push((format!("after-T{number}"), earlier.unwrap_or_default()));
+    }
+
+    let mut project = project(&Vec::from_iter(items.iter().map(String::as_str)), AGENT).with_check(CHECK);
+    project = project.with_variable("AGENTCOORD_LAND_AUTO_MERGE", "off");
+    if let Some(redis) = redis {
+        files.push(("redis".to_owned(), redis.pid().to_string()));
+        project = project.with_variable("AGENTCOORD_REDIS_URL", &redis.url());
+        project = project.with_variable("AGENTCOORD_BACKEND", "fallback");
+    }
+    for (name, text) in files {
+        std::fs::write(project.path(&name), text).unwrap();
+    }
+    project
+}
+
+fn answer_questions(project: &Project) {
+    let script = "for id in $(agentcoord board --tag team-question -o id); do agentcoord board reply $id yes; done";
+    project.sh("repo", &format!("{TEAM}{script}"));
+}
+
+/// Checks that a completed task is on the target, that the target passes the check, and that nothing written is lost.
+fn check_git(project: &Project, journal: &str) {
+    assert_eq!(project.sh("repo", "git ls-tree team/plan bad"), "", "{journal}");
+
+    for task in tasks(project) {
+        let name = task["title"].as_str().unwrap().split(' ').next().unwrap();
+        let Ok(written) = std::fs::read_to_string(project.path(&format!("wrote-{name}"))) else {
+            continue;
+        };
+
+        let on_target = format!("git show team/plan:{name} 2> /dev/null || true");
+        let elsewhere = format!(
+            "for branch in $(git branch --format='%(refname)' --list 'team/*'); do git show $branch:{name} || true; done
+            git worktree list --porcelain | sed -n 's/^worktree //p' | while read root; do cat $root/{name} || true; done"
+        );
+        let found = project.sh(
+            "repo",
+            if task["status"] == "completed" {
+                &on_target
+            } else {
+                &elsewhere
+            },
+        );
+        for line in written.lines() {
+            assert!(
+                found.lines().any(|kept| kept == line),
+                "{name} has lost `{line}`:\n{journal}"
+            );
+        }
+    }
+}

@@ -1,0 +1,14 @@
+-- task/wake: returns a task that's snoozed or waiting for a retry to the queue at once.
+-- op {key}
+-- returns {key, status}
+
+return step(function(op)
+    principal()
+    local key, record = resolve('task', op.key)
+    if record.status ~= 'scheduled' then
+        task.wrong_state(key, record, 'scheduled')
+    end
+    record.retry_at = nil
+    record.note = nil
+    return {key = key, status = task.enqueue(key, record)}
+end)

@@ -1,0 +1,172 @@
+//! Has the project's reviewer look at a submission before it's checked.
+//!
+//! A review takes neither the queue's lock nor a build slot, so any number of them run at once.
+
+use std::fs::File;
+use std::io::{self, Seek, Write};
+use std::time::{Duration, Instant};
+
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::store::Backend;
+use agentcoord::settings::keys::LAND_REVIEW_TIMEOUT;
+use agentcoord_caller::session_variables;
+use agentcoord_check::{digest, find_shell};
+use agentcoord_git::CommitId;
+use agentcoord_system::signals::Signal;
+use agentcoord_system::supervisor::Supervisor;
+use tokio::process::Command;
+
+use crate::batch::Environment;
+use crate::error::{LandError, Result};
+use crate::submission::{Event, FailedCheck, Failure, ReviewFailure, Submission};
+
+/// With this exit code, from `sysexits.h`, a reviewer says that it can't decide at the moment.
+const TRY_AGAIN: i32 = 75;
+/// The shell uses the exit codes from here on for commands that it can't start, and for signals.
+const FIRST_SHELL_CODE: i32 = 126;
+const STOP_GRACE: Duration = Duration::from_secs(3);
+/// The OS limits a variable to 128 KiB.
+const MAX_TASK_CHARS: usize = 20_000;
+
+/// Returns the event that ends the submission, or `None` once it's approved.
+pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Result<Option<Event>> {
+    let (git, queue) = (&environment.context.checkout.git, environment.context.queue);
+    let command = own.review.clone().unwrap_or_default();
+    let onto = own.target.state(git)?.base;
+    let start = own.start.as_ref().unwrap_or(&onto);
+
+    let diff = |context: &str| {
+        let options = ["--no-color", "--no-ext-diff", "--no-textconv", "--full-index", context];
+        git.command(["diff"])
+            .args(options)
+            .args([start, &own.tip])
+            .arg("--")
+            .run()
+    };
+    let key = identify_change(own, &command, &diff("--unified=0")?);
+
+    if queue.read()?.result_of(&key) != Some(true) {
+        queue.update_one(&own.id, |stored| {
+            stored.obstacle = Some("it's being reviewed".to_owned())
+        })?;
+        let (log, started) = (queue.dir_of(&own.id).join("review.log"), Instant::now());
+
+        let mut reviewer = build_command(environment, own, &command, start).await?;
+        connect(&mut reviewer, &diff("--unified=5")?, &log).map_err(LandError::io("create", &log))?;
+        if let Some((verdict, why)) = run(environment, reviewer).await? {
+            return Ok(Some(Event::Fail(Failure::CheckFailed(FailedCheck {
+                seconds: started.elapsed().as_secs(),
+                review: Some(verdict),
+                is_target_broken: false,
+                notes: Vec::new(),
+                command,
+                why,
+                log,
+                onto,
+                key,
+            }))));
+        }
+        queue.update(|contents| contents.record_result(key, true))?;
+    }
+
+    queue.update_one(&own.id, |stored| (stored.review, stored.obstacle) = (None, None))?;
+    Ok(None)
+}
+
+/// Identifies what a reviewer is asked to approve. That survives a clean rebase, which only moves the changed lines, but
+/// not the resolution of a conflict.
+fn identify_change(own: &Submission, command: &str, diff: &[u8]) -> String {
+    let lines: Vec<&[u8]> = diff.split(|byte| *byte == b'\n').collect();
+    // Only the hashes tell one version of a binary file from another.
+    let has_binary_file = lines.iter().any(|line| line.starts_with(b"Binary files "));
+    let is_content = |line: &&[u8]| has_binary_file || !(line.starts_with(b"@@") || line.starts_with(b"index "));
+
+    let subject = format!("{command} {:?} {}", own.options.task, own.conflicts);
+    digest(
+        [subject.as_bytes()]
+            .into_iter()
+            .chain(lines.into_iter().filter(is_content)),
+    )
+}
+
+/// The reviewer runs in the main checkout, where the branch can't have changed it.
+async fn build_command(
+    environment: Environment<'_>,
+    own: &Submission,
+    script: &str,
+    start: &CommitId,
+) -> Result<Command> {
+    let Environment { context, client, .. } = environment;
+    let mut task = String::new();
+    if let Some(key) = &own.options.task {
+        let store = context.invocation.store().await?;
+        let detail = store.tasks().show(&IdPrefix::parse("task", key)?).await?;
+        let text = format!(
+            "{}\n\n{}",
+            detail.task.title,
+            detail.description.as_deref().unwrap_or_default()
+        );
+        task.extend(
+            text.trim()
+                .chars()
+                .filter(|letter| *letter != '\0')
+                .take(MAX_TASK_CHARS),
+        );
+    }
+
+    let mut command = context
+        .checkout
+        .git
+        .program(find_shell(context.settings().environment()));
+    command
+        .args(["-c", script])
+        .envs(session_variables(context.settings(), client))
+        .env("AGENTCOORD_REVIEW_TASK", task)
+        .env("AGENTCOORD_REVIEW_BRANCH", &own.branch)
+        .env("AGENTCOORD_REVIEW_RANGE", format!("{start}..{}", own.tip));
+    Ok(command.into())
+}
+
+fn connect(reviewer: &mut Command, diff: &[u8], log: &std::path::Path) -> io::Result<()> {
+    let path = log.with_extension("diff");
+    let mut input = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .open(path)?;
+    input.write_all(diff)?;
+    input.rewind()?;
+
+    let output = File::create(log)?;
+    reviewer.stdin(input).stdout(output.try_clone()?).stderr(output);
+    Ok(())
+}
+
+/// Returns `None` if the reviewer approves, and otherwise how it has ended.
+async fn run(environment: Environment<'_>, reviewer: Command) -> Result<Option<(ReviewFailure, String)>> {
+    let no_verdict = |why: String| Ok(Some((ReviewFailure::NoVerdict, why)));
+    let mut supervised = match Supervisor::for_commands(1).spawn(reviewer) {
+        Ok(supervised) => supervised,
+        Err(error) => return no_verdict(error.to_string()),
+    };
+
+    let limit = environment.context.settings().duration(LAND_REVIEW_TIMEOUT);
+    let ended = tokio::select! {
+        ended = tokio::time::timeout(limit, supervised.child.wait()) => Some(ended),
+        () = environment.wait_for_withdrawal() => None,
+    };
+    drop(supervised.stop(Signal::TERM, tokio::time::sleep(STOP_GRACE)).await);
+
+    match ended.ok_or(LandError::Cancelled)? {
+        Err(_) => no_verdict(format!("did not finish within {limit:?}")),
+        Ok(Err(error)) => no_verdict(error.to_string()),
+        Ok(Ok(status)) => match status.code() {
+            Some(0) => Ok(None),
+            Some(code @ ..FIRST_SHELL_CODE) if code != TRY_AGAIN => {
+                Ok(Some((ReviewFailure::Rejected, format!("exit code {code}"))))
+            }
+            _ => no_verdict(status.to_string()),
+        },
+    }
+}

@@ -1,0 +1,148 @@
+//! Gives an agent its prompt, follows its output, and stops it if it takes too long.
+
+use std::io;
+use std::pin::pin;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use agentcoord_system::signals::Signal;
+use agentcoord_system::supervisor::Supervised;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::log::Log;
+use super::transcript::{Outage, Transcript};
+
+/// A longer line is read in pieces, which don't count as events.
+const MAX_LINE_BYTES: u64 = 4 << 20;
+/// How long an agent gets to exit after it's asked to.
+const STOP_GRACE: Duration = Duration::from_secs(10);
+/// A server that the agent has detached may keep its pipes open.
+const DRAIN_TIME: Duration = Duration::from_secs(1);
+/// Some agents wait out a limit in silence. After this long, another agent had better take over.
+const MAX_HELD_UP_TIME: Duration = Duration::from_secs(15);
+
+/// How an agent's run ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Succeeded,
+    /// It crashed, hung or ran out of time, as this says.
+    Failed(String),
+    Outage(Outage),
+    /// The caller stopped it.
+    Stopped,
+}
+
+#[derive(Debug)]
+pub(crate) struct Finished {
+    pub(crate) ending: Ending,
+    pub(crate) transcript: Transcript,
+}
+
+/// An agent that has been started with all three pipes.
+pub(crate) struct Process<'a> {
+    pub(crate) log: Log,
+    pub(crate) transcript: Transcript,
+    pub(crate) max_silence: Duration,
+    pub(crate) max_time: Duration,
+    /// Notified whenever it prints something.
+    pub(crate) progress: &'a Notify,
+}
+
+enum Line {
+    Stdout(Vec<u8>),
+    Stderr(Vec<u8>),
+}
+
+impl Process<'_> {
+    /// Waits until the agent and everything that it started are gone.
+    pub(crate) async fn follow(
+        mut self,
+        mut supervised: Supervised,
+        prompt: String,
+        stop: impl Future<Output = ()>,
+    ) -> io::Result<Finished> {
+        self.log
+            .write(format!("\n--- prompt ---\n{prompt}\n--- output ---\n").as_bytes());
+        let child = &mut supervised.child;
+
+        // These tasks end when the pipes close.
+        let (sender, mut lines) = mpsc::channel(1);
+        tokio::spawn(forward_lines(child.stdout.take(), Line::Stdout, sender.clone()));
+        tokio::spawn(forward_lines(child.stderr.take(), Line::Stderr, sender));
+        if let Some(mut stdin) = child.stdin.take() {
+            // A command may ignore its input.
+            tokio::spawn(async move { drop(stdin.write_all(prompt.as_bytes()).await) });
+        }
+
+        let deadline = Instant::now() + self.max_time;
+        let mut stop = pin!(stop);
+        let interruption = loop {
+            let (max_silence, if_silent) = self.judge_silence();
+            tokio::select! {
+                biased;
+                () = &mut stop => break Some(Ending::Stopped),
+                () = sleep_until(deadline) => break Some(Ending::Failed(format!("it took longer than {:?}", self.max_time))),
+                _ = child.wait() => break None,
+                Some(line) = lines.recv() => self.record(line),
+                () = sleep(max_silence) => break Some(if_silent),
+            }
+        };
+
+        let status = supervised.stop(Signal::TERM, sleep(STOP_GRACE)).await?;
+        let drain = async {
+            while let Some(line) = lines.recv().await {
+                self.record(line);
+            }
+        };
+        drop(timeout(DRAIN_TIME, drain).await);
+
+        Ok(Finished {
+            ending: interruption.unwrap_or_else(|| self.judge_exit(status)),
+            transcript: self.transcript,
+        })
+    }
+
+    fn record(&mut self, line: Line) {
+        match &line {
+            Line::Stdout(bytes) => self.transcript.read_stdout(&String::from_utf8_lossy(bytes)),
+            Line::Stderr(bytes) => self.transcript.read_stderr(&String::from_utf8_lossy(bytes)),
+        }
+
+        let (Line::Stdout(bytes) | Line::Stderr(bytes)) = line;
+        self.log.write(&bytes);
+        self.progress.notify_one();
+    }
+
+    /// Returns how long the agent may be silent from here on, and what it means if it is.
+    fn judge_silence(&self) -> (Duration, Ending) {
+        if self.transcript.is_held_up {
+            return (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit));
+        }
+        let reason = format!("it printed nothing for {:?}", self.max_silence);
+        (self.max_silence, Ending::Failed(reason))
+    }
+
+    fn judge_exit(&self, status: ExitStatus) -> Ending {
+        if status.success() {
+            return Ending::Succeeded;
+        }
+        let outage = self.transcript.find_outage(status.code());
+        outage.map_or_else(|| Ending::Failed(format!("it ended with {status}")), Ending::Outage)
+    }
+}
+
+async fn forward_lines(pipe: Option<impl AsyncRead + Unpin>, wrap: fn(Vec<u8>) -> Line, lines: mpsc::Sender<Line>) {
+    let Some(mut reader) = pipe.map(BufReader::new) else {
+        return;
+    };
+
+    loop {
+        let mut line = Vec::new();
+        let read = (&mut reader).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await;
+        if !matches!(read, Ok(1..)) || lines.send(wrap(line)).await.is_err() {
+            return;
+        }
+    }
+}

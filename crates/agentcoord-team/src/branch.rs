@@ -1,0 +1,165 @@
+//! Turns whatever an agent has left in a worktree into commits on its task's branch.
+
+use agentcoord::core::ids::Id;
+use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
+use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, branch_ref};
+use agentcoord_land::find_free_name;
+
+use crate::error::Result;
+use crate::target::TRAILER;
+
+/// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
+const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
+
+/// A task's branch, in the worktree that the task has.
+pub(crate) struct Branch<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) worktree: &'a Checkout,
+    /// The ignored files that were copied there, which may be secrets.
+    pub(crate) provided: &'a [RepoPath],
+    /// Where the target is.
+    pub(crate) target: &'a CommitId,
+}
+
+impl Branch<'_> {
+    /// Turns parked work back into uncommitted changes.
+    pub(crate) fn unpark(&self) -> Result<()> {
+        let git = self.git();
+        if git.messages([&git.resolve_head()?])?.trim() == UNFINISHED {
+            git.command(["reset", "--quiet", "--soft", "HEAD^"]).run()?;
+        }
+        Ok(())
+    }
+
+    /// Commits everything without hooks. Returns whether the worktree can be reused as it is.
+    pub(crate) fn park(&self) -> Result<bool> {
+        let git = self.git().with_config(&["commit.gpgSign=false"]);
+        let is_midway = self.worktree.operation_in_progress().is_some();
+
+        // Half a resolution can't go on the branch, but it may still be worth something.
+        if is_midway {
+            self.stage()?;
+            let tree = git.write_tree()?;
+            let commit = git.command(["commit-tree", tree.as_str(), "-p", "HEAD", "-m", UNFINISHED]);
+            self.keep(&CommitId::parse(commit.text()?.as_bytes())?)?;
+        } else if self.collect()? {
+            git.command(["commit", "--quiet", "--no-verify", "-m", UNFINISHED])
+                .run()?;
+        }
+        Ok(!is_midway)
+    }
+
+    /// Commits what's uncommitted, with the project's hooks, and marks the last commit as the task's.
+    ///
+    /// Returns what a hook has said if it refuses.
+    pub(crate) fn commit(&self, git: &Git, title: &str, task: &Id, limit: &Interrupt) -> Result<Option<String>> {
+        let trailer = format!("{TRAILER}: {task}");
+
+        if self.collect()? {
+            let git = git.with_env(OWN_COMMIT_VARIABLE, "1");
+            let commit = git.command(["commit", "--quiet", "--cleanup=whitespace", "-m", title, "-m", &trailer]);
+            match commit.supervised(limit).run() {
+                // Git's own errors have another exit code.
+                Err(error @ GitError::Failed { status, .. }) if status.code() == Some(1) => {
+                    return Ok(Some(error.to_string()));
+                }
+                result => drop(result?),
+            }
+        }
+
+        let git = self.git();
+        if self.has_changes()? && !git.messages([&git.resolve_head()?])?.contains(&trailer) {
+            let amend = [
+                "commit",
+                "--quiet",
+                "--amend",
+                "--no-edit",
+                "--allow-empty",
+                "--cleanup=whitespace",
+            ];
+            git.command(amend).args(["--trailer", &trailer]).until(limit).run()?;
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the agent has changed anything, whether or not it has committed that.
+    pub(crate) fn has_work(&self) -> Result<bool> {
+        self.collect()?;
+        let git = self.git();
+        Ok(git.tree_of(&self.fork()?)? != git.write_tree()?)
+    }
+
+    /// Returns whether the commits change anything.
+    fn has_changes(&self) -> Result<bool> {
+        let git = self.git();
+        Ok(git.tree_of(&self.fork()?)? != git.tree_of(&git.resolve_head()?)?)
+    }
+
+    /// Shows how the files differ from where the branch started.
+    pub(crate) fn diff(&self) -> Result<String> {
+        let diff = self
+            .git()
+            .command(["diff", "--no-color", "--no-ext-diff", "--stat", "--patch"]);
+        Ok(String::from_utf8_lossy(&diff.arg(self.fork()?).arg("--").run()?).into_owned())
+    }
+
+    /// Puts the worktree on the branch and stages everything. Returns whether there's something to commit.
+    fn collect(&self) -> Result<bool> {
+        let (git, name) = (self.git(), branch_ref(self.name));
+
+        // The agent may have switched branches. What it ended on is its work.
+        if git.symbolic_ref("HEAD")?.as_ref() != Some(&name) {
+            let head = git.resolve_head()?;
+            if let Some(left) = git.find_commit(&name)?
+                && !git.is_ancestor(&left, &head)?
+                && !git.is_ancestor(&left, self.target)?
+            {
+                self.keep(&left)?;
+            }
+            git.update_refs([(name.clone(), Some(&head))])?;
+            git.command(["symbolic-ref", "HEAD", &name]).run()?;
+        }
+
+        // If it has committed a file that was provided, its commits are replaced by one that lacks it.
+        let fork = self.fork()?;
+        let commits = git.rev_list(&git.resolve_head()?, Some(&fork))?;
+        let touched = git.paths_touched_by(commits.iter().map(|commit| &commit.id))?;
+        if touched.iter().any(|path| self.is_provided(path)) {
+            git.command(["reset", "--quiet", "--soft", fork.as_str()]).run()?;
+        }
+
+        self.stage()?;
+        Ok(git.write_tree()? != git.tree_of(&git.resolve_head()?)?)
+    }
+
+    fn stage(&self) -> Result<()> {
+        let git = self.git();
+        git.command(["add", "--all"]).run()?;
+
+        let mut staged = git.changed_paths("HEAD", git.write_tree()?)?;
+        staged.retain(|path| self.is_provided(path));
+        Ok(git.reset_index("HEAD", &staged)?)
+    }
+
+    /// Puts a commit on a spare branch, which the summary names.
+    fn keep(&self, commit: &CommitId) -> Result<()> {
+        let git = self.git();
+        let name = find_free_name(&git, &format!("{}-spare", self.name))?;
+        Ok(git.update_refs([(branch_ref(&name), Some(commit))])?)
+    }
+
+    fn fork(&self) -> Result<CommitId> {
+        let git = self.git();
+        Ok(git
+            .merge_base(&git.resolve_head()?, self.target)?
+            .unwrap_or_else(|| self.target.clone()))
+    }
+
+    fn is_provided(&self, path: &RepoPath) -> bool {
+        self.provided.iter().any(|provided| path.starts_with(provided))
+    }
+
+    fn git(&self) -> Git {
+        self.worktree.git.without_hooks()
+    }
+}

@@ -1,0 +1,74 @@
+//! Why a run can't start or continue.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord::settings::SettingsError;
+use agentcoord_caller::CallerError;
+use agentcoord_check::CheckError;
+use agentcoord_git::{CommitId, GitError};
+use agentcoord_land::LandError;
+
+/// The result of a step of a run.
+pub type Result<T, E = TeamError> = std::result::Result<T, E>;
+
+/// Why a run can't start or continue. A task that fails is an outcome, not an error.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum TeamError {
+    #[error(transparent)]
+    Land(#[from] LandError),
+
+    #[error("this repository has no commits")]
+    NoCommits,
+
+    #[error("git doesn't know your name and email address, which it needs for the agents' commits")]
+    NoIdentity,
+
+    #[error("another `agentcoord team` is already working on this plan in this clone")]
+    AlreadyRunning,
+
+    #[error("{branch} is checked out in {}, where each landing would change the files", root.display())]
+    TargetCheckedOut { branch: String, root: PathBuf },
+
+    #[error("other machines may share this workspace, and they can only get the landed work through a git remote")]
+    NoRemote,
+
+    #[error("task {task} landed as {}, but {branch} doesn't have that commit, so it was reset or deleted", commit.short())]
+    LandingMissing {
+        task: String,
+        branch: String,
+        commit: CommitId,
+    },
+
+    #[error("`{command}` fails on {branch} ({why}), before any agent has changed anything")]
+    TargetFails {
+        command: String,
+        branch: String,
+        why: String,
+        log: PathBuf,
+    },
+}
+
+impl TeamError {
+    /// Returns whether the backend is unavailable, or a session or a claim has ended. Another try may get further.
+    pub(crate) fn is_temporary(&self) -> bool {
+        matches!(self, Self::Land(LandError::Coordination(_) | LandError::Caller(_)))
+    }
+
+    /// Returns a function for `map_err` that says what was being done to which file.
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| GitError::io(action, path)(source).into()
+    }
+}
+
+/// The merge queue uses the same parts, and its errors already explain theirs.
+macro_rules! convert_through_land_error {
+    ($($source:ty),*) => {$(
+        impl From<$source> for TeamError {
+            fn from(error: $source) -> Self {
+                Self::Land(error.into())
+            }
+        }
+    )*};
+}
+convert_through_land_error!(agentcoord::Error, CallerError, CheckError, GitError, SettingsError);

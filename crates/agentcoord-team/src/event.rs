@@ -1,0 +1,69 @@
+//! What a run reports while it's going.
+
+use serde::Serialize;
+
+/// Identifies a task to a person.
+#[derive(Clone, Debug, Serialize)]
+pub struct TaskName {
+    /// Its short ID.
+    pub id: String,
+    /// Its title.
+    pub title: String,
+}
+
+/// Something that has happened. The texts may come from agents, so they have to be escaped.
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Event {
+    /// An agent has started on a task, or on fixing it.
+    Started { task: TaskName, agent: String },
+    /// A task's branch has joined the merge queue.
+    Queued { task: TaskName },
+    /// A task's work has been sent back to its agent.
+    SentBack { task: TaskName, reason: String },
+    /// A task is on the target.
+    Landed {
+        task: TaskName,
+        commit: String,
+        seconds: u64,
+    },
+    /// A task is done without a change.
+    Unchanged { task: TaskName, reason: String },
+    /// A task has been put aside until someone replies to this thread.
+    Asked {
+        task: TaskName,
+        question: String,
+        thread: String,
+    },
+    /// An attempt has failed, and it may have been the last.
+    Failed {
+        task: TaskName,
+        reason: String,
+        is_final: bool,
+    },
+    /// A task has gone back to the queue through no fault of its own.
+    PutBack { task: TaskName, reason: String },
+    /// One kind of agent has hit a limit, and continues at this Unix time in milliseconds.
+    Paused { agent: String, until: u64 },
+    /// One kind of agent can't work at all.
+    Retired { agent: String, reason: String },
+    /// Every task that's left is waiting for an answer.
+    WaitingForAnswers,
+}
+
+/// Why a run ended while there was still work to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "reason", content = "message", rename_all = "snake_case")]
+pub enum Stop {
+    /// The caller asked it to.
+    Interrupted,
+    /// It reached its deadline.
+    Deadline,
+    /// It reached its cost cap.
+    CostCap,
+    /// None of its agents is logged in.
+    NoAgents,
+    /// The target fails the check by itself, or landings keep running into the same kind of error.
+    Outage(String),
+}

@@ -1,0 +1,274 @@
+//! What the seats and the landings of one run share.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicU32;
+use std::time::Duration;
+
+use agentcoord::core::ids::{Id, IdPrefix, Token};
+use agentcoord::core::op::Actor;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskFilter, TaskStatus};
+use agentcoord::core::{limits, redact};
+use agentcoord::duration::millis;
+use agentcoord::escape::escape_line;
+use agentcoord::{Connection, CoordinationClient, audit};
+use agentcoord_caller::Invocation;
+use agentcoord_git::CommitId;
+use agentcoord_land::LandContext;
+use agentcoord_system::supervisor::Supervisor;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::{Notify, mpsc, watch};
+
+use crate::error::{Result, TeamError};
+use crate::event::{Event, Stop, TaskName};
+use crate::prompt::shorten;
+use crate::target::LandedTasks;
+use crate::team::Team;
+use crate::worktrees::Pool;
+
+/// The role of the seats' sessions.
+pub(crate) const SEAT_ROLE: &str = "team";
+/// How long to wait after the backend has failed.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// How a claim ends without the task being done.
+#[derive(Clone, Debug)]
+pub(crate) enum Release {
+    /// The task keeps all its attempts.
+    PutBack,
+    /// The same, but nobody gets it for this long.
+    Snooze(Duration, String),
+    /// It's tried again if it has attempts left.
+    Retry(String),
+    GiveUp(String),
+}
+
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(crate) team: Team,
+    pub(crate) invocation: Invocation,
+    pub(crate) connection: Connection,
+    pub(crate) pool: Pool,
+    pub(crate) supervisor: Supervisor,
+    pub(crate) events: mpsc::UnboundedSender<Event>,
+    /// Set once everything has to be put back. There's no reason if the work is simply finished.
+    pub(crate) stop: watch::Sender<Option<Option<Stop>>>,
+    /// Notified when a seat opens, and when the last job ends.
+    pub(crate) changed: Notify,
+    pub(crate) landed: Mutex<LandedTasks>,
+    /// The dollars spent by the agents that report them.
+    pub(crate) cost: Mutex<Option<f64>>,
+    /// How many landings in a row have ended without a verdict.
+    pub(crate) landing_errors: AtomicU32,
+    /// These stay open to the end, because a task can come back to a seat that has left.
+    sessions: Mutex<Vec<CoordinationClient>>,
+    /// The tasks that have a job.
+    jobs: Mutex<BTreeSet<String>>,
+}
+
+impl Run {
+    pub(crate) async fn open(team: Team, invocation: Invocation, events: mpsc::UnboundedSender<Event>) -> Result<Self> {
+        let seats = team.options.agents.iter().map(|agent| agent.seats);
+
+        Ok(Self {
+            connection: invocation.long_lived_connection().await?.clone(),
+            pool: Pool::new(&team)?,
+            supervisor: Supervisor::for_commands(seats.fold(0, u16::saturating_add).saturating_mul(10)),
+            stop: watch::Sender::new(None),
+            changed: Notify::new(),
+            landed: Mutex::default(),
+            cost: Mutex::default(),
+            landing_errors: AtomicU32::default(),
+            sessions: Mutex::default(),
+            jobs: Mutex::default(),
+            team,
+            invocation,
+            events,
+        })
+    }
+
+    pub(crate) fn land_context(&self) -> LandContext<'_> {
+        LandContext::new(&self.invocation, &self.team.checkout, &self.team.queue).landing_on(&self.team.target)
+    }
+
+    /// Returns where the target is, as of the last fetch.
+    pub(crate) fn find_target(&self) -> Result<CommitId> {
+        Ok(self.land_context().resolve_target()?)
+    }
+
+    pub(crate) fn branch_of(&self, key: &str) -> String {
+        format!("team/{}-{key}", self.team.name)
+    }
+
+    pub(crate) fn report(&self, event: Event) {
+        // The run doesn't depend on anyone listening.
+        drop(self.events.send(event));
+    }
+
+    /// Makes everyone put their tasks back. The first reason counts.
+    pub(crate) fn stop(&self, reason: Option<Stop>) {
+        self.stop.send_modify(|stop| *stop = stop.take().or(Some(reason)));
+    }
+
+    pub(crate) async fn stopped(&self) {
+        drop(self.stop.subscribe().wait_for(Option::is_some).await);
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stop.borrow().is_some()
+    }
+
+    pub(crate) fn add_job(&self, key: &str) {
+        self.jobs.lock().insert(key.to_owned());
+    }
+
+    pub(crate) fn remove_job(&self, key: &str) {
+        self.jobs.lock().remove(key);
+        if !self.has_jobs() {
+            self.changed.notify_one();
+        }
+    }
+
+    pub(crate) fn has_job(&self, key: &str) -> bool {
+        self.jobs.lock().contains(key)
+    }
+
+    pub(crate) fn has_jobs(&self) -> bool {
+        !self.jobs.lock().is_empty()
+    }
+
+    pub(crate) fn is_over_budget(&self) -> bool {
+        let spent = self.cost.lock().zip(self.team.options.limits.cost);
+        spent.is_some_and(|(spent, cap)| spent >= cap)
+    }
+
+    pub(crate) async fn open_seat_session(&self, name: &str) -> Result<CoordinationClient> {
+        let builder = CoordinationClient::session(name)
+            .role(SEAT_ROLE)
+            .dir(&self.team.settings.cwd);
+        let client = builder.on(self.connection.clone()).await?;
+        self.sessions.lock().push(client.clone());
+        self.changed.notify_one();
+        Ok(client)
+    }
+
+    /// Opens a session for the runner itself. The caller closes it soon, because it's listed as an agent.
+    pub(crate) async fn open_own_session(&self) -> Result<CoordinationClient> {
+        let builder = CoordinationClient::session("team")
+            .role("command")
+            .dir(&self.team.settings.cwd);
+        Ok(builder.on(self.connection.clone()).await?)
+    }
+
+    /// Returns a seat's session, for a request that isn't about any seat.
+    pub(crate) fn borrow_session(&self) -> Option<CoordinationClient> {
+        self.sessions.lock().iter().rfind(|client| !client.is_lost()).cloned()
+    }
+
+    pub(crate) async fn close_sessions(&self) {
+        let sessions = std::mem::take(&mut *self.sessions.lock());
+        for client in sessions {
+            // It ends with this process in any case.
+            drop(client.close().await);
+        }
+    }
+
+    pub(crate) async fn find_task(&self, key: &str) -> Result<Task> {
+        let store = self.connection.store().await?;
+        Ok(store.tasks().find(&IdPrefix::parse("task", key)?).await?)
+    }
+
+    /// Lists the run's tasks that have one of these statuses, or else all of them.
+    pub(crate) async fn list_tasks(&self, statuses: &[TaskStatus]) -> Result<Vec<Task>> {
+        let store = self.connection.store().await?;
+        let mut filter = TaskFilter {
+            statuses: statuses.to_vec(),
+            tags: self.team.tags()[..1].to_vec(),
+            ..TaskFilter::default()
+        };
+
+        let mut tasks = Vec::new();
+        loop {
+            let page = store.tasks().list(&filter).await?;
+            tasks.extend(page.items);
+            filter.cursor = page.cursor;
+            if filter.cursor.is_none() {
+                return Ok(tasks);
+            }
+        }
+    }
+
+    /// Reads a task, if one of our seats has it. A person may have cancelled or reassigned it at any time.
+    pub(crate) async fn find_claim(&self, key: &str) -> Result<Option<(Actor, Token, Task)>> {
+        let task = self.find_task(key).await?;
+        let is_ours = |id: &Id| self.sessions.lock().iter().any(|client| client.session_id() == id);
+        let session = task.session.clone().filter(is_ours);
+
+        Ok(session
+            .zip(task.token)
+            .map(|(session, token)| (Actor::Session(session), token, task)))
+    }
+
+    /// Completes a task that doesn't go through the merge queue.
+    pub(crate) async fn complete(&self, key: &str, result: Value) -> Result<()> {
+        if let Some((actor, token, task)) = self.find_claim(key).await? {
+            let request = CompleteTask::new(task.key, task.record.id, token, Some(result.to_string()));
+            self.connection.run(&actor, request).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives up a claim. Otherwise the task would be stuck with its seat, so this outlasts an outage of the backend.
+    pub(crate) async fn release(&self, task: &TaskName, release: Release) {
+        while let Err(error) = self.try_release(task, &release).await {
+            tracing::info!("could not give up task {}: {error}", task.id);
+            tokio::select! {
+                () = self.stopped() => return,
+                () = tokio::time::sleep(RETRY_DELAY) => {}
+            }
+        }
+    }
+
+    async fn try_release(&self, name: &TaskName, release: &Release) -> Result<()> {
+        let Some((actor, token, task)) = self.find_claim(&name.id).await? else {
+            return Ok(());
+        };
+        let key = task.key.clone();
+
+        match release {
+            Release::PutBack => drop(self.connection.run(&actor, ReleaseTask { key, token }).await?),
+            Release::Snooze(delay, reason) => {
+                let (delay, reason) = (millis(*delay), Some(to_note(reason)));
+                let request = SnoozeTask {
+                    key,
+                    token,
+                    delay,
+                    reason,
+                };
+                self.connection.run(&actor, request).await?;
+            }
+            Release::Retry(reason) | Release::GiveUp(reason) => {
+                let (reason, agent) = (to_note(reason), task.name.as_deref().unwrap_or_default());
+                let audit = audit::Entry::dead_letter(agent, &key, &task.title, &reason).encode()?;
+                let request = FailTask::new(key, token, reason.clone(), matches!(release, Release::Retry(_)), audit);
+
+                let is_final = self.connection.run(&actor, request).await?.status.is_final();
+                let task = name.clone();
+                self.report(Event::Failed { task, reason, is_final });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Makes any text fit into a task's one-line fields.
+pub(crate) fn to_note(text: &str) -> String {
+    let line = Vec::from_iter(text.split_whitespace()).join(" ");
+    shorten(&escape_line(&redact::prose(&line)), limits::NOTE_BYTES / 2)
+}
+
+pub(crate) async fn pause_after(error: &TeamError) {
+    tracing::info!("trying again in a moment: {error}");
+    tokio::time::sleep(RETRY_DELAY).await;
+}

@@ -1,0 +1,228 @@
+//! Starts the seats, picks up after an earlier runner, and decides when a run is over.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::thread::Scope;
+use std::time::Duration;
+
+use agentcoord::CoordinationClient;
+use agentcoord::core::ids::Id;
+use agentcoord::core::limits;
+use agentcoord::core::task::{Task, TaskStatus, WakeTask};
+use agentcoord_caller::{Invocation, NoticeLog};
+use agentcoord_land::{Seen, is_target_tag};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+
+use crate::crew::Crew;
+use crate::error::{Result, TeamError};
+use crate::event::{Event, Stop};
+use crate::job::{Job, record_path};
+use crate::landing::Next;
+use crate::questions::{is_waiting_for_answer, wake_answered};
+use crate::run::{Release, Run, pause_after};
+use crate::seat::occupy_seat;
+use crate::summary::{Summary, TaskState};
+use crate::team::Team;
+
+/// How often to look for answers, and for what other machines have done.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A list isn't a snapshot, and a task is unblocked a moment after its dependency ends. So one look proves nothing.
+const MIN_IDLE_LOOKS: u32 = 2;
+
+/// Works on the tasks with these IDs, and any others that have the team's tag, until nothing more can be done or
+/// `interrupted` resolves.
+///
+/// This blocks, so `runtime` needs threads of its own.
+pub fn run(
+    team: Team,
+    task_ids: &[String],
+    runtime: &Handle,
+    events: mpsc::UnboundedSender<Event>,
+    interrupted: impl Future<Output = ()>,
+) -> Result<Summary> {
+    let invocation = Invocation::new(team.settings.clone(), Arc::new(NoticeLog::default()));
+    let run = &runtime.block_on(Run::open(team, invocation, events))?;
+    run.reserve_used_worktrees();
+    run.pool.remove_free();
+
+    let agents = run.team.options.agents.iter().cloned();
+    let crews = &Vec::from_iter(agents.map(|agent| Crew::new(run, agent)));
+
+    let started = std::thread::scope(|scope| {
+        let stop = runtime.block_on(lead(run, crews, scope, task_ids, interrupted));
+        run.stop(stop.as_ref().map_or(None, Clone::clone));
+        stop
+    });
+
+    runtime.block_on(async {
+        for crew in crews {
+            crew.put_back_fixes().await;
+        }
+        run.close_sessions().await;
+
+        run.pool.remove_free();
+        started?;
+        run.summarize().await
+    })
+}
+
+async fn lead<'scope, 'run>(
+    run: &'run Run,
+    crews: &'scope [Crew<'run>],
+    scope: &'scope Scope<'scope, '_>,
+    task_ids: &[String],
+    interrupted: impl Future<Output = ()>,
+) -> Result<Option<Stop>> {
+    let client = run.open_own_session().await?;
+    adopt_tasks(run, &client, task_ids).await?;
+    let landings = recover(run, &client).await?;
+    client.close().await?;
+
+    let mut names = BTreeSet::new();
+    for crew in crews {
+        for _ in 0..crew.agent.seats {
+            let mut candidates = (1..).map(|number| format!("{}-{number}", crew.agent.name()));
+            let name = candidates.find(|name| names.insert(name.clone())).unwrap_or_default();
+
+            let runtime = Handle::current();
+            scope.spawn(move || runtime.block_on(occupy_seat(crew, &name, scope)));
+        }
+    }
+    for (job, id) in landings {
+        let agent = job.record.session.as_ref().map(|session| session.agent.as_str());
+        let crew = crews.iter().find(|crew| Some(crew.agent.name()) == agent);
+        crew.unwrap_or(&crews[0]).advance(scope, job, Ok(Next::Land(id))).await;
+    }
+
+    let watch = Watch {
+        run,
+        crews,
+        task_count: run.list_tasks(&[]).await?.len(),
+        revived: BTreeSet::new(),
+        idle_looks: 0,
+    };
+    Ok(tokio::select! {
+        () = interrupted => Some(Stop::Interrupted),
+        () = tokio::time::sleep(run.team.options.limits.run.unwrap_or(Duration::MAX)) => Some(Stop::Deadline),
+        () = run.stopped() => None,
+        stop = watch.until_over() => stop,
+    })
+}
+
+/// Gives the tasks the run's tags, and makes sure that the target has the work of those that are completed.
+async fn adopt_tasks(run: &Run, client: &CoordinationClient, task_ids: &[String]) -> Result<()> {
+    let (tags, target) = (run.team.tags(), run.find_target()?);
+
+    for id in task_ids {
+        let task = run.find_task(id).await?;
+        if let TaskState::Missing { commit } = run.find_state(&task, &target).await? {
+            let (task, branch) = (task.key, run.team.target.clone());
+            return Err(TeamError::LandingMissing { task, branch, commit });
+        }
+
+        if !tags.iter().all(|tag| task.tags.contains(tag)) {
+            let kept = task.tags.iter().filter(|tag| !is_target_tag(tag));
+            let all = BTreeSet::from_iter(kept.chain(&tags).cloned());
+            client.edit_task(id, |edit| edit.tags(Vec::from_iter(all))).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Parks the work that an earlier runner has left in worktrees. Returns the jobs that were in the merge queue instead.
+async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Vec<(Job<'run>, Id)>> {
+    let submissions = run.team.queue.submissions()?;
+    let mut landings = Vec::new();
+
+    let mut tasks = run.list_tasks(&[]).await?;
+    tasks.retain(|task| record_path(run, &task.key).exists());
+
+    for task in tasks {
+        // Whatever it was snoozed for may be over. This fails if its time has just come.
+        if task.status == TaskStatus::Scheduled && !is_waiting_for_answer(&task) {
+            drop(client.run(WakeTask { key: task.key.clone() }).await);
+        }
+        let Some(job) = Job::take_over(run, &task)? else {
+            continue;
+        };
+
+        let last = submissions
+            .iter()
+            .rfind(|one| one.is_for(&task.key) && one.root == job.worktree.root);
+        match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
+            Some(submission) => landings.push((job, submission.id.clone())),
+            None => job.put_back(Release::PutBack).await,
+        }
+    }
+    Ok(landings)
+}
+
+/// Looks after the tasks that no seat has.
+struct Watch<'a, 'run> {
+    run: &'run Run,
+    crews: &'a [Crew<'run>],
+    /// How many tasks the run began with.
+    task_count: usize,
+    revived: BTreeSet<String>,
+    /// How many times in a row there was nothing that could make progress.
+    idle_looks: u32,
+}
+
+impl Watch<'_, '_> {
+    async fn until_over(mut self) -> Option<Stop> {
+        loop {
+            match self.look().await {
+                Ok(Some(stop)) => return stop,
+                Ok(None) if self.idle_looks > 0 => tokio::time::sleep(POLL_INTERVAL / 2).await,
+                Ok(None) => drop(tokio::time::timeout(POLL_INTERVAL, self.run.changed.notified()).await),
+                Err(error) => pause_after(&error).await,
+            }
+        }
+    }
+
+    /// Returns how the run ends, if it's over.
+    async fn look(&mut self) -> Result<Option<Option<Stop>>> {
+        let run = self.run;
+        let Some(client) = run.borrow_session() else {
+            return Ok(None);
+        };
+        wake_answered(run, &client).await?;
+        self.revive_crashed(&client).await?;
+
+        let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
+        if run.has_jobs() {
+            return Ok(None);
+        }
+        let tasks = run.list_tasks(&[]).await?;
+        let is_done = |task: &Task| task.status == TaskStatus::Completed;
+
+        if tasks.iter().any(can_make_progress) {
+            let has_agents = !self.crews.iter().all(Crew::is_retired);
+            let stop = (!has_agents).then_some(Stop::NoAgents);
+            return Ok(stop.or(run.is_over_budget().then_some(Stop::CostCap)).map(Some));
+        }
+
+        self.idle_looks = idle_looks;
+        let is_waiting = run.team.options.waits_for_answers && tasks.iter().any(is_waiting_for_answer);
+        if is_waiting && idle_looks == MIN_IDLE_LOOKS {
+            run.report(Event::WaitingForAnswers);
+        }
+        let is_complete = tasks.iter().all(is_done) && tasks.len() >= self.task_count;
+        Ok((is_complete || idle_looks >= MIN_IDLE_LOOKS && !is_waiting).then_some(None))
+    }
+
+    /// Retries the tasks that only died because their runners did.
+    async fn revive_crashed(&mut self, client: &CoordinationClient) -> Result<()> {
+        for task in self.run.list_tasks(&[TaskStatus::Dead]).await? {
+            if task.crashes >= limits::MAX_CRASHES && self.revived.insert(task.key.clone()) {
+                client.redrive_task(&task.key).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn can_make_progress(task: &Task) -> bool {
+    !(task.status.is_final() || task.status == TaskStatus::Blocked || task.stranded || is_waiting_for_answer(task))
+}

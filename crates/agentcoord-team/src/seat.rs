@@ -1,0 +1,156 @@
+//! One agent's place in a team. It takes a task, runs the agent on it, submits the result, and takes the next.
+
+use std::thread::Scope;
+use std::time::Duration;
+
+use agentcoord::CoordinationClient;
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{DelegateTask, Task};
+use serde_json::json;
+use tokio::sync::SemaphorePermit;
+
+use crate::crew::Crew;
+use crate::error::Result;
+use crate::event::{Event, Stop};
+use crate::job::Job;
+use crate::landing::Next;
+use crate::questions::{list_questions, until_answered};
+use crate::run::{RETRY_DELAY, Release, Run, pause_after};
+use crate::turn::Turn;
+
+/// Works until the run stops. A session that's lost, as in a failover, is replaced.
+pub(crate) async fn occupy_seat<'scope>(crew: &'scope Crew<'_>, name: &str, scope: &'scope Scope<'scope, '_>) {
+    let run = crew.run;
+
+    while !run.is_stopping() {
+        match run.open_seat_session(name).await {
+            Ok(client) => Seat { run, crew, client }.serve(scope).await,
+            Err(error) => pause_after(&error).await,
+        }
+    }
+}
+
+struct Seat<'scope, 'run> {
+    run: &'run Run,
+    crew: &'scope Crew<'run>,
+    client: CoordinationClient,
+}
+
+impl<'scope, 'run> Seat<'scope, 'run> {
+    async fn serve(&self, scope: &'scope Scope<'scope, '_>) {
+        loop {
+            let job = tokio::select! {
+                biased;
+                () = self.run.stopped() => return,
+                () = self.client.lost() => return,
+                job = self.crew.next_fix() => job,
+                claimed = self.claim() => self.start(claimed).await,
+            };
+
+            if let Some(mut job) = job {
+                let next = self.work(&mut job).await;
+                self.crew.advance(scope, job, next).await;
+            }
+        }
+    }
+
+    async fn claim(&self) -> (Task, Option<SemaphorePermit<'run>>) {
+        loop {
+            self.crew.wait_until_available().await;
+            let room = self.run.pool.reserve().await;
+
+            let tag = self.run.team.tags().swap_remove(0);
+            match self.client.claim_task(tag.as_str()).wait(Duration::MAX).await {
+                Ok(Some(task)) => return (task.detail().task.clone(), room),
+                Ok(None) => {}
+                Err(error) => pause_after(&error.into()).await,
+            }
+        }
+    }
+
+    async fn start(&self, (task, room): (Task, Option<SemaphorePermit<'run>>)) -> Option<Job<'run>> {
+        let release = match self.try_start(&task, room).await {
+            Ok(Ok(job)) => return Some(job),
+            Ok(Err(release)) => release,
+            Err(error) if error.is_temporary() => Release::Snooze(RETRY_DELAY, error.to_string()),
+            // Every other task would run into the same problem.
+            Err(error) => {
+                self.run.stop(Some(Stop::Outage(error.to_string())));
+                Release::PutBack
+            }
+        };
+        self.run.release(&(&task).into(), release).await;
+        None
+    }
+
+    /// Returns how to end the claim instead, if there's nothing for an agent to do.
+    async fn try_start(&self, task: &Task, room: Option<SemaphorePermit<'run>>) -> Result<Result<Job<'run>, Release>> {
+        let run = self.run;
+        // The claim has ended behind the back of the job that had it, which still has to park its work.
+        if run.has_job(&task.key) {
+            return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
+        }
+        let target = run.land_context().fetch_target()?;
+
+        // Its task may have been pruned and imported again, or the backend may have lost its completion.
+        let landed = run
+            .landed
+            .lock()
+            .find(&run.team.checkout.git, &target, &task.record.id)?;
+        if let Some(commit) = landed {
+            run.complete(&task.key, json!({"commit": commit})).await?;
+            let (task, commit, seconds) = (task.into(), commit.to_string(), 0);
+            run.report(Event::Landed { task, commit, seconds });
+            return Ok(Err(Release::PutBack));
+        }
+
+        let questions = list_questions(run, &task.key).await?;
+        if questions.iter().any(|question| question.answer.is_none()) {
+            return Ok(Err(until_answered()));
+        }
+        if !self.crew.is_available() {
+            return Ok(Err(Release::PutBack));
+        }
+        Job::start(run, task, &target, room).await.map(Ok)
+    }
+
+    async fn work(&self, job: &mut Job<'run>) -> Result<Next> {
+        loop {
+            match self.take_step(job).await? {
+                Next::Work => {}
+                next => return Ok(next),
+            }
+        }
+    }
+
+    async fn take_step(&self, job: &mut Job<'run>) -> Result<Next> {
+        let Some((holder, token, task)) = self.run.find_claim(&job.task.id).await? else {
+            return Ok(Next::PutBack(Release::PutBack));
+        };
+        let needs_agent = job.record.needs_agent();
+        if self.run.is_stopping() || needs_agent && !self.crew.is_available() {
+            return Ok(Next::PutBack(Release::PutBack));
+        }
+
+        // The merge queue returns a task to the seat that submitted it, which has moved on.
+        let to = self.client.session_id().clone();
+        if holder != Actor::Session(to.clone()) {
+            let (key, lease, note) = (task.key, None, None);
+            let request = DelegateTask {
+                key,
+                token,
+                to,
+                lease,
+                note,
+            };
+            self.run.connection.run(&holder, request).await?;
+        }
+
+        if needs_agent {
+            let (run, crew, client) = (self.run, self.crew, &self.client);
+            Turn { run, crew, client }.take(job).await
+        } else {
+            job.submit(&self.client).await
+        }
+    }
+}

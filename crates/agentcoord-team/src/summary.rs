@@ -1,0 +1,138 @@
+//! What has become of a run's tasks, according to the queue and to git.
+
+use std::path::PathBuf;
+
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord_git::{CommitId, branch_ref, state_file};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::error::Result;
+use crate::event::{Stop, TaskName};
+use crate::job::{Record, record_path};
+use crate::questions::{is_waiting_for_answer, list_questions};
+use crate::run::Run;
+
+/// How a run has ended.
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    /// The branch that has the landed work.
+    pub target: String,
+    /// Every task, in the order of the plan.
+    pub tasks: Vec<TaskSummary>,
+    /// Why it ended early, if it did.
+    pub stopped: Option<Stop>,
+    /// What this run has cost in dollars, counting only the agents that say.
+    pub cost: Option<f64>,
+}
+
+/// What has become of one task.
+#[derive(Debug, Serialize)]
+pub struct TaskSummary {
+    /// Which task.
+    #[serde(flatten)]
+    pub task: TaskName,
+    /// How far it has come.
+    #[serde(flatten)]
+    pub state: TaskState,
+    /// The branches with work of its own that hasn't landed.
+    pub branches: Vec<String>,
+    /// The worktree with work of its own that couldn't be committed.
+    pub worktree: Option<PathBuf>,
+}
+
+/// How far a task has come.
+#[derive(Debug, Serialize)]
+#[serde(tag = "state", rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum TaskState {
+    /// This commit is on the target.
+    Landed { commit: CommitId },
+    /// It's done without a change, as its agent or a person has decided.
+    Unchanged { reason: String },
+    /// It was completed with this commit, but the target doesn't have that.
+    Missing { commit: CommitId },
+    /// It's waiting for a reply to this thread.
+    Asking { question: String, thread: String },
+    /// It has been given up.
+    Failed { reason: String },
+    /// Someone has cancelled it.
+    Cancelled,
+    /// It's waiting for other tasks.
+    Blocked,
+    /// The run ended before it.
+    Unfinished,
+}
+
+impl Run {
+    pub(crate) async fn summarize(&self) -> Result<Summary> {
+        let target = self.land_context().fetch_target().or_else(|_| self.find_target())?;
+        let branches = self.team.checkout.git.list_refs(&branch_ref("team/"))?;
+        let mut listed = self.list_tasks(&[]).await?;
+        listed.sort_by_key(|task| task.record.seq);
+
+        let mut tasks = Vec::new();
+        for task in &listed {
+            let own = self.branch_of(&task.key);
+            let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
+            let record: Record = state_file::read(&record_path(self, &task.key))?.unwrap_or_default();
+
+            tasks.push(TaskSummary {
+                task: task.into(),
+                state: self.find_state(task, &target).await?,
+                branches: names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect(),
+                worktree: record.worktree.map(|number| self.pool.root_of(number)),
+            });
+        }
+
+        Ok(Summary {
+            target: self.team.target.clone(),
+            tasks,
+            stopped: self.stop.borrow().clone().flatten(),
+            cost: *self.cost.lock(),
+        })
+    }
+
+    pub(crate) async fn find_state(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
+        Ok(match task.status {
+            TaskStatus::Completed => self.find_landing(task, target).await?,
+            TaskStatus::Failed | TaskStatus::Dead => TaskState::Failed {
+                reason: task.error.clone().unwrap_or_default(),
+            },
+            TaskStatus::Cancelled => TaskState::Cancelled,
+            TaskStatus::Blocked => TaskState::Blocked,
+            _ if is_waiting_for_answer(task) => match list_questions(self, &task.key).await?.pop() {
+                Some(question) if question.answer.is_none() => TaskState::Asking {
+                    question: question.text,
+                    thread: question.thread,
+                },
+                _ => TaskState::Unfinished,
+            },
+            _ => TaskState::Unfinished,
+        })
+    }
+
+    async fn find_landing(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
+        let git = &self.team.checkout.git;
+        if let Some(commit) = self.landed.lock().find(git, target, &task.record.id)? {
+            return Ok(TaskState::Landed { commit });
+        }
+
+        // An agent that was started by hand adds no trailer.
+        let store = self.connection.store().await?;
+        let detail = store.tasks().show(&IdPrefix::parse("task", &task.key)?).await?;
+        let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
+
+        Ok(match serde_json::from_value::<CommitId>(result["commit"].clone()) {
+            Ok(commit) if git.find_commit(commit.as_str())?.is_some() && git.is_ancestor(&commit, target)? => {
+                TaskState::Landed { commit }
+            }
+            Ok(commit) => TaskState::Missing { commit },
+            Err(_) => TaskState::Unchanged {
+                reason: result["summary"].as_str().unwrap_or("it was marked as done").to_owned(),
+            },
+        })
+    }
+}

@@ -1,0 +1,117 @@
+//! The numbered worktrees that agents work in. They're outside the repository, so that its tools don't find them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use agentcoord::core::op::sha256;
+use agentcoord_check::ScratchSettings;
+use agentcoord_git::{Checkout, Git};
+use agentcoord_system::files;
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::error::{Result, TeamError};
+use crate::team::Team;
+
+/// Besides the task that it's working on, a seat can have two that are landing or waiting to be fixed.
+const WORKTREES_PER_SEAT: usize = 3;
+
+#[derive(Debug)]
+pub(crate) struct Pool {
+    git: Git,
+    dir: PathBuf,
+    /// Git can't add or remove two worktrees at once, so this lock also covers that.
+    taken: Mutex<BTreeSet<usize>>,
+    room: Semaphore,
+}
+
+impl Pool {
+    pub(crate) fn new(team: &Team) -> Result<Self> {
+        let homes = ScratchSettings::from_settings(&team.settings).homes;
+        let id = sha256(team.dir().as_os_str().as_encoded_bytes());
+        let dir = homes[0]
+            .with_file_name("team")
+            .join(format!("{}-{}", team.name, &id[..8]));
+        files::create_private_directories(&dir).map_err(TeamError::io("create", &dir))?;
+
+        let seats: usize = team.options.agents.iter().map(|agent| usize::from(agent.seats)).sum();
+        Ok(Self {
+            git: team.checkout.git.without_hooks(),
+            dir: files::real(&dir).map_err(TeamError::io("open", &dir))?,
+            taken: Mutex::default(),
+            room: Semaphore::new(seats * WORKTREES_PER_SEAT),
+        })
+    }
+
+    /// Waits until another task may start.
+    pub(crate) async fn reserve(&self) -> Option<SemaphorePermit<'_>> {
+        self.room.acquire().await.ok()
+    }
+
+    /// Takes the `preferred` worktree if it's free, or else the first that is, and creates it if necessary.
+    pub(crate) fn take(&self, preferred: Option<usize>) -> Result<(usize, Checkout)> {
+        let mut taken = self.taken.lock();
+        let free = preferred.into_iter().chain(1..).find(|number| !taken.contains(number));
+        let number = free.unwrap_or_default();
+
+        let root = self.root_of(number);
+        if !root.exists() {
+            let add = [
+                "worktree",
+                "add",
+                "--quiet",
+                "--force",
+                "--force",
+                "--detach",
+                "--no-checkout",
+            ];
+            self.git.command(add).arg(&root).run()?;
+        }
+        let checkout = Checkout::discover(&root)?;
+        taken.insert(number);
+        Ok((number, checkout))
+    }
+
+    /// Takes a worktree that an earlier runner has left a task in, unless it's gone.
+    pub(crate) fn take_over(&self, number: usize) -> Option<Checkout> {
+        let checkout = Checkout::open(&self.root_of(number))?;
+        self.taken.lock().insert(number);
+        Some(checkout)
+    }
+
+    /// Frees a worktree whose work is safe. One that isn't `reusable` is replaced.
+    pub(crate) fn give_back(&self, number: usize, is_reusable: bool) {
+        let mut taken = self.taken.lock();
+        if !is_reusable {
+            self.remove(&self.root_of(number));
+        }
+        taken.remove(&number);
+    }
+
+    /// Removes every worktree that no task has.
+    pub(crate) fn remove_free(&self) {
+        let taken = self.taken.lock();
+        let roots = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
+
+        for root in roots.map(|entry| entry.path()) {
+            if !taken.iter().any(|number| self.root_of(*number) == root) {
+                self.remove(&root);
+            }
+        }
+    }
+
+    pub(crate) fn root_of(&self, number: usize) -> PathBuf {
+        self.dir.join(number.to_string())
+    }
+
+    /// Git won't remove one that's damaged, but it forgets one that's gone.
+    fn remove(&self, root: &Path) {
+        let deleted = std::fs::remove_dir_all(root);
+        let forgotten = self
+            .git
+            .command(["worktree", "remove", "--force", "--force"])
+            .arg(root)
+            .run();
+        tracing::debug!(?deleted, ?forgotten, "removed {}", root.display());
+    }
+}

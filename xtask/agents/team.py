@@ -1,0 +1,110 @@
+"""Has each installed coding agent finish a small plan through `agentcoord team`, against the scripted model.
+
+The model first refuses with a usage limit. Then the first task fails the check, and is fixed in the same session.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import time
+from typing import Any
+
+import model
+from contracts import PROGRAMS
+from run import BEFORE, HOSTS, PORT, Claude, Codex, Copilot, Gemini, Scene, check, read, write
+
+PLAN = "- [ ] T1 Change a.rs\n- [ ] T2 Change b.rs (depends on T1)\n"
+FAULTY, FIXED = "fn work() { faulty() }", "fn work() { fixed() }"
+
+ARGUMENTS = {Gemini: "--model=gemini-2.5-flash"}
+# These stand for a person who has trusted the hooks.
+TRUST_HOOKS = {Codex: "--dangerously-bypass-hook-trust", Copilot: "--trust-folder"}
+
+
+class Scripts(dict[str, list[Any]]):
+    """The steps for each task, which depend on its worktree and on whether the check has failed yet."""
+
+    def __init__(self, agent: Any, scene: Scene) -> None:
+        super().__init__({"Your task\n\nT1": [], "Your task\n\nT2": []})
+        self.agent, self.scene = agent, scene
+
+    def get(self, prompt: Any, default: Any = None) -> Any:
+        if prompt is None:
+            return default
+        branches = run(self.scene, "git worktree list --porcelain").split("\n\n")
+        [root] = [one.split()[1] for one in branches if "refs/heads/team/" in one]
+
+        if prompt.endswith("T2"):
+            return self.agent.edit(f"{root}/b.rs", BEFORE.strip(), FIXED)
+        steps = self.agent.edit(f"{root}/a.rs", BEFORE.strip(), FAULTY)
+        # The model counts the calls in the history, so only a resumed session gets to the fix.
+        has_failed = os.path.exists(f"{self.scene.dir}/failed")
+        return steps + (self.agent.edit(f"{root}/a.rs", FAULTY, FIXED) if has_failed else [])
+
+
+def run(scene: Scene, script: str) -> str:
+    return subprocess.check_output(script, shell=True, cwd=scene.project, env=scene.env, text=True)
+
+
+def build_refusal(agent: Any) -> tuple[int, dict[str, str], dict[str, Any]]:
+    """Imitates the answer of each vendor at a usage limit."""
+    headers = {
+        "retry-after": "7200",
+        "anthropic-ratelimit-unified-status": "rejected",
+        "anthropic-ratelimit-unified-reset": str(int(time.time()) + 3),
+    }
+    quota = {"@type": "type.googleapis.com/google.rpc.QuotaFailure", "violations": [{"quotaId": "RequestsPerDay"}]}
+    kind = {Claude: "rate_limit_error", Codex: "usage_limit_reached"}.get(type(agent), "rate_limit_exceeded")
+    error = {"type": kind, "message": "Quota exceeded", "code": 429, "status": "RESOURCE_EXHAUSTED", "details": [quota]}
+    return 429, headers, error
+
+
+def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
+    kind = type(agent)
+    scene = Scene(f"{kind.__name__}-team", [agent] if has_hooks else [], server)
+    agent.prepare(scene.home, scene.project)
+    write(scene.file("PLAN.md"), PLAN)
+    run(scene, "git config user.name t; git config user.email t@example.invalid; git add -A; git commit -qm plan")
+
+    env = scene.env | agent.env | {"AGENTCOORD_CHECK": f"! grep faulty a.rs || ! touch {scene.dir}/failed"}
+    if kind is Claude:
+        # With an API key, it keeps retrying by itself.
+        env["CLAUDE_CODE_OAUTH_TOKEN"] = env.pop("ANTHROPIC_API_KEY")
+    server.scripts, server.refusal = Scripts(agent, scene), build_refusal(agent)
+
+    words = [HOSTS[kind], ARGUMENTS.get(kind, ""), TRUST_HOOKS.get(kind, "") if has_hooks else ""]
+    options = ["--yes", "--output=jsonl", "--limit-pause=1s", "--deadline=3m"]
+    command = ["agentcoord", "team", "PLAN.md", "--with", " ".join(words), *options]
+    events = []
+    with subprocess.Popen(command, cwd=scene.project, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as team:
+        for line in team.stdout or []:
+            events.append(json.loads(line))
+            if events[-1].get("event") == "paused":
+                server.refusal = None
+
+    logs = run(scene, "tail -c 3000 .git/agentcoord/team/plan/logs/*")
+    kinds = [event.get("event") for event in events]
+    check(team.returncode == 0, f"{kind.__name__} didn't finish: {events}\n{logs}")
+    check("paused" in kinds and kinds.count("sent_back") == 1 and "failed" not in kinds, f"{events}\n{logs}")
+    check(run(scene, "git show team/plan:a.rs team/plan:b.rs").count("fixed()") == 2, f"{events}")
+    check("Continue with your task" in run(scene, "cat .git/agentcoord/team/plan/logs/*"), "no session was resumed")
+    check(read(scene.file("a.rs")) == BEFORE, "the person's checkout was changed")
+
+    # With hooks, an agent still only appears as its seat.
+    names = {agent["name"] for agent in scene.agentcoord("agents", "--all")["items"]}
+    check({name for name in names if not name.startswith(("merge-queue", "team"))} == {f"{PROGRAMS[kind]}-1"}, f"{names}")
+
+
+def main() -> None:
+    server = model.serve(PORT)
+    for kind, program in PROGRAMS.items():
+        if shutil.which(program) and all(word == program for word in sys.argv[1:]):
+            for has_hooks in (False, True):
+                finish_plan(kind(), has_hooks, server)
+            print(f"agents: a plan with {program}, without hooks and with them: passed", flush=True)
+
+
+if __name__ == "__main__":
+    main()
