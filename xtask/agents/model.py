@@ -68,7 +68,7 @@ def next_step(scripts, first, calls):
 def anthropic(calls, body):
     """Yields the events of an answer of the Messages API."""
     blocks = [{"type": "tool_use", "id": new_id("toolu"), "name": c["tool"], "input": c["input"]} for c in calls]
-    blocks = blocks or [{"type": "text", "text": "done"}]
+    blocks = blocks or [{"type": "text", "text": "APPROVE" if "+approve me" in json.dumps(body) else "done"}]
     stop = "tool_use" if calls else "end_turn"
     usage = {"input_tokens": 9, "output_tokens": 9, "cache_creation_input_tokens": 0, "cache_read_input_tokens": 0}
     message = {"id": new_id("msg"), "type": "message", "role": "assistant", "model": body.get("model"), "usage": usage}

@@ -18,6 +18,12 @@ from run import BEFORE, HOSTS, PORT, Claude, Codex, Copilot, Gemini, Scene, chec
 PLAN = "- [ ] T1 Change a.rs\n- [ ] T2 Change b.rs (depends on T1)\n"
 FAULTY, FIXED = "fn work() { faulty() }", "fn work() { fixed() }"
 
+REVIEW = """
+prompt="Review this diff for the task: $AGENTCOORD_REVIEW_TASK. End with the line APPROVE, or say what to fix."
+reply=$(claude -p "$prompt") || exit 75
+echo "$reply"; echo "$reply" | tail -n 1 | grep -qx APPROVE
+"""
+
 ARGUMENTS = {Gemini: "--model=gemini-2.5-flash"}
 # These stand for a person who has trusted the hooks.
 TRUST_HOOKS = {Codex: "--dangerously-bypass-hook-trust", Copilot: "--trust-folder"}
@@ -97,6 +103,23 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     check({name for name in names if not name.startswith(("merge-queue", "team"))} == {f"{PROGRAMS[kind]}-1"}, f"{names}")
 
 
+def review_with_claude(server: Any) -> None:
+    """Runs the guide's recipe for `land.review`. The model only approves a diff that asks it to."""
+    agent = Claude()
+    scene = Scene("review", [], server)
+    agent.prepare(scene.home, scene.project)
+    server.scripts = {}
+    scene.env |= agent.env | {"AGENTCOORD_CHECK": "true", "AGENTCOORD_LAND_REVIEW": REVIEW}
+
+    script = """git config user.name t; git config user.email t@example.invalid; git add -A; git commit -qm start
+        git branch -M main; git switch -qc work
+        for line in 'reject me' 'approve me'; do
+            echo "$line" > a.rs; git commit -qam change; agentcoord --as ann land >&2; echo $?
+        done"""
+    codes = run(scene, script).split()
+    check(codes == ["8", "0"], f"`land` exited with {codes}")
+
+
 def main() -> None:
     server = model.serve(PORT)
     for kind, program in PROGRAMS.items():
@@ -104,6 +127,8 @@ def main() -> None:
             for has_hooks in (False, True):
                 finish_plan(kind(), has_hooks, server)
             print(f"agents: a plan with {program}, without hooks and with them: passed", flush=True)
+            if kind is Claude:
+                review_with_claude(server)
 
 
 if __name__ == "__main__":

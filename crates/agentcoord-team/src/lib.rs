@@ -22,6 +22,7 @@ mod prompt;
 mod questions;
 mod run;
 mod runner;
+pub mod scripted;
 mod seat;
 mod summary;
 mod target;

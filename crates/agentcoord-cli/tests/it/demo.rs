@@ -60,8 +60,10 @@ fn story_matches_what_is_in_the_workspace() {
 
     let story = data["story"].as_array().unwrap();
     let steps: Vec<_> = story.iter().map(|scene| scene["step"].as_str().unwrap()).collect();
+    let count = |step: &str| steps.iter().filter(|other| **other == step).count();
+    assert_eq!(["ask", "fix", "land", "branch"].map(count), [1, 2, 3, 1], "{data}");
     assert_eq!(
-        steps,
+        steps[..9],
         [
             "plan", "claim", "refuse", "crash", "recover", "work", "message", "approve", "audit"
         ]

@@ -146,7 +146,7 @@ fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_u
     let story = demo.server.read_all_up_to(WAITING);
 
     for step in [
-        "plan", "claim", "refuse", "release", "build", "land", "check", "conflict", "message", "fix", "resolve",
+        "plan", "claim", "refuse", "release", "build", "team", "ask", "fix", "land",
     ] {
         assert!(story.contains(&format!("\n{step} ")), "{step}: {story}");
     }

@@ -1,13 +1,13 @@
 //! A scripted agent that works through a plan in its own worktree, the way `agentcoord help agents` teaches.
 
 use std::collections::{HashMap, VecDeque};
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use agentcoord_team::scripted::Step;
 use serde_json::Value;
 
 use super::project::{Reply, Worktree};
-use super::tasks::{REWORK, Task};
+use super::tasks::Task;
 use crate::Outcome;
 
 const DONE: i32 = 0;
@@ -105,15 +105,7 @@ impl<'a> Agent<'a> {
         self.worktree
             .git(&["switch", "--quiet", "--create", &self.branch, base.trim()])?;
 
-        if task
-            .depends_on
-            .is_some_and(|number| !self.worktree.has_change(&self.plan[number]))
-        {
-            return Err(format!("{} was handed out before its dependency had landed", task.name()).into());
-        }
-
-        sleep(task.work);
-        self.worktree.commit_change(task)?;
+        self.worktree.take_turn(task, Step::Work)?;
         self.submit(task, &["--next"])
     }
 
@@ -127,7 +119,7 @@ impl<'a> Agent<'a> {
 
         // A conflict only appears in the worktree once `land` runs again.
         if !failure.is_conflict {
-            self.fix_bug(task)?;
+            self.worktree.take_turn(task, Step::Fix)?;
         }
         let id = self
             .task_ids
@@ -147,19 +139,11 @@ impl<'a> Agent<'a> {
         loop {
             let reply = self.land(&flags)?;
             match reply.exit_code {
-                CHECK_FAILED => self.fix_bug(task)?,
-                CONFLICT => {
-                    sleep(REWORK);
-                    self.worktree.resolve_conflict(task)?;
-                }
+                CHECK_FAILED => self.worktree.take_turn(task, Step::Fix)?,
+                CONFLICT => self.worktree.take_turn(task, Step::Resolve)?,
                 _ => return self.accept_task(&reply.data["next"]["task"]),
             }
         }
-    }
-
-    fn fix_bug(&self, task: &Task) -> Outcome<()> {
-        sleep(REWORK);
-        self.worktree.commit_fix(task)
     }
 
     /// Claims a task, waiting for one if necessary. Returns without one after a failure, or once none are left.

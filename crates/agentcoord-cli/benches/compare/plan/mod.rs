@@ -1,4 +1,4 @@
-//! Measures how long scripted agents take to get a whole plan onto main, with `land --no-wait` and with plain `land`.
+//! Measures how long scripted agents take to get a whole plan onto main, by hand and with `team`.
 //!
 //! Work and checks are sleeps, but everything else is real: git, the task queue, the merge queue and the conflicts. Both
 //! sides of a round get the same plan and run at the same time, so a busy machine slows them down alike.
@@ -6,6 +6,7 @@
 mod agent;
 mod project;
 mod tasks;
+pub(crate) mod team;
 
 use std::path::Path;
 use std::thread;
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use self::agent::{Agent, Flow, Timesheet};
 use self::project::Project;
-use self::tasks::Task;
+use self::tasks::{CHECK, Task};
 use crate::place::Place;
 use crate::{Outcome, Rounds};
 
@@ -24,33 +25,40 @@ const MAX_CONCURRENT_AGENTS: usize = 15;
 /// The wall time in seconds, the share of the agents' time spent in `land`, and that share plus waiting for a task.
 type Figures = [f64; 3];
 
+/// Compares `land --no-wait` with plain `land`.
 pub(crate) fn measure(place: &Place, agents: usize) -> Outcome<[Rounds; 3]> {
+    run_rounds(place, agents, |plan, seed| {
+        let sides = map_concurrently(&[Flow::NoWait, Flow::Wait], |flow| {
+            let root = place.workspace(&format!("{flow:?}-{seed}"))?;
+            run_plan(&root, &place.program, *flow, agents, plan)
+        })?;
+        Ok(std::array::from_fn(|figure| [sides[0][figure], sides[1][figure]]))
+    })
+}
+
+/// Runs each round on a plan of its own. Returns the rounds of each row.
+fn run_rounds<const ROWS: usize>(
+    place: &Place,
+    agents: usize,
+    run_round: impl Fn(&[Task], usize) -> Outcome<[[f64; 2]; ROWS]> + Sync,
+) -> Outcome<[Rounds; ROWS]> {
     let rounds_at_once = MAX_CONCURRENT_AGENTS / agents;
     let seeds: Vec<usize> = (0..place.rounds(rounds_at_once.max(3))).collect();
 
     let mut rounds = Vec::new();
     for seeds in seeds.chunks(rounds_at_once) {
-        rounds.extend(map_concurrently(seeds, |seed| run_round(place, agents, *seed))?);
+        rounds.extend(map_concurrently(seeds, |seed| {
+            run_round(&tasks::generate(agents * TASKS_PER_AGENT, *seed as u64), *seed)
+        })?);
     }
-
-    Ok(std::array::from_fn(|figure| {
-        rounds
-            .iter()
-            .map(|sides| [sides[0][figure], sides[1][figure]])
-            .collect()
+    Ok(std::array::from_fn(|row| {
+        rounds.iter().map(|round| round[row]).collect()
     }))
 }
 
-fn run_round(place: &Place, agents: usize, seed: usize) -> Outcome<Vec<Figures>> {
-    let plan = tasks::generate(agents * TASKS_PER_AGENT, seed as u64);
-    map_concurrently(&[Flow::NoWait, Flow::Wait], |flow| {
-        let root = place.workspace(&format!("{flow:?}-{seed}"))?;
-        run_plan(&root, &place.program, *flow, agents, &plan)
-    })
-}
-
 fn run_plan(root: &Path, program: &Path, flow: Flow, agents: usize, plan: &[Task]) -> Outcome<Figures> {
-    let project = Project::create(root, program, plan)?;
+    let project = Project::create(root, program, plan, CHECK)?;
+    project.import_plan()?;
     let worktrees = (1..=agents)
         .map(|number| project.add_worktree(&format!("agent-{number}")))
         .collect::<Outcome<Vec<_>>>()?;

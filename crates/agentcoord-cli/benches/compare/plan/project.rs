@@ -1,30 +1,39 @@
 //! The repository that a team works in: its files, its check, and the commands that agents run there.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use agentcoord_team::scripted::{ScriptedAgent, Step};
 use serde_json::{Value, json};
 
-use super::tasks::{CHECK, Task};
+use super::tasks::{BUG_SUFFIX, TURNS, Task};
 use crate::Outcome;
 use crate::git::git;
 
-/// The check fails if a file's name ends with this.
-const BUG_SUFFIX: &str = ".bug";
+const PLAN_FILE: &str = "../plan.json";
 
-/// A repository with a plan in its task queue.
+/// A repository and its plan.
 pub(super) struct Project {
     main: Worktree,
 }
 
 impl Project {
-    pub(super) fn create(root: &Path, program: &Path, plan: &[Task]) -> Outcome<Self> {
+    pub(super) fn create(root: &Path, program: &Path, plan: &[Task], check: Duration) -> Outcome<Self> {
+        let scripts = ScriptedAgent::create(&root.join("scripts"))?;
+        for task in plan {
+            for (step, script) in task.scripts() {
+                scripts.teach(&task.name(), step, &script)?;
+            }
+        }
+
         let main = Worktree {
             agent: "lead".to_owned(),
             dir: root.join("main"),
             program: program.to_owned(),
+            scripts,
+            check,
         };
 
         git(root, &["init", "--quiet", "--initial-branch=main", "main"])?;
@@ -46,11 +55,34 @@ impl Project {
             let depends_on = Vec::from_iter(task.depends_on.map(|number| plan[number].name()));
             json!({"key": task.name(), "title": task.name(), "depends_on": depends_on})
         };
-        let plan_file = root.join("plan.json");
-        fs::write(&plan_file, Value::from_iter(plan.iter().map(to_json)).to_string())?;
-        main.agentcoord(&["tasks", "import", &plan_file.to_string_lossy()], &[0])?;
+        let text = Value::from_iter(plan.iter().map(to_json)).to_string();
+        fs::write(main.dir.join(PLAN_FILE), text)?;
 
         Ok(Self { main })
+    }
+
+    pub(super) fn import_plan(&self) -> Outcome<()> {
+        self.main.agentcoord(&["tasks", "import", PLAN_FILE], &[0]).map(drop)
+    }
+
+    /// Prepares to have `team` land the plan on main.
+    pub(super) fn team(&self, agents: usize) -> Command {
+        let mut team = self.main.command();
+        team.args(["team", PLAN_FILE, "--yes", "--onto=main", "--output=jsonl"])
+            .args([&format!("--jobs={agents}"), "--"])
+            .args(self.main.scripts.command())
+            .env_remove("AGENTCOORD_AGENT");
+        team
+    }
+
+    /// Adds up the turns of each task, in seconds.
+    pub(super) fn read_time_spent(&self, plan: &[Task]) -> Outcome<Vec<f64>> {
+        let mut spent = vec![0.0; plan.len()];
+        for line in fs::read_to_string(self.main.dir.with_file_name(TURNS))?.lines() {
+            let (number, seconds) = line.split_once(' ').ok_or("expected a task and a time")?;
+            spent[number.parse::<usize>()?] += seconds.parse::<f64>()?;
+        }
+        Ok(spent)
     }
 
     pub(super) fn add_worktree(&self, agent: &str) -> Outcome<Worktree> {
@@ -60,7 +92,7 @@ impl Project {
         Ok(Worktree {
             agent: agent.to_owned(),
             dir,
-            program: self.main.program.clone(),
+            ..self.main.clone()
         })
     }
 
@@ -71,7 +103,9 @@ impl Project {
             .main
             .agentcoord(&["tasks", "list", "--status", "completed", "--limit", &limit], &[0])?;
         let completed = list.data["items"].as_array().ok_or("expected a list of tasks")?;
-        let subjects = self.main.git(&["log", "--format=%s", "main"])?;
+        let additions = self
+            .main
+            .git(&["log", "--format=", "--diff-filter=A", "--name-only", "main"])?;
         let files = self.main.git(&["ls-tree", "--name-only", "main"])?;
 
         for task in plan {
@@ -83,10 +117,7 @@ impl Project {
                     "completed tasks",
                     completed.iter().filter(|task| task["title"] == name).count(),
                 ),
-                (
-                    "commits on main",
-                    subjects.lines().filter(|subject| *subject == name).count(),
-                ),
+                ("commits on main", count_in(&additions)),
                 ("files on main", count_in(&files)),
             ];
             if let Some(file) = &task.shared_file {
@@ -109,10 +140,14 @@ impl Project {
 }
 
 /// One agent's checkout.
+#[derive(Clone)]
 pub(super) struct Worktree {
     agent: String,
     dir: PathBuf,
     program: PathBuf,
+    scripts: ScriptedAgent,
+    /// How long the check takes.
+    check: Duration,
 }
 
 /// The result of an `agentcoord` command.
@@ -127,22 +162,23 @@ impl Worktree {
         git(&self.dir, arguments)
     }
 
-    /// Runs `agentcoord`, and fails unless it exits with one of the `expected` codes.
-    pub(super) fn agentcoord(&self, arguments: &[&str], expected: &[i32]) -> Outcome<Reply> {
-        let output = Command::new(&self.program)
-            .args(arguments)
-            .arg("--json")
+    fn command(&self) -> Command {
+        let check = format!("sleep {}; ! ls *{BUG_SUFFIX}", self.check.as_secs());
+        let mut command = Command::new(&self.program);
+        command
             .current_dir(&self.dir)
             .stdin(Stdio::null())
             .env("AGENTCOORD_AGENT", &self.agent)
             .env("AGENTCOORD_BACKEND", "files")
-            .env(
-                "AGENTCOORD_CHECK",
-                format!("sleep {}; ! ls *{BUG_SUFFIX}", CHECK.as_secs()),
-            )
+            .env("AGENTCOORD_CHECK", check)
             // Projects run side by side, and mustn't compete for one machine's build slots.
-            .env("XDG_STATE_HOME", self.dir.with_file_name("machine"))
-            .output()?;
+            .env("XDG_STATE_HOME", self.dir.with_file_name("machine"));
+        command
+    }
+
+    /// Runs `agentcoord`, and fails unless it exits with one of the `expected` codes.
+    pub(super) fn agentcoord(&self, arguments: &[&str], expected: &[i32]) -> Outcome<Reply> {
+        let output = self.command().args(arguments).arg("--json").output()?;
         let stdout = String::from_utf8_lossy(&output.stdout);
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
 
@@ -162,48 +198,20 @@ impl Worktree {
         })
     }
 
-    pub(super) fn has_change(&self, task: &Task) -> bool {
-        self.dir.join(task.name()).exists()
-    }
-
-    pub(super) fn commit_change(&self, task: &Task) -> Outcome<()> {
+    /// Takes the same turn as the agents of `team` do, and commits unless it has resolved a conflict.
+    pub(super) fn take_turn(&self, task: &Task, step: Step) -> Outcome<()> {
         let name = task.name();
-        fs::write(self.dir.join(&name), &name)?;
-
-        if let Some(file) = &task.shared_file {
-            let line = fs::read_to_string(self.dir.join(file))?;
-            fs::write(self.dir.join(file), format!("{} {name}\n", line.trim_end()))?;
+        let mut script = Command::new("sh");
+        script.arg("-e").arg(self.scripts.script(&name, step));
+        if !script.current_dir(&self.dir).status()?.success() {
+            return Err(format!("{name} wasn't ready for its turn: {step:?}").into());
         }
-        if task.has_bug {
-            fs::write(self.bug_file(task), "")?;
+
+        match step {
+            Step::Work => self.commit(&name),
+            Step::Fix | Step::Answered => self.commit(&format!("Fix {name}")),
+            Step::Resolve => Ok(()),
         }
-        self.commit(&name)
-    }
-
-    pub(super) fn commit_fix(&self, task: &Task) -> Outcome<()> {
-        fs::remove_file(self.bug_file(task))
-            .map_err(|error| format!("{} failed its check, but has no bug to fix: {error}", task.name()))?;
-        self.commit(&format!("Fix {}", task.name()))
-    }
-
-    /// Rewrites the conflicted line so that it has both sides' changes.
-    pub(super) fn resolve_conflict(&self, task: &Task) -> Outcome<()> {
-        let file = task.shared_file.as_ref();
-        let path = self
-            .dir
-            .join(file.ok_or_else(|| format!("{} has an unplanned conflict", task.name()))?);
-
-        let text = fs::read_to_string(&path)?;
-        let sides = text.lines().filter_map(|line| line.strip_prefix("tasks:"));
-        let names: BTreeSet<&str> = sides.flat_map(str::split_whitespace).collect();
-        Ok(fs::write(
-            path,
-            format!("tasks: {}\n", Vec::from_iter(names).join(" ")),
-        )?)
-    }
-
-    fn bug_file(&self, task: &Task) -> PathBuf {
-        self.dir.join(task.name() + BUG_SUFFIX)
     }
 
     fn commit(&self, subject: &str) -> Outcome<()> {

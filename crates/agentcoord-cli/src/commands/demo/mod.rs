@@ -1,13 +1,16 @@
 //! `demo`: a team of scripted agents shares files and tasks, survives a crash, and asks for an approval.
 //!
 //! Every line of the story reports something that the demo has just observed. At the end, it reads the files to check
-//! that no edit was lost.
+//! that no edit was lost. Then `team` turns a [`plan`] into a finished branch.
 //!
 //! With `--serve`, it plays a different story, which is in [`live`].
 
 pub(crate) mod agent;
 mod edit;
 mod live;
+mod plan;
+mod project;
+mod sandbox;
 mod team;
 mod view;
 
@@ -19,8 +22,10 @@ use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
 
 use self::edit::STATE;
+use self::plan::PlanRun;
+use self::sandbox::Sandbox;
 use self::team::{Team, failed};
-use self::view::{Agent, Check, View};
+use self::view::{Agent, Check, Scene, View};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::number;
@@ -91,6 +96,7 @@ async fn race_for_files(context: &Context, args: Args) -> Result<View, CliError>
 
     let (counts, _) = team.planner.store().await?.now().await?;
     team.planner.close().await?;
+    team.story.extend(hand_over_a_plan(context).await?);
     // Up to this point, an error deletes the directory.
     drop(scratch.keep());
 
@@ -130,6 +136,35 @@ async fn race_for_files(context: &Context, args: Args) -> Result<View, CliError>
         dashboard: cfg!(feature = "serve").then(|| format!("{prefix} -C {quoted_directory} serve")),
         directory,
     })
+}
+
+/// Runs `team` in a repository of its own, which is deleted afterward.
+async fn hand_over_a_plan(context: &Context) -> Result<Vec<Scene>, CliError> {
+    if let Some(program) = project::PROGRAMS.into_iter().find(|program| !is_installed(program)) {
+        let text = format!("skipped, because `agentcoord team` needs {program}, which isn't on your PATH");
+        return Ok(vec![Scene { step: "team", text }]);
+    }
+
+    let sandbox = Sandbox::create(context.environment())?;
+    let plan = PlanRun {
+        sandbox: &sandbox,
+        target: "team/plan",
+        is_fast: true,
+    };
+    let mut story = Vec::new();
+
+    let play = async {
+        project::create(&sandbox, true).await?;
+        plan.play(|step, text| story.push(Scene { step, text })).await?;
+        let summarize = sandbox.shell(&sandbox.repository(), "git diff --shortstat main team/plan");
+        sandbox.run(summarize, 0).await
+    };
+    let changes = play.await;
+    sandbox.remove().await?;
+
+    let text = format!("team/plan is ready for review: {}", changes?.trim());
+    story.push(Scene { step: "branch", text });
+    Ok(story)
 }
 
 /// Returns the start of a command that works on the demo's workspace, when it's run in the demo's directory.

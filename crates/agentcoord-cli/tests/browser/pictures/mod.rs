@@ -125,7 +125,7 @@ fn timeline() {
     }
     assert_eq!(
         texts(&browser, ".lane .who"),
-        json!(["finch", "heron", "robin", "tern", "wren"])
+        json!(["agent-1", "agent-2", "agent-3", "heron", "wren"])
     );
 
     if is_paced {

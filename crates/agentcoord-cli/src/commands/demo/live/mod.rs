@@ -1,17 +1,16 @@
 //! `demo --serve`: a scripted team ships a release, slowly enough to watch in the dashboard.
 //!
-//! The [`story`] tells each [`teammate`] what to do in a small [`project`]. Everything runs as real commands and hook
-//! events inside a [`sandbox`], and so does the dashboard.
+//! The [`story`] hands a plan to `team`, and tells each other [`teammate`] what to do in a small [`project`].
+//! Everything runs as real commands and hook events inside a [`Sandbox`], and so does the dashboard.
 
-mod project;
-mod sandbox;
 mod story;
 mod teammate;
 
 use tokio::io::{AsyncBufReadExt, BufReader};
 
-use self::sandbox::Sandbox;
 use self::story::Story;
+use super::project;
+use super::sandbox::Sandbox;
 use super::team::failed;
 use crate::context::Context;
 use crate::error::CliError;
@@ -62,7 +61,7 @@ fn check_requirements(has_dashboard: bool, is_installed: impl Fn(&str) -> bool) 
         ));
     }
 
-    if let Some(program) = ["git", "sh"].into_iter().find(|program| !is_installed(program)) {
+    if let Some(program) = project::PROGRAMS.into_iter().find(|program| !is_installed(program)) {
         let message = format!("`demo --serve` needs {program}, which isn't on your PATH");
         let error = CliError::new(Exit::Failed, "FAILED", message);
         return Err(error.next("run the demo that doesn't need it", "agentcoord demo"));
@@ -89,7 +88,7 @@ async fn serve_and_play(
                 .variable(TOKEN_VARIABLE)
                 .map(|token| (TOKEN_VARIABLE, token)),
         );
-    let (stderr, server) = sandbox.start(serve)?;
+    let (stderr, server) = sandbox.start(serve, |child| child.stderr.take())?;
     let mut messages = BufReader::new(stderr);
 
     // The link should be at the top, so wait until the server has something to say.

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::project::CheckHold;
-use super::sandbox::Sandbox;
 use super::teammate::Teammate;
+use crate::commands::demo::plan::PlanRun;
+use crate::commands::demo::project::CheckHold;
+use crate::commands::demo::sandbox::Sandbox;
 use crate::commands::demo::team::failed;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -16,29 +17,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const HASH_KEYS: &str = "def hash_key(key):\n    return sha256(key.encode()).hexdigest()";
 const EXPIRE_SESSIONS: &str = "def has_expired(session, now):\n    return now - session.last_used > 3600";
-const RATE_LIMIT: &str = "def is_allowed(client):\n    breakpoint()\n    return client.requests_per_minute < 60";
-const PAGINATE: &str = "def page(orders, number):\n    return orders[number * 50:][:50]";
-const RETRY_PAYMENTS: &str = "def charge(card):\n    return any(card.charge(settings.TIMEOUT) for _ in range(3))";
+const END_SESSION: &str = "def log_out(session):\n    session.last_used = 0";
 const RELEASE_NOTES: &str = "## 1.4\n\n\
                              - API keys are hashed, and sessions expire after an hour.\n\
                              - The API is rate limited.\n\
                              - The order history is paginated.\n\
                              - Failed payments are retried.";
 
-/// The IDs of the tasks.
-struct Plan {
-    features: [String; 5],
-    release_notes: String,
+/// The IDs of the tasks that come after the features.
+struct Release {
+    notes: String,
     deployment: String,
-}
-
-/// Heron and wren share the main checkout. The others have their own worktrees.
-struct Team<'a> {
-    heron: Teammate<'a>,
-    wren: Teammate<'a>,
-    finch: Teammate<'a>,
-    robin: Teammate<'a>,
-    tern: Teammate<'a>,
 }
 
 pub(super) struct Story<'a> {
@@ -57,46 +46,46 @@ impl<'a> Story<'a> {
     }
 
     pub(super) async fn play(&self) -> Result<(), CliError> {
-        let plan = self.make_plan().await?;
-        let mut team = self.assemble_team(&plan).await?;
+        let keys = self.add_task("Hash the API keys", &[]).await?;
+        let sessions = self.add_task("Expire idle sessions", &[]).await?;
+        let mut heron = Teammate::register(self.sandbox, "heron", &keys).await?;
+        let mut wren = Teammate::register(self.sandbox, "wren", &sessions).await?;
+        self.narrate("claim", "heron and wren take a task each, and share the main checkout");
 
-        self.start_branches(&team).await?;
-        self.collide_on_a_file(&team).await?;
-        self.queue_for_the_build_slot(&team).await?;
-        self.land_and_fail_a_check(&team).await?;
-        self.conflict_and_recover(&team).await?;
+        let plan = PlanRun {
+            sandbox: self.sandbox,
+            target: "main",
+            is_fast: self.is_fast,
+        };
+        let by_hand = async {
+            let release = self.plan_release().await?;
+            self.collide_on_a_file(&heron, &wren).await?;
+            self.queue_for_the_build_slot(&heron, &wren).await?;
+            self.commit_in_turn(&heron, &wren).await?;
+            Ok(release)
+        };
+        let ((), release) = tokio::try_join!(plan.play(|step, text| self.narrate(step, &text)), by_hand)?;
 
-        self.write_release_notes(&mut team.heron, &plan.release_notes).await?;
-        self.ask_to_deploy(&mut team.wren, &plan.deployment).await
+        self.write_release_notes(&mut heron, &release.notes).await?;
+        self.ask_to_deploy(&mut wren, &release.deployment).await
     }
 
-    async fn make_plan(&self) -> Result<Plan, CliError> {
-        let features = [
-            self.add_task("Hash the API keys", &[]).await?,
-            self.add_task("Expire idle sessions", &[]).await?,
-            self.add_task("Add rate limiting to the API", &[]).await?,
-            self.add_task("Paginate the order history", &[]).await?,
-            self.add_task("Retry failed payments", &[]).await?,
-        ];
-        let release_notes = self.add_task("Write the release notes for 1.4", &features).await?;
-        let deployment = self
-            .add_task("Deploy 1.4", std::slice::from_ref(&release_notes))
-            .await?;
+    /// Adds the last two tasks, once `team` has added its own.
+    async fn plan_release(&self) -> Result<Release, CliError> {
+        let tasks = self.wait_for(&["tasks"], |tasks| tasks["items"][4].is_object()).await?;
+        let features = tasks["items"].as_array().into_iter().flatten();
+        let features: Vec<&str> = features.filter_map(|task| task["id"].as_str()).collect();
 
-        self.pause(3).await;
+        let notes = self.add_task("Write the release notes for 1.4", &features).await?;
+        let deployment = self.add_task("Deploy 1.4", &[&notes]).await?;
         self.narrate(
             "plan",
-            "Five features, then the release notes, then a deployment. This takes under three minutes.",
+            "five features, then the release notes, then a deployment, in about two minutes",
         );
-        self.pause(8).await;
-        Ok(Plan {
-            features,
-            release_notes,
-            deployment,
-        })
+        Ok(Release { notes, deployment })
     }
 
-    async fn add_task(&self, title: &str, dependencies: &[String]) -> Result<String, CliError> {
+    async fn add_task(&self, title: &str, dependencies: &[&str]) -> Result<String, CliError> {
         let mut command = self.sandbox.agentcoord(&self.sandbox.repository());
         command.args(["-o", "id", "tasks", "add", title]);
         for id in dependencies {
@@ -105,178 +94,68 @@ impl<'a> Story<'a> {
         self.sandbox.run(command, 0).await
     }
 
-    async fn assemble_team(&self, plan: &Plan) -> Result<Team<'a>, CliError> {
-        let [keys, sessions, rate_limit, orders, payments] = &plan.features;
-        let team = Team {
-            heron: Teammate::in_main_checkout(self.sandbox, "heron", keys).await?,
-            wren: Teammate::in_main_checkout(self.sandbox, "wren", sessions).await?,
-            finch: Teammate::in_worktree(self.sandbox, "finch", "rate-limit", rate_limit).await?,
-            robin: Teammate::in_worktree(self.sandbox, "robin", "paginate-orders", orders).await?,
-            tern: Teammate::in_worktree(self.sandbox, "tern", "retry-payments", payments).await?,
-        };
-
-        self.narrate(
-            "claim",
-            "Five agents take a task each. heron and wren share a checkout; the rest have worktrees.",
-        );
-        self.pause(5).await;
-        Ok(team)
-    }
-
-    /// Makes the changes that will later fail the check and conflict.
-    async fn start_branches(&self, Team { finch, robin, tern, .. }: &Team<'_>) -> Result<(), CliError> {
-        finch.append("src/api.py", RATE_LIMIT).await?;
-        self.pause(2).await;
-
-        robin.append("src/orders.py", PAGINATE).await?;
-        robin.edit("src/settings.py", |_| "TIMEOUT = 20\n".to_owned()).await?;
-        self.pause(2).await;
-
-        tern.append("src/payments.py", RETRY_PAYMENTS).await?;
-        tern.edit("src/settings.py", |_| "TIMEOUT = 30\n".to_owned()).await
-    }
-
-    async fn collide_on_a_file(&self, Team { heron, wren, .. }: &Team<'_>) -> Result<(), CliError> {
+    async fn collide_on_a_file(&self, heron: &Teammate<'_>, wren: &Teammate<'_>) -> Result<(), CliError> {
         heron.append("src/auth.py", HASH_KEYS).await?;
-        self.pause(4).await;
+        wren.append("src/sessions.py", EXPIRE_SESSIONS).await?;
+        self.pause(6).await;
 
         if wren.may_edit("src/auth.py").await? {
             return Err(failed("wren's edit wasn't refused"));
         }
         self.narrate(
             "refuse",
-            "wren tries to edit src/auth.py, but heron is in the middle of changing it.",
+            "wren tries to edit src/auth.py, but heron is in the middle of changing it",
         );
         self.pause(12).await;
-
-        heron.run(&["commit", "--done", "-m", "Hash the API keys"]).await?;
-        wren.append("src/auth.py", EXPIRE_SESSIONS).await?;
-        self.narrate(
-            "release",
-            "heron commits, which frees the file, and wren's edit goes through.",
-        );
-        self.pause(6).await;
         Ok(())
     }
 
-    async fn queue_for_the_build_slot(&self, Team { wren, robin, .. }: &Team<'_>) -> Result<(), CliError> {
+    async fn queue_for_the_build_slot(&self, heron: &Teammate<'_>, wren: &Teammate<'_>) -> Result<(), CliError> {
         let hold = CheckHold::new(self.sandbox)?;
 
-        let first = async {
-            wren.run(&["try"]).await?;
-            wren.run(&["commit", "--done", "-m", "Expire idle sessions"]).await
-        };
-        let second = async {
-            self.wait_for_build_queue(|queue| queue["running"][0].is_object())
-                .await?;
-            self.pause(2).await;
-            robin.run(&["try"]).await
-        };
-        let finish_first = async {
-            self.wait_for_build_queue(|queue| queue["waiting"] == 1).await?;
-            self.narrate(
-                "build",
-                "wren's tests are using the only build slot, so robin's wait their turn.",
-            );
-            self.pause(10).await;
+        let release = async {
+            let has_queue = |status: &Value| status["machine"][0]["waiting"].as_u64() > Some(0);
+            self.wait_for(&["status"], has_queue).await?;
+            self.narrate("build", "there's only one build slot, so test runs take turns");
+            self.pause(4).await;
             hold.release()
         };
-        tokio::try_join!(first, second, finish_first)?;
-
-        self.pause(3).await;
+        tokio::try_join!(heron.run(&["try"]), wren.run(&["try"]), release)?;
         Ok(())
     }
 
-    async fn wait_for_build_queue(&self, condition: impl Fn(&Value) -> bool) -> Result<(), CliError> {
+    async fn commit_in_turn(&self, heron: &Teammate<'_>, wren: &Teammate<'_>) -> Result<(), CliError> {
+        heron.run(&["commit", "--done", "-m", "Hash the API keys"]).await?;
+        wren.append("src/auth.py", END_SESSION).await?;
+        self.narrate(
+            "release",
+            "heron commits, which frees the file, and wren's edit goes through",
+        );
+        self.pause(10).await;
+
+        wren.run(&["commit", "--done", "-m", "Expire idle sessions"]).await?;
+        Ok(())
+    }
+
+    /// Runs a command until its JSON data meets a condition, and returns that data.
+    async fn wait_for(&self, args: &[&str], condition: impl Fn(&Value) -> bool) -> Result<Value, CliError> {
         loop {
             let mut command = self.sandbox.agentcoord(&self.sandbox.repository());
-            command.args(["status", "--json"]);
-            let status: Value = serde_json::from_str(&self.sandbox.run(command, 0).await?).map_err(failed)?;
+            command.args(args).arg("--json");
+            let mut reply: Value = serde_json::from_str(&self.sandbox.run(command, 0).await?).map_err(failed)?;
 
-            if condition(&status["data"]["machine"][0]) {
-                return Ok(());
+            if condition(&reply["data"]) {
+                return Ok(reply["data"].take());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-    }
-
-    async fn land_and_fail_a_check(&self, Team { finch, robin, .. }: &Team<'_>) -> Result<(), CliError> {
-        let passing = async {
-            robin.commit_and_land("Paginate the order history", Exit::Done).await?;
-            self.narrate(
-                "land",
-                "robin's branch passes the check in the merge queue, and lands on main.",
-            );
-            Ok::<(), CliError>(())
-        };
-        let failing = async {
-            self.pause(2).await;
-            finch
-                .commit_and_land("Add rate limiting to the API", Exit::CheckFailed)
-                .await?;
-            self.narrate(
-                "check",
-                "finch left a breakpoint in the code. The check fails, so main doesn't get it.",
-            );
-            Ok(())
-        };
-        tokio::try_join!(passing, failing)?;
-
-        self.pause(6).await;
-        Ok(())
-    }
-
-    async fn conflict_and_recover(&self, Team { finch, robin, tern, .. }: &Team<'_>) -> Result<(), CliError> {
-        tern.commit_and_land("Retry failed payments", Exit::Conflict).await?;
-        self.narrate(
-            "conflict",
-            "tern's branch conflicts with robin's: they both changed the timeout.",
-        );
-        self.pause(6).await;
-
-        let title = "Can the timeout be 30 seconds?";
-        let question = "You set `TIMEOUT` to 20, but payments need 30 to retry.";
-        let thread = tern
-            .run(&["-o", "id", "board", "post", title, question, "--to", "@robin"])
-            .await?;
-        self.pause(4).await;
-        robin.run(&["board", "read"]).await?;
-        robin
-            .run(&["board", "reply", &thread, "Yes, anything from 20 up works for orders."])
-            .await?;
-        tern.run(&["board", "read"]).await?;
-        self.narrate(
-            "message",
-            "tern asks robin about it on the board, and they agree on 30 seconds.",
-        );
-        self.pause(4).await;
-
-        let fix = async {
-            finch
-                .edit("src/api.py", |old| old.replace("    breakpoint()\n", ""))
-                .await?;
-            finch.commit_and_land("Remove a breakpoint", Exit::Done).await?;
-            self.narrate("fix", "finch removes the breakpoint, and lands.");
-            Ok::<(), CliError>(())
-        };
-        let resolve = async {
-            self.pause(3).await;
-            tern.edit("src/settings.py", |_| "TIMEOUT = 30\n".to_owned()).await?;
-            tern.land(Exit::Done).await?;
-            self.narrate("resolve", "tern resolves the conflict, and lands.");
-            Ok(())
-        };
-        tokio::try_join!(fix, resolve)?;
-
-        self.pause(4).await;
-        Ok(())
     }
 
     async fn write_release_notes(&self, heron: &mut Teammate<'_>, task: &str) -> Result<(), CliError> {
         heron.claim(task).await?;
         self.narrate(
             "unblock",
-            "All five features are on main, so heron can start on the release notes.",
+            "all five features are on main, so heron can start on the release notes",
         );
 
         heron.append("CHANGELOG.md", RELEASE_NOTES).await?;
@@ -321,7 +200,7 @@ impl<'a> Story<'a> {
             wren.run(&["tasks", "done", task]).await?;
             wren.run(&["board", "post", "1.4 is live", "Deployed, and tagged as `v1.4`."])
                 .await?;
-            self.narrate("deploy", "You approved it, so wren deploys 1.4. The plan is complete.");
+            self.narrate("deploy", "you approved it, so wren deploys 1.4");
         } else {
             let reason = approval["note"].as_str().unwrap_or("no decision was made");
             let explanation = format!("The deployment wasn't approved: {reason}");

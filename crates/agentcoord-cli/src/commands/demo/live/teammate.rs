@@ -2,11 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord_system::quote::shell_quote;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use super::sandbox::Sandbox;
+use crate::commands::demo::sandbox::Sandbox;
 use crate::commands::demo::team::failed;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -21,41 +20,11 @@ pub(super) struct Teammate<'a> {
 
 impl<'a> Teammate<'a> {
     /// Registers an agent in the main checkout, and claims a task for it.
-    pub(super) async fn in_main_checkout(
-        sandbox: &'a Sandbox,
-        name: &'static str,
-        task: &str,
-    ) -> Result<Self, CliError> {
-        Self::register(sandbox, name, sandbox.repository(), task).await
-    }
-
-    /// Registers an agent in a new worktree, and claims a task for it.
-    pub(super) async fn in_worktree(
-        sandbox: &'a Sandbox,
-        name: &'static str,
-        branch: &str,
-        task: &str,
-    ) -> Result<Self, CliError> {
-        let worktree = sandbox.worktree(name);
-        let line = format!(
-            "git worktree add -b {branch} {}",
-            shell_quote(&worktree.to_string_lossy())
-        );
-        sandbox.run(sandbox.shell(&sandbox.repository(), &line), 0).await?;
-
-        Self::register(sandbox, name, worktree, task).await
-    }
-
-    async fn register(
-        sandbox: &'a Sandbox,
-        name: &'static str,
-        checkout: PathBuf,
-        task: &str,
-    ) -> Result<Self, CliError> {
+    pub(super) async fn register(sandbox: &'a Sandbox, name: &'static str, task: &str) -> Result<Self, CliError> {
         let mut teammate = Self {
             sandbox,
             name,
-            checkout,
+            checkout: sandbox.repository(),
             task: String::new(),
         };
 
@@ -99,31 +68,15 @@ impl<'a> Teammate<'a> {
         self.sandbox.run(command, 0).await
     }
 
-    /// Commits everything in its worktree, and sends the branch through the merge queue.
-    pub(super) async fn commit_and_land(&self, message: &str, expected: Exit) -> Result<(), CliError> {
-        self.shell(&format!("git commit -a -m {}", shell_quote(message)))
-            .await?;
-        self.land(expected).await
-    }
-
-    pub(super) async fn land(&self, expected: Exit) -> Result<(), CliError> {
-        self.run_expecting(expected, &["land", "--wait", "1h"]).await?;
-        Ok(())
-    }
-
     /// Adds a paragraph to the end of a file.
     pub(super) async fn append(&self, file: &str, text: &str) -> Result<(), CliError> {
-        self.edit(file, |old| format!("{old}\n{text}\n")).await
-    }
-
-    pub(super) async fn edit(&self, file: &str, change: impl FnOnce(&str) -> String) -> Result<(), CliError> {
         if !self.may_edit(file).await? {
             return Err(failed(format!("{} wasn't allowed to edit {file}", self.name)));
         }
 
         let path = self.checkout.join(file);
         let old = std::fs::read_to_string(&path).map_err(failed)?;
-        std::fs::write(&path, change(&old)).map_err(failed)?;
+        std::fs::write(&path, format!("{old}\n{text}\n")).map_err(failed)?;
 
         self.call_hook("PostToolUse", &path).await?;
         Ok(())

@@ -16,11 +16,11 @@ use agentcoord_system::machine::{HOME, LOGIN};
 use agentcoord_system::signals::{GroupGuard, Signal, send_to_group};
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
-use tokio::process::{Child, ChildStderr, Command};
+use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::commands::demo::team::failed;
+use super::team::failed;
 use crate::error::CliError;
 use crate::process::{build_command, spawn_in_own_group};
 
@@ -83,10 +83,6 @@ impl Sandbox {
         self.root.join("shop")
     }
 
-    pub(super) fn worktree(&self, agent: &str) -> PathBuf {
-        self.root.join(format!("shop-{agent}"))
-    }
-
     /// Prepares to run `agentcoord` in a checkout.
     pub(super) fn agentcoord(&self, checkout: &Path) -> Command {
         self.confine(Command::new(&self.executable), checkout)
@@ -133,16 +129,17 @@ impl Sandbox {
         output.await
     }
 
-    /// Starts a command. Returns its stderr, and a future that resolves when it exits.
-    pub(super) fn start(
+    /// Starts a command. Returns the pipe that `take` chooses, and a future that resolves when it exits.
+    pub(super) fn start<Pipe>(
         &self,
         mut command: Command,
-    ) -> Result<(ChildStderr, impl Future<Output = Result<Output, CliError>>), CliError> {
+        take: fn(&mut Child) -> Option<Pipe>,
+    ) -> Result<(Pipe, impl Future<Output = Result<Output, CliError>>), CliError> {
         let mut child = spawn_in_own_group(&mut command).map_err(failed)?;
-        let stderr = child.stderr.take();
+        let pipe = take(&mut child);
         let output = self.supervise(child);
 
-        Ok((stderr.ok_or_else(|| failed("a command has no stderr"))?, output))
+        Ok((pipe.ok_or_else(|| failed("a command has no output"))?, output))
     }
 
     /// Waits for a process to exit. Dropping the future interrupts the process.

@@ -3,20 +3,25 @@
 use std::path::{Path, PathBuf};
 
 use super::sandbox::Sandbox;
-use crate::commands::demo::team::failed;
+use super::team::failed;
 use crate::error::CliError;
+
+/// What has to be installed.
+pub(super) const PROGRAMS: [&str; 2] = ["git", "sh"];
 
 /// How long the project's check takes, unless the demo runs at full speed.
 const CHECK_SECONDS: u32 = 5;
 /// While this file exists in the home directory, checks don't finish.
 const HOLD_FILE: &str = "hold-checks";
 
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 8] = [
+    (".gitignore", "PLAN.md\n"),
     ("CHANGELOG.md", "# Changelog\n"),
     ("src/api.py", "from . import settings\n"),
     ("src/auth.py", "from hashlib import sha256\n"),
     ("src/orders.py", "from . import settings\n"),
     ("src/payments.py", "from . import settings\n"),
+    ("src/sessions.py", "from . import settings\n"),
     ("src/settings.py", "TIMEOUT = 10\n"),
 ];
 

@@ -1,0 +1,88 @@
+//! Measures `team`: how long it takes over a plan, and what the runner itself uses.
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use super::agent::Flow;
+use super::project::Project;
+use super::tasks::{CHECK, Task, lower_bound};
+use super::{map_concurrently, run_plan, run_rounds};
+use crate::place::Place;
+use crate::{Outcome, Rounds};
+
+/// What a run took, from its first task to its last landing.
+#[derive(Default)]
+struct Usage {
+    seconds: f64,
+    peak_bytes: f64,
+}
+
+/// Compares its wall time with the lower bound, and with agents that use `land --no-wait` by hand.
+pub(crate) fn measure(place: &Place, agents: usize) -> Outcome<[Rounds; 2]> {
+    run_rounds(place, agents, |plan, seed| {
+        let root = place.workspace(&format!("team-{seed}"))?;
+        let project = Project::create(&root, &place.program, plan, CHECK)?;
+        let by_hand = place.workspace(&format!("by-hand-{seed}"))?;
+
+        let seconds = map_concurrently(&[None, Some(Flow::NoWait)], |flow| match flow {
+            None => Ok(run_team(&project, agents, plan)?.seconds),
+            Some(flow) => Ok(run_plan(&by_hand, &place.program, *flow, agents, plan)?[0]),
+        })?;
+        let bound = lower_bound(plan, &project.read_time_spent(plan)?, agents);
+        Ok([[seconds[0], bound], [seconds[0], seconds[1]]])
+    })
+}
+
+/// Compares the time per task and the memory for 300 tasks with those for 30. Work and checks take no time.
+pub(crate) fn measure_growth(place: &Place) -> Outcome<[Rounds; 2]> {
+    let (mut times, mut memory) = (Vec::new(), Vec::new());
+
+    for round in 0..place.rounds(3) {
+        let run = |count: usize| -> Outcome<(f64, f64)> {
+            let plan: Vec<Task> = (0..place.times(count)).map(Task::instant).collect();
+            let root = place.workspace(&format!("{count}-{round}"))?;
+            let project = Project::create(&root, &place.program, &plan, Duration::ZERO)?;
+
+            let usage = run_team(&project, 3, &plan)?;
+            Ok((usage.seconds / plan.len() as f64, usage.peak_bytes))
+        };
+
+        let (large, small) = (run(300)?, run(30)?);
+        times.push([large.0, small.0]);
+        memory.push([large.1, small.1]);
+    }
+    Ok([times, memory])
+}
+
+/// The clock starts with the first event. Before that, `team` checks main, which agents that work by hand don't do.
+fn run_team(project: &Project, agents: usize, plan: &[Task]) -> Outcome<Usage> {
+    let mut team = project
+        .team(agents)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()?;
+    let mut start = None;
+    let mut usage = Usage::default();
+    let mut last_line = String::new();
+
+    for line in BufReader::new(team.stdout.take().ok_or("no stdout")?).lines() {
+        last_line = line?;
+        usage.seconds = start.get_or_insert_with(Instant::now).elapsed().as_secs_f64();
+        usage.peak_bytes = read_peak_memory(team.id()).unwrap_or(usage.peak_bytes);
+    }
+
+    let output = team.wait_with_output()?;
+    if !output.status.success() {
+        return Err(format!("`team` failed: {}{last_line}", String::from_utf8_lossy(&output.stderr)).into());
+    }
+    project.verify(plan)?;
+    Ok(usage)
+}
+
+/// Only Linux has this file.
+fn read_peak_memory(pid: u32) -> Option<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    Some(line.trim_end_matches("kB").trim().parse::<f64>().ok()? * 1_024.0)
+}
