@@ -1,11 +1,11 @@
 //! Turns whatever an agent has left in a worktree into commits on its task's branch.
 
-use agentcoord::core::ids::Id;
 use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
-use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId, branch_ref};
 use agentcoord_land::find_free_name;
 
-use crate::error::Result;
+use crate::error::{Result, TeamError};
+use crate::nested::{absorb_new_repositories, find_changed_submodule};
 use crate::target::TRAILER;
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
@@ -46,14 +46,18 @@ impl Branch<'_> {
             git.command(["commit", "--quiet", "--no-verify", "-m", UNFINISHED])
                 .run()?;
         }
-        Ok(!is_midway)
+
+        match find_changed_submodule(self.worktree, &self.fork()?)? {
+            Some(path) => Err(TeamError::SubmoduleChanged(path)),
+            None => Ok(!is_midway),
+        }
     }
 
     /// Commits what's uncommitted, with the project's hooks, and marks the last commit as the task's.
     ///
     /// Returns what a hook has said if it refuses.
-    pub(crate) fn commit(&self, git: &Git, title: &str, task: &Id, limit: &Interrupt) -> Result<Option<String>> {
-        let trailer = format!("{TRAILER}: {task}");
+    pub(crate) fn commit(&self, git: &Git, title: &str, mark: &str, limit: &Interrupt) -> Result<Option<String>> {
+        let trailer = format!("{TRAILER}: {mark}");
 
         if self.collect()? {
             let git = git.with_env(OWN_COMMIT_VARIABLE, "1");
@@ -82,11 +86,18 @@ impl Branch<'_> {
         Ok(None)
     }
 
-    /// Returns whether the agent has changed anything, whether or not it has committed that.
-    pub(crate) fn has_work(&self) -> Result<bool> {
+    /// Returns whether the agent has changed anything, whether or not it has committed that. `untouched` is how the
+    /// setup left the files.
+    pub(crate) fn has_work(&self, untouched: Option<&TreeId>) -> Result<bool> {
+        let (tree, fork) = (self.snapshot()?, self.fork()?);
+        let has_changed = tree != self.git().tree_of(&fork)? && Some(&tree) != untouched;
+        Ok(has_changed || find_changed_submodule(self.worktree, &fork)?.is_some())
+    }
+
+    /// Stages the files, and returns them as a tree.
+    pub(crate) fn snapshot(&self) -> Result<TreeId> {
         self.collect()?;
-        let git = self.git();
-        Ok(git.tree_of(&self.fork()?)? != git.write_tree()?)
+        Ok(self.git().write_tree()?)
     }
 
     /// Returns whether the commits change anything.
@@ -101,6 +112,35 @@ impl Branch<'_> {
             .git()
             .command(["diff", "--no-color", "--no-ext-diff", "--stat", "--patch"]);
         Ok(String::from_utf8_lossy(&diff.arg(self.fork()?).arg("--").run()?).into_owned())
+    }
+
+    /// Takes back any commits that the agent has made directly on the target, which was at `self.target` before its turn.
+    /// They stay in the worktree, so they go through the merge queue like any others.
+    pub(crate) fn take_back_commits(&self, target: &str) -> Result<()> {
+        let (git, name) = (self.git(), branch_ref(target));
+        let moves = git.reflog(&name)?;
+        let count = moves.iter().take_while(|(commit, _)| commit != self.target).count();
+        if count == 0 {
+            return Ok(());
+        }
+
+        // Git logs a commit for the branch, and for the worktree that it was made in.
+        let here = git.reflog("HEAD")?;
+        let is_own = |entry: &&(CommitId, String)| entry.1.starts_with("commit") && here.contains(entry);
+        let on_top = moves[..count].iter().take_while(is_own).count();
+
+        if let Some((commit, _)) = moves[on_top..count].iter().find(is_own) {
+            let (commit, branch) = (commit.clone(), target.to_owned());
+            return Err(TeamError::UncheckedCommit { commit, branch });
+        }
+        if let Some((before, _)) = moves.get(on_top).filter(|_| on_top > 0) {
+            if git.is_ancestor(&git.resolve_head()?, before)? {
+                git.command(["switch", "--quiet", "--merge", "--detach", &name]).run()?;
+            }
+            self.collect()?;
+            git.compare_and_swap(&name, &moves[0].0, before, "team: take back an agent's commits")?;
+        }
+        Ok(())
     }
 
     /// Puts the worktree on the branch and stages everything. Returns whether there's something to commit.
@@ -134,7 +174,8 @@ impl Branch<'_> {
 
     fn stage(&self) -> Result<()> {
         let git = self.git();
-        git.command(["add", "--all"]).run()?;
+        absorb_new_repositories(self.worktree, &self.fork()?)?;
+        git.command(["add", "--all", "--sparse"]).run()?;
 
         let mut staged = git.changed_paths("HEAD", git.write_tree()?)?;
         staged.retain(|path| self.is_provided(path));

@@ -13,7 +13,7 @@ use crate::error::Result;
 use crate::event::Event;
 use crate::job::Job;
 use crate::landing::Next;
-use crate::run::{RETRY_DELAY, Release, Run};
+use crate::run::{RETRY_DELAY, Release, Run, to_note};
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 const RETIRED: u64 = u64::MAX;
@@ -72,7 +72,11 @@ impl<'run> Crew<'run> {
             }
             Ok(Next::PutBack(release)) => job.put_back(release).await,
             Err(error) if error.is_temporary() => job.put_back(Release::Snooze(RETRY_DELAY, error.to_string())).await,
-            Err(error) => job.put_back(Release::Retry(error.to_string())).await,
+            Err(_) if self.run.is_stopping() => job.put_back(Release::PutBack).await,
+            Err(error) => {
+                let release = job.put_off(to_note(&error.to_string()));
+                job.put_back(release).await;
+            }
         }
     }
 

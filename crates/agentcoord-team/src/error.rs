@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use agentcoord::settings::SettingsError;
 use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
-use agentcoord_git::{CommitId, GitError};
+use agentcoord_git::{CommitId, GitError, RepoPath};
 use agentcoord_land::LandError;
 
 /// The result of a step of a run.
@@ -30,10 +30,19 @@ pub enum TeamError {
     #[error("{branch} is checked out in {}, where each landing would change the files", root.display())]
     TargetCheckedOut { branch: String, root: PathBuf },
 
+    #[error("git can't create branches called team/… while there's one called team")]
+    BranchInTheWay,
+
+    #[error("the submodule {0} has changes, which a branch can't hold")]
+    SubmoduleChanged(RepoPath),
+
+    #[error("an agent has committed {} directly on {branch}, without the check; review or revert it", commit.short())]
+    UncheckedCommit { commit: CommitId, branch: String },
+
     #[error("other machines may share this workspace, and they can only get the landed work through a git remote")]
     NoRemote,
 
-    #[error("task {task} landed as {}, but {branch} doesn't have that commit, so it was reset or deleted", commit.short())]
+    #[error("task {task} landed as {}, but {branch} doesn't have that commit", commit.short())]
     LandingMissing {
         task: String,
         branch: String,

@@ -48,6 +48,8 @@ pub enum Event {
     Paused { agent: String, until: u64 },
     /// One kind of agent can't work at all.
     Retired { agent: String, reason: String },
+    /// Something else that the person should know.
+    Note { text: String },
     /// Every task that's left is waiting for an answer.
     WaitingForAnswers,
 }

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::core::ids::Id;
 use agentcoord::core::task::Task;
+use agentcoord::core::time::WallMs;
 use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
-use agentcoord_git::{Checkout, CommitId, RepoPath, branch_ref, state_file};
-use agentcoord_land::{LandContext, Withdrawal};
+use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_ref, state_file};
+use agentcoord_land::{LandContext, Withdrawal, find_free_name};
 use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
@@ -17,6 +17,7 @@ use crate::branch::Branch;
 use crate::error::Result;
 use crate::event::{Event, TaskName};
 use crate::run::{Release, Run};
+use crate::target::mark_of;
 
 /// The variable that has the number of the worktree, for choosing ports and test databases.
 pub(crate) const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
@@ -25,6 +26,10 @@ pub(crate) const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Record {
+    /// The task's title and when it was created. If both differ, another task has been given the same ID.
+    origin: Option<(String, WallMs)>,
+    /// The files as the setup left them, before any agent had started.
+    pub(crate) untouched: Option<TreeId>,
     /// The worktree that has its work. Without one, the work is on its branch.
     pub(crate) worktree: Option<usize>,
     /// The ignored files that were copied there.
@@ -44,6 +49,23 @@ pub(crate) struct Record {
 }
 
 impl Record {
+    /// Reads a task's record. What a pruned task has left under the same ID is moved to a spare branch.
+    fn read_for(run: &Run, task: &Task) -> Result<Self> {
+        let mut record: Self = state_file::read(&record_path(run, &task.key))?.unwrap_or_default();
+        let is_another = |(title, at): &(String, WallMs)| *title != task.title && *at != task.created_at;
+
+        if record.origin.as_ref().is_some_and(is_another) {
+            let (git, branch) = (&run.team.checkout.git, run.branch_of(&task.key));
+            if git.find_commit(&branch_ref(&branch))?.is_some() {
+                let spare = find_free_name(git, &format!("{branch}-spare"))?;
+                git.command(["branch", "--move", &branch, &spare]).run()?;
+            }
+            record = Self::default();
+        }
+        record.origin = Some((task.title.clone(), task.created_at));
+        Ok(record)
+    }
+
     /// Otherwise the work only has to be landed.
     pub(crate) fn needs_agent(&self) -> bool {
         self.summary.is_none() || self.feedback.is_some()
@@ -62,7 +84,8 @@ pub(crate) struct Session {
 #[derive(Debug)]
 pub(crate) struct Job<'a> {
     pub(crate) run: &'a Run,
-    pub(crate) id: Id,
+    /// What its trailer says.
+    pub(crate) mark: String,
     pub(crate) task: TaskName,
     pub(crate) record: Record,
     pub(crate) worktree: Checkout,
@@ -86,7 +109,7 @@ impl<'a> Job<'a> {
         if let Some(job) = Self::take_over(run, task)? {
             return Ok(job);
         }
-        let record: Record = state_file::read(&record_path(run, &task.key))?.unwrap_or_default();
+        let record = Record::read_for(run, task)?;
 
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
         let mut job = Self::new(run, task, record, (number, worktree), room);
@@ -129,7 +152,7 @@ impl<'a> Job<'a> {
         run.add_job(&task.key);
         Self {
             run,
-            id: task.record.id.clone(),
+            mark: mark_of(task),
             task: task.into(),
             branch: run.branch_of(&task.key),
             variables: Vec::new(),
@@ -180,6 +203,9 @@ impl<'a> Job<'a> {
 
         self.variables = prepared.variables();
         self.record.provided = prepared.provided_paths();
+        if tip.is_none() && team.recipe.setup.is_some() {
+            self.record.untouched = Some(self.branch(target).snapshot()?);
+        }
         self.record.worktree = Some(self.number);
         self.save()
     }

@@ -26,7 +26,7 @@ const MAX_ROUNDS: u32 = 3;
 const MAX_CONFLICTS: u32 = 12;
 /// After this many landings in a row without a verdict, something needs a person.
 const MAX_LANDING_ERRORS: u32 = 3;
-const LANDING_RETRY_DELAY: Duration = Duration::from_secs(30);
+const LANDING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// What a job needs next.
 #[derive(Debug)]
@@ -43,14 +43,14 @@ pub(crate) enum Next {
 impl Job<'_> {
     /// Commits the agent's work and submits it under the seat's claim.
     pub(crate) async fn submit(&mut self, seat: &CoordinationClient) -> Result<Next> {
-        let (team, target) = (&self.run.team, self.run.find_target()?);
+        let target = self.run.find_target()?;
         let head = self.worktree.git.find_head()?;
         let is_midway = self.worktree.operation_in_progress().is_some();
 
         // The merge queue commits the resolution of a conflict itself.
         if !is_midway {
             let branch = self.branch(&target);
-            let refusal = branch.commit(&self.worktree.git, &self.task.title, &self.id, &team.time_limit())?;
+            let refusal = branch.commit(&self.worktree.git, &self.task.title, &self.mark, &self.run.time_limit())?;
             if let Some(output) = refusal {
                 return self.send_back("a git hook rejected the commit", &output);
             }
@@ -137,7 +137,7 @@ impl Job<'_> {
     async fn judge(&mut self, submission: &Submission) -> Result<Next> {
         let (run, task) = (self.run, self.task.clone());
         let outcome = describe_outcome(submission);
-        let errors = run.landing_errors.swap(0, Ordering::SeqCst) + 1;
+        let errors = run.landing_errors.swap(0, Ordering::SeqCst);
 
         match &submission.state {
             State::Landed { commit, .. } => {
@@ -146,6 +146,9 @@ impl Job<'_> {
                 let result = json!({"commit": commit, "summary": self.record.summary});
                 run.complete(&task.id, result).await?;
                 run.report(Event::Landed { task, commit, seconds });
+                for text in submission.notes.iter().cloned() {
+                    run.report(Event::Note { text });
+                }
                 Ok(Next::Finish)
             }
             State::Withdrawn(Withdrawal::NothingToLand) => {
@@ -173,17 +176,22 @@ impl Job<'_> {
             }
             State::Failed(_) => {
                 run.landing_errors.store(errors, Ordering::SeqCst);
-                if errors >= MAX_LANDING_ERRORS {
-                    run.stop(Some(Stop::Outage(outcome.clone())));
-                }
-                run.report(Event::PutBack {
-                    task,
-                    reason: outcome.clone(),
-                });
-                Ok(Next::PutBack(Release::Snooze(LANDING_RETRY_DELAY, outcome)))
+                Ok(Next::PutBack(self.put_off(outcome)))
             }
             _ => Ok(Next::PutBack(Release::PutBack)),
         }
+    }
+
+    /// Deals with an error that says nothing about the work, so the task keeps its attempt.
+    pub(crate) fn put_off(&self, reason: String) -> Release {
+        if self.run.landing_errors.fetch_add(1, Ordering::SeqCst) + 1 >= MAX_LANDING_ERRORS {
+            self.run.stop(Some(Stop::Outage(reason.clone())));
+        }
+
+        let release = Release::Snooze(LANDING_RETRY_DELAY, reason.clone());
+        let task = self.task.clone();
+        self.run.report(Event::PutBack { task, reason });
+        release
     }
 
     /// Rebases the branch onto the target if that's possible without help, and otherwise leaves it as it is.

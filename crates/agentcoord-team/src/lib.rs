@@ -18,6 +18,7 @@ mod error;
 mod event;
 mod job;
 mod landing;
+mod nested;
 mod prompt;
 mod questions;
 mod run;

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
+use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskFilter, TaskStatus};
-use agentcoord::core::{limits, redact};
 use agentcoord::duration::millis;
 use agentcoord::escape::escape_line;
+use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{Connection, CoordinationClient, audit};
 use agentcoord_caller::Invocation;
-use agentcoord_git::CommitId;
+use agentcoord_git::{CommitId, Interrupt};
 use agentcoord_land::LandContext;
 use agentcoord_system::supervisor::Supervisor;
 use parking_lot::Mutex;
@@ -22,7 +23,6 @@ use tokio::sync::{Notify, mpsc, watch};
 
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
-use crate::prompt::shorten;
 use crate::target::LandedTasks;
 use crate::team::Team;
 use crate::worktrees::Pool;
@@ -117,6 +117,14 @@ impl Run {
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.stop.borrow().is_some()
+    }
+
+    /// Returns what ends a slow command early: the time limit, or the end of the run.
+    pub(crate) fn time_limit(&self) -> Interrupt {
+        let stop = self.stop.subscribe();
+        Interrupt::new(self.team.settings.duration(LAND_TIMEOUT), move || {
+            stop.borrow().is_some()
+        })
     }
 
     pub(crate) fn add_job(&self, key: &str) {
@@ -264,8 +272,7 @@ impl Run {
 
 /// Makes any text fit into a task's one-line fields.
 pub(crate) fn to_note(text: &str) -> String {
-    let line = Vec::from_iter(text.split_whitespace()).join(" ");
-    shorten(&escape_line(&redact::prose(&line)), limits::NOTE_BYTES / 2)
+    escape_line(&redact::message(text))
 }
 
 pub(crate) async fn pause_after(error: &TeamError) {

@@ -10,6 +10,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::task::{Task, TaskStatus, WakeTask};
 use agentcoord_caller::{Invocation, NoticeLog};
+use agentcoord_git::branch_ref;
 use agentcoord_land::{Seen, is_target_tag};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -30,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A list isn't a snapshot, and a task is unblocked a moment after its dependency ends. So one look proves nothing.
 const MIN_IDLE_LOOKS: u32 = 2;
 
-/// Works on the tasks with these IDs, and any others that have the team's tag, until nothing more can be done or
+/// Works on the tasks with these IDs, and any others that get the team's tag, until nothing more can be done or
 /// `interrupted` resolves.
 ///
 /// This blocks, so `runtime` needs threads of its own.
@@ -77,6 +78,9 @@ async fn lead<'scope, 'run>(
     let client = run.open_own_session().await?;
     adopt_tasks(run, &client, task_ids).await?;
     let landings = recover(run, &client).await?;
+    if run.team.options.plan.is_some() {
+        leave_out_removed_tasks(run, &client, task_ids).await?;
+    }
     client.close().await?;
 
     let mut names = BTreeSet::new();
@@ -125,6 +129,27 @@ async fn adopt_tasks(run: &Run, client: &CoordinationClient, task_ids: &[String]
             let kept = task.tags.iter().filter(|tag| !is_target_tag(tag));
             let all = BTreeSet::from_iter(kept.chain(&tags).cloned());
             client.edit_task(id, |edit| edit.tags(Vec::from_iter(all))).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes the plan's tag off the open tasks whose items have been deleted from it.
+async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, task_ids: &[String]) -> Result<()> {
+    let (listed, own_tag) = (BTreeSet::from_iter(task_ids), run.team.tags().swap_remove(0));
+    let waiting = [TaskStatus::Pending, TaskStatus::Scheduled, TaskStatus::Blocked];
+
+    for task in run.list_tasks(&waiting).await? {
+        if listed.contains(&task.key) {
+            continue;
+        }
+        let kept = Vec::from_iter(task.tags.iter().filter(|tag| **tag != own_tag).cloned());
+        client.edit_task(&task.key, |edit| edit.tags(kept)).await?;
+
+        let branch = run.branch_of(&task.key);
+        if run.team.checkout.git.find_commit(&branch_ref(&branch))?.is_some() {
+            let text = format!("{} isn't in the plan anymore; its work is on {branch}", task.title);
+            run.report(Event::Note { text });
         }
     }
     Ok(())

@@ -93,10 +93,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let target = run.land_context().fetch_target()?;
 
         // Its task may have been pruned and imported again, or the backend may have lost its completion.
-        let landed = run
-            .landed
-            .lock()
-            .find(&run.team.checkout.git, &target, &task.record.id)?;
+        let landed = run.landed.lock().find(&run.team.checkout.git, &target, task)?;
         if let Some(commit) = landed {
             run.complete(&task.key, json!({"commit": commit})).await?;
             let (task, commit, seconds) = (task.into(), commit.to_string(), 0);

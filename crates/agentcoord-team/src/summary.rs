@@ -116,7 +116,7 @@ impl Run {
 
     async fn find_landing(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
         let git = &self.team.checkout.git;
-        if let Some(commit) = self.landed.lock().find(git, target, &task.record.id)? {
+        if let Some(commit) = self.landed.lock().find(git, target, task)? {
             return Ok(TaskState::Landed { commit });
         }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::task::Task;
 use agentcoord_git::{CommitId, Git, Interrupt, branch_ref};
@@ -10,7 +9,7 @@ use agentcoord_land::{Delivery, LandContext, target_of};
 
 use crate::error::Result;
 
-/// The trailer that marks the last of a task's commits. Its value is the task's full ID.
+/// The trailer that marks the last of a task's commits. Its value comes from [`mark_of`].
 pub(crate) const TRAILER: &str = "AgentCoord-Task";
 
 const MAX_NAME_BYTES: usize = 50;
@@ -42,6 +41,11 @@ fn to_name(text: &str) -> String {
     format!("{end}-{}", &sha256(text.as_bytes())[..6])
         .trim_start_matches('-')
         .to_owned()
+}
+
+/// Identifies a task in a trailer. Its ID isn't enough: once a plan's tasks are pruned, new items get the same IDs.
+pub(crate) fn mark_of(task: &Task) -> String {
+    format!("{} {}", task.record.id, &sha256(task.title.as_bytes())[..8])
 }
 
 /// Creates the target from main, here and on the remote, unless it exists.
@@ -90,13 +94,13 @@ pub(crate) struct LandedTasks {
 
 impl LandedTasks {
     /// Finds the commit with which a task has landed, given where the target is.
-    pub(crate) fn find(&mut self, git: &Git, target: &CommitId, task: &Id) -> Result<Option<CommitId>> {
+    pub(crate) fn find(&mut self, git: &Git, target: &CommitId, task: &Task) -> Result<Option<CommitId>> {
         if self.scanned.as_ref() != Some(target) {
             self.scan(git, target)?;
         }
 
         // The target may have been reset since.
-        match self.commits.get(task.as_str()) {
+        match self.commits.get(&mark_of(task)) {
             Some(commit) if git.is_ancestor(commit, target)? => Ok(Some(commit.clone())),
             _ => Ok(None),
         }

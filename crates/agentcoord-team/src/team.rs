@@ -11,7 +11,7 @@ use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL
 use agentcoord_check::{
     CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Recipe, ScratchSettings, Verdict, find_shell,
 };
-use agentcoord_git::{Checkout, Interrupt};
+use agentcoord_git::{Checkout, Interrupt, branch_ref};
 use agentcoord_land::{LandContext, LandError, Queue, target_tag};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
@@ -93,6 +93,9 @@ impl Team {
         {
             let (branch, root) = (target, holder.root);
             return Err(TeamError::TargetCheckedOut { branch, root });
+        }
+        if git.find_commit(&branch_ref("team"))?.is_some() {
+            return Err(TeamError::BranchInTheWay);
         }
         if is_shared(settings) && settings.value(LAND_REMOTE).is_none() {
             return Err(TeamError::NoRemote);

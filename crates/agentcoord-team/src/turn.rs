@@ -10,7 +10,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
 use agentcoord::duration::{millis, now_millis};
 use agentcoord::settings::keys::LAND_ONTO;
-use agentcoord::{CoordinationClient, OutcomeKind, process};
+use agentcoord::{CoordinationClient, process};
 use agentcoord_caller::session_variables;
 use agentcoord_caller::variables::{FENCING_TOKEN, TASK_ID, TEAM};
 use agentcoord_system::programs::startable;
@@ -21,13 +21,14 @@ use tokio::sync::Notify;
 use crate::agent::{Ending, Finished, Log, Outage, Process, Transcript};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
-use crate::event::Event;
+use crate::event::{Event, Stop};
 use crate::job::{Job, Session, WORKTREE_NUMBER};
 use crate::landing::Next;
 use crate::prompt::{Answer, Briefing, News, shorten, write_follow_up, write_prompt};
 use crate::questions::{ask, list_questions, until_answered};
 use crate::run::{Release, Run, SEAT_ROLE, to_note};
 
+const CLAIM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The OS limits a variable to 128 KiB, and escaping can make a text six times as long.
 const MAX_VARIABLE_BYTES: usize = 20_000;
@@ -45,7 +46,14 @@ impl Turn<'_, '_> {
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);
 
+        let target = run.find_target()?;
         let Finished { ending, transcript } = self.run_agent(job, resumed.as_ref()).await?;
+        let taken_back = job.branch(&target).take_back_commits(&run.team.target);
+        if let Err(error @ TeamError::UncheckedCommit { .. }) = &taken_back {
+            run.stop(Some(Stop::Outage(error.to_string())));
+        }
+        taken_back?;
+
         let said = transcript.last_words();
         let failure = match ending {
             Ending::Succeeded => return self.read_answer(job, &transcript).await,
@@ -83,8 +91,9 @@ impl Turn<'_, '_> {
         }
 
         let is_midway = job.worktree.operation_in_progress().is_some();
+        let (target, untouched) = (self.run.find_target()?, job.record.untouched.as_ref());
         match answer {
-            _ if is_midway || job.branch(&self.run.find_target()?).has_work()? => {
+            _ if is_midway || job.branch(&target).has_work(untouched)? => {
                 job.record
                     .summary
                     .get_or_insert_with(|| transcript.message.trim().to_owned());
@@ -173,14 +182,16 @@ impl Turn<'_, '_> {
 
     /// Resolves when the run stops, or the seat has lost its task.
     async fn wait_for_loss(&self, key: &str) {
-        let is_over = async {
-            let outcome = self.client.wait_task(key).await;
-            outcome.is_ok_and(|outcome| !matches!(outcome.kind, OutcomeKind::Unfinished { .. }))
+        // A person may cancel it, or give it to someone else.
+        let is_gone = async {
+            while !matches!(self.run.find_claim(key).await, Ok(None)) {
+                tokio::time::sleep(CLAIM_POLL_INTERVAL).await;
+            }
         };
         tokio::select! {
             () = self.run.stopped() => {}
             () = self.client.lost() => {}
-            true = is_over => {}
+            () = is_gone => {}
         }
     }
 

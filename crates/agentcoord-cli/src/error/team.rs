@@ -24,11 +24,13 @@ impl From<TeamError> for CliError {
             TeamError::TargetCheckedOut { branch, .. } => refused
                 .next("leave that branch there", "git switch -")
                 .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch))),
+            TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
+            TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),
             TeamError::LandingMissing { branch, commit, .. } => refused
                 .next(
-                    "restore the branch as it was then, or at a later commit",
-                    format!("git branch --force {} {}", shell_quote(&branch), commit.short()),
+                    "bring it in, and then switch back",
+                    format!("git switch {} && git merge {}", shell_quote(&branch), commit.short()),
                 )
                 .next("or, if the work has been merged, check it off", "agentcoord tasks tick")
                 .next("or start over, with a copy of the plan", "cp PLAN.md PLAN-2.md"),

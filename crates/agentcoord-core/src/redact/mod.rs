@@ -14,7 +14,7 @@ use std::fmt;
 use std::ops::Deref;
 
 pub use self::command::command;
-pub use self::prose::prose;
+pub use self::prose::{message, prose};
 pub use self::url::{origin, url};
 
 /// Stands for something that was hidden.

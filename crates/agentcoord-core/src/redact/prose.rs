@@ -5,6 +5,7 @@ use super::{MASK, Redacted};
 use crate::invisible::is_invisible;
 
 const MAX_PROSE_CHARS: usize = 60;
+const MAX_MESSAGE_CHARS: usize = 300;
 
 /// Words that can stand between a label and its secret, as in "the password is …".
 const CONNECTORS: [&str; 5] = ["is", "=", ":", "=>", "->"];
@@ -22,12 +23,22 @@ enum Expect {
 /// Returns the start of the text on one line, with anything that looks like a secret masked.
 #[must_use]
 pub fn prose(text: &str) -> Redacted {
+    summarize(text, MAX_PROSE_CHARS)
+}
+
+/// Like [`prose`], but keeps enough of an error message to show its cause.
+#[must_use]
+pub fn message(text: &str) -> Redacted {
+    summarize(text, MAX_MESSAGE_CHARS)
+}
+
+fn summarize(text: &str, max_chars: usize) -> Redacted {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control());
     let mut kept = Vec::new();
     let mut expect = Expect::Anything;
 
     // Every word has at least one character, so this many are always enough.
-    for word in words.filter(|word| !word.is_empty()).take(MAX_PROSE_CHARS) {
+    for word in words.filter(|word| !word.is_empty()).take(max_chars) {
         if expect != Expect::Anything && CONNECTORS.contains(&word) {
             kept.push(word.to_owned());
             expect = Expect::Secret;
@@ -50,7 +61,7 @@ pub fn prose(text: &str) -> Redacted {
         expect = expectation_after(word);
     }
 
-    Redacted::truncated(kept.join(" ").replace(is_invisible, ""), MAX_PROSE_CHARS)
+    Redacted::truncated(kept.join(" ").replace(is_invisible, ""), max_chars)
 }
 
 fn expectation_after(word: &str) -> Expect {

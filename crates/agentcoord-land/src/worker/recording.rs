@@ -112,7 +112,7 @@ pub fn to_landing_result(state: &State) -> Option<LandingResult> {
         },
         // The message may quote a remote's URL, or the output of a git hook.
         State::Failed(Failure::Error(error)) => LandingResult::Error {
-            reason: redact::prose(&error.message).to_string(),
+            reason: redact::message(&error.message).to_string(),
         },
         State::Failed(Failure::Rewritten) => withdrawn("the branch was rewritten while it waited"),
         State::Replaced { .. } => withdrawn("replaced by a newer version"),

@@ -35,15 +35,20 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
     let onto = own.target.state(git)?.base;
     let start = own.start.as_ref().unwrap_or(&onto);
 
-    let diff = |context: &str| {
-        let options = ["--no-color", "--no-ext-diff", "--no-textconv", "--full-index", context];
-        git.command(["diff"])
-            .args(options)
-            .args([start, &own.tip])
-            .arg("--")
-            .run()
-    };
-    let key = identify_change(own, &command, &diff("--unified=0")?);
+    let options = [
+        "--no-color",
+        "--no-ext-diff",
+        "--no-textconv",
+        "--full-index",
+        "--unified=5",
+    ];
+    let diff = git
+        .command(["diff"])
+        .args(options)
+        .args([start, &own.tip])
+        .arg("--")
+        .run()?;
+    let key = identify_change(own, &command, &diff);
 
     if queue.read()?.result_of(&key) != Some(true) {
         queue.update_one(&own.id, |stored| {
@@ -52,7 +57,7 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
         let (log, started) = (queue.dir_of(&own.id).join("review.log"), Instant::now());
 
         let mut reviewer = build_command(environment, own, &command, start).await?;
-        connect(&mut reviewer, &diff("--unified=5")?, &log).map_err(LandError::io("create", &log))?;
+        connect(&mut reviewer, &diff, &log).map_err(LandError::io("create", &log))?;
         if let Some((verdict, why)) = run(environment, reviewer).await? {
             return Ok(Some(Event::Fail(Failure::CheckFailed(FailedCheck {
                 seconds: started.elapsed().as_secs(),
@@ -73,8 +78,8 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
     Ok(None)
 }
 
-/// Identifies what a reviewer is asked to approve. That survives a clean rebase, which only moves the changed lines, but
-/// not the resolution of a conflict.
+/// Identifies what a reviewer is asked to approve. That survives a clean rebase that leaves the surrounding lines
+/// alone, but not the resolution of a conflict.
 fn identify_change(own: &Submission, command: &str, diff: &[u8]) -> String {
     let lines: Vec<&[u8]> = diff.split(|byte| *byte == b'\n').collect();
     // Only the hashes tell one version of a binary file from another.

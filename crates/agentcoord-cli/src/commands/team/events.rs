@@ -53,7 +53,7 @@ impl<'a> Printer<'a> {
             Event::Asked { task, .. } | Event::Failed { task, .. } | Event::PutBack { task, .. } => {
                 self.in_progress.remove(&task.id);
             }
-            Event::Paused { .. } | Event::Retired { .. } | Event::WaitingForAnswers => {}
+            Event::Paused { .. } | Event::Retired { .. } | Event::Note { .. } | Event::WaitingForAnswers => {}
         }
 
         let landing = self.in_progress.values().filter(|is_landing| **is_landing).count();
@@ -105,6 +105,7 @@ fn describe(event: &Event) -> String {
             )
         }
         Event::Retired { agent, reason } => format!("✗ {agent} gets no more tasks, because {}", escape_line(reason)),
+        Event::Note { text } => format!("note: {}", escape_line(text)),
         Event::WaitingForAnswers => {
             "Only questions are left. Answer them, or press Ctrl-C and continue later.".to_owned()
         }

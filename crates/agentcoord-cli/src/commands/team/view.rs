@@ -210,7 +210,9 @@ impl Ended {
         if let Some(base) = self.base.as_deref().filter(|_| has_landings) {
             let (base, target) = (shell_quote(base), shell_quote(target));
             page.line(format!("Review it: git diff {base}...{target}"));
-            page.line(format!("Land it:   git switch {target} && agentcoord land --no-task"));
+            page.line(format!(
+                "Land it:   git switch {target} && agentcoord land --no-task && git switch -"
+            ));
         }
     }
 

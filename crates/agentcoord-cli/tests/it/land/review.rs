@@ -96,3 +96,13 @@ fn person_can_review_through_an_approval() {
 
 /// The recipe in the guide.
 const PERSON: &str = r#"agentcoord approvals request land "$AGENTCOORD_REVIEW_BRANCH" --diff - --wait 1d"#;
+
+#[test]
+fn moving_an_approved_line_needs_another_review() {
+    let project = with_reviewer("true").with_check("test -e $TOP/open");
+    project.expect("ann", 8, "(echo wipe; git show main:f) > f; save one; land");
+
+    project.sh("ann", "touch ../open; (git show main:f; echo wipe) > f; save two; land");
+
+    assert_eq!(project.count_lines("reviews"), 2);
+}

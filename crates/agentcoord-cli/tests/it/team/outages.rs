@@ -76,9 +76,40 @@ fn git_is_the_record_of_what_is_done() {
     run(&project, 0, "team");
     let tip = project.sh("repo", "git rev-parse team/plan");
 
-    run(&project, 5, "git branch -D team/plan; team").assert_mentions(&["reset or deleted", "git branch --force"]);
+    run(&project, 5, "git branch -D team/plan; team").assert_mentions(&["doesn't have that commit", "git merge"]);
 
     let script = format!("git branch --force team/plan {tip}; rm -r .git/agentcoord; team --json");
     assert_eq!(states(&run(&project, 0, &script)), "landed");
     assert_eq!(project.count_lines("turns-Once"), 1);
+}
+
+#[test]
+fn new_item_inherits_nothing_from_a_pruned_task_with_its_id() {
+    let project = project(&["First", "Risky"], "touch $task; [ $task != Risky ] || exit 77");
+    run(&project, 1, "team");
+
+    let script = r"agentcoord tasks -o id --status pending | xargs agentcoord tasks cancel
+        agentcoord store prune --older-than 0s
+        printf -- '- [ ] Third\n- [ ] Fourth\n' > PLAN.md; team";
+    run(&project, 0, script).assert_mentions(&["-spare"]);
+
+    assert_eq!(landed(&project), "First Fourth Third");
+}
+
+#[test]
+fn commit_that_cannot_be_signed_costs_no_attempt() {
+    let project = project(&["One", "Two", "Three"], "touch $task");
+    let script = "git config commit.gpgSign true; git config gpg.program false; team";
+    run(&project, 1, script).assert_mentions(&["failed to sign"]);
+
+    assert!(tasks(&project).iter().all(|task| task["attempt"] == 0));
+    run(&project, 0, "git config commit.gpgSign false; team");
+}
+
+#[test]
+fn deadline_stops_a_commit_hook() {
+    let project = project(&["One"], "touch $task");
+    let script = "echo 'sleep 600' > .git/hooks/pre-commit; chmod +x .git/hooks/pre-commit; team --deadline 2s";
+
+    run(&project, 6, script).assert_mentions(&["deadline"]);
 }

@@ -177,3 +177,61 @@ fn output_without_end_fills_neither_memory_nor_the_disk() {
     let size = project.sh("repo", "cat .git/agentcoord/team/plan/logs/* | wc -c | xargs");
     assert!(size.parse::<u64>().unwrap() < 25_000_000, "{size}");
 }
+
+#[test]
+fn new_repository_lands_as_files() {
+    let agent = "git init -q $task; touch $task/file
+        [ $task = Empty ] || (cd $task; git add .; git -c user.name=a -c user.email=a@b commit -qm a)
+        [ $task != Linked ] || { git add .; git commit -qm link; }";
+    let project = project(&["Empty", "Committed", "Linked"], agent);
+
+    run(&project, 0, "team");
+
+    assert_eq!(landed(&project), "Committed/file Empty/file Linked/file");
+}
+
+#[test]
+fn work_in_a_submodule_keeps_its_worktree() {
+    let agent = "git -c protocol.file.allow=always submodule -q update --init; echo precious > lib/f; exit 77";
+    let project = project(&["One"], agent);
+    let script = "git -c protocol.file.allow=always submodule -q add \"$PWD\" lib; save lib; team --json";
+
+    let summary = run(&project, 1, script).data();
+
+    let worktree = summary["tasks"][0]["worktree"].as_str().unwrap();
+    assert_eq!(
+        std::fs::read_to_string(format!("{worktree}/lib/f")).unwrap(),
+        "precious\n"
+    );
+}
+
+#[test]
+fn what_the_setup_writes_is_not_the_agents_work() {
+    let project =
+        project(&["One"], "echo no; [ $turn = 1 ] || exit 77").with_variable("AGENTCOORD_SETUP", "echo new > f");
+
+    run(&project, 1, "team").assert_mentions(&["it changed nothing"]);
+
+    assert_eq!(landed(&project), "");
+}
+
+#[test]
+fn commits_on_the_target_itself_go_through_the_check() {
+    let agent = "if [ $turn = 1 ]; then git switch -q team/plan; touch good bad; git add .; git commit -qm sly
+        else git diff --quiet main team/plan; rm bad; fi";
+    let project = project(&["One"], agent);
+
+    run(&project, 0, "team").assert_mentions(&["the check failed"]);
+
+    assert_eq!(landed(&project), "good");
+}
+
+#[test]
+fn item_that_was_deleted_from_the_plan_is_left_out() {
+    let project = project(&["Keep", "Drop the database"], "[ -e $TOP/in ] || exit 77; touch $task");
+    run(&project, 1, "team");
+
+    run(&project, 0, "touch ../in; echo '- [ ] Keep' > PLAN.md; team");
+
+    assert_eq!(landed(&project), "Keep");
+}

@@ -1,0 +1,52 @@
+//! Deals with repositories inside a worktree. Git only commits a reference to those, and none of their files.
+
+use agentcoord_git::{Checkout, CommitId, RepoPath};
+
+use crate::error::{Result, TeamError};
+
+/// The mode of a tree entry that refers to a commit in another repository.
+const GITLINK: &[u8] = b"160000";
+
+/// Turns each repository that an agent has created into ordinary files. Project generators often run `git init`.
+pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
+    let git = &worktree.git;
+    let declared = std::fs::read_to_string(worktree.root.join(".gitmodules")).unwrap_or_default();
+
+    for path in list_changed_gitlinks(worktree, fork, "--diff-filter=A")? {
+        if !declared.lines().any(|line| line.ends_with(&format!("= {path}"))) {
+            git.command(["update-index", "--force-remove", "--"]).arg(path.under(&worktree.root)).run()?;
+        }
+    }
+
+    // Git lists an untracked repository as a directory, and everything else as files.
+    let untracked = git
+        .command(["ls-files", "-z", "--others", "--exclude-standard"])
+        .run()?;
+    for directory in untracked
+        .split(|byte| *byte == 0)
+        .filter_map(|path| path.strip_suffix(b"/"))
+    {
+        let git_dir = RepoPath::new(directory).under(&worktree.root).join(".git");
+        std::fs::remove_dir_all(&git_dir).map_err(TeamError::io("remove", &git_dir))?;
+    }
+    Ok(())
+}
+
+/// Finds a submodule that has other commits than at `fork`, or uncommitted changes. Those only exist in this worktree.
+pub(crate) fn find_changed_submodule(worktree: &Checkout, fork: &CommitId) -> Result<Option<RepoPath>> {
+    if !worktree.root.join(".gitmodules").exists() {
+        return Ok(None);
+    }
+    Ok(list_changed_gitlinks(worktree, fork, "--diff-filter=AM")?.pop())
+}
+
+fn list_changed_gitlinks(worktree: &Checkout, fork: &CommitId, filter: &str) -> Result<Vec<RepoPath>> {
+    let options = ["diff-index", "-z", "--ignore-submodules=none", filter];
+    let output = worktree.git.command(options).arg(fork).arg("--").run()?;
+    let fields: Vec<&[u8]> = output.split(|byte| *byte == 0).collect();
+
+    // Each change has two fields: `:OLD_MODE NEW_MODE ...`, and the path.
+    let is_gitlink = |change: &&[&[u8]]| change[0].split(|byte| *byte == b' ').nth(1) == Some(GITLINK);
+    let changes = fields.chunks_exact(2).filter(is_gitlink);
+    Ok(changes.map(|change| RepoPath::new(change[1])).collect())
+}
