@@ -155,12 +155,7 @@ fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_u
     assert_eq!(git(&inside, &["rev-list", "--count", "v1.3..main"]), "7\n");
     assert_eq!(git(&inside, &["grep", "-c", "breakpoint", "main", "--", "src"]), "");
     assert_eq!(git(&inside, &["tag"]), "v1.3\n");
-    assert!(
-        demo.server
-            .get("/board")
-            .body
-            .contains("Can the timeout be 30 seconds?")
-    );
+    assert!(story.contains("Can the timeout be 30 seconds?"), "{story}");
 
     demo.vote(&inside, "approve", "");
 

@@ -13,9 +13,9 @@ use super::team::failed;
 use crate::error::CliError;
 use crate::exit::Exit;
 
-const RATE_LIMIT: &str = "Add rate limiting to the API";
-const PAGINATE: &str = "Paginate the order history";
-const RETRY: &str = "Retry failed payments";
+const RATE_LIMIT: &str = "T1 Add rate limiting to the API";
+const PAGINATE: &str = "T2 Paginate the order history";
+const RETRY: &str = "T3 Retry failed payments";
 const ANSWER: &str = "Yes, anything up to a minute is fine.";
 
 /// The title, the turn, how many seconds it takes when it's being watched, and the script.
@@ -99,7 +99,7 @@ impl PlanRun<'_> {
             agent.teach(title, step, &format!("sleep {seconds}\n{script}\n"))?;
         }
 
-        let plan = format!("# Release 1.4\n\n- [ ] T1 {RATE_LIMIT}\n- [ ] T2 {PAGINATE}\n- [ ] T3 {RETRY}\n");
+        let plan = format!("# Release 1.4\n\n- [ ] {RATE_LIMIT}\n- [ ] {PAGINATE}\n- [ ] {RETRY}\n");
         std::fs::write(self.sandbox.repository().join("PLAN.md"), plan)?;
         Ok(agent)
     }
