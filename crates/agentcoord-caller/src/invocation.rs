@@ -155,7 +155,7 @@ impl Invocation {
         }
 
         let serving = &connection.opened().await?.serving;
-        if serving.degraded {
+        if serving.degraded && serving.by_hand.is_none() {
             self.report(&Notice::Fallback(serving.clone()));
         }
 

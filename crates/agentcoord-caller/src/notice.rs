@@ -111,14 +111,11 @@ impl fmt::Display for Notice {
 pub fn describe_fallback(serving: &Serving) -> String {
     let url = serving.redis.as_deref().unwrap_or("Redis");
 
-    match (&serving.by_hand, &serving.reason) {
-        (Some(person), _) => format!(
-            "using SQLite instead of {url}, because {person} moved the workspace; to move it back: agentcoord store use redis"
-        ),
-        (None, Some(reason)) => describe_outage(url, reason),
-        (None, None) => format!(
+    match &serving.reason {
+        Some(reason) => describe_outage(url, reason),
+        None => format!(
             "this workspace started on SQLite, and will move to {url} once that server has proved healthy; to move it now: \
-             agentcoord store use redis"
+             agentcoord store use redis; if another clone has already put it there: agentcoord store join"
         ),
     }
 }

@@ -12,19 +12,19 @@ const MAX_SHOWN_BYTES: u64 = 4_000;
 
 /// Returns the last lines of a log with colors stripped, or nothing if the log is gone.
 pub fn last_lines(log: &Path) -> Vec<String> {
-    let end = read_end(log).unwrap_or_default();
-    let text = strip_str(&String::from_utf8_lossy(&end)).to_string();
+    let text = read_log_end(log, MAX_SHOWN_BYTES).unwrap_or_default();
 
     let lines: Vec<&str> = text.trim_end().lines().collect();
     let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
     lines[first_shown..].iter().map(ToString::to_string).collect()
 }
 
-fn read_end(log: &Path) -> io::Result<Vec<u8>> {
+/// Returns the last `max_bytes` of a log, with colors stripped.
+pub fn read_log_end(log: &Path, max_bytes: u64) -> io::Result<String> {
     let mut file = File::open(log)?;
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_SHOWN_BYTES)))?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(max_bytes)))?;
 
     let mut end = Vec::new();
-    file.take(MAX_SHOWN_BYTES).read_to_end(&mut end)?;
-    Ok(end)
+    file.take(max_bytes).read_to_end(&mut end)?;
+    Ok(strip_str(&String::from_utf8_lossy(&end)).to_string())
 }

@@ -19,8 +19,8 @@ use crate::commands::demo::agent as demo_agent;
 use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, locks, log, me, report, run, status, store, switch, tasks, team, trust,
-    r#try, turn_keeper, version, watch,
+    hung, inbox, init, land, land_worker, locks, log, me, queue, report, run, status, store, switch, tasks, team,
+    trust, r#try, turn_keeper, version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -61,6 +61,8 @@ commands! {
         Commit(commit),
         /// Merge your branch into main through the merge queue
         Land(land),
+        /// Show the merge queue
+        Queue(queue),
         /// Go to a task's branch, and set your uncommitted work aside
         Switch(switch),
         /// Land a branch in the background

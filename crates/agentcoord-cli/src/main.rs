@@ -36,6 +36,7 @@ mod output;
 mod process;
 #[cfg(test)]
 mod released;
+mod story;
 mod synonyms;
 mod ui;
 

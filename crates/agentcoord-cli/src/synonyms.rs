@@ -75,6 +75,11 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "to sum up what happened",
         "agentcoord report",
     ),
+    (
+        &["config set", "config edit", "config unset"],
+        "settings are in TOML files and in variables; to see where and how",
+        "agentcoord help settings",
+    ),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];
 

@@ -8,6 +8,7 @@
 //!
 //! Start with [`Checkout::discover`]. Every call blocks.
 
+mod changes;
 mod checkout;
 mod clean;
 mod command;

@@ -3,35 +3,27 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::boxed;
-use agentcoord::core::ids::{Csn, Id, RequestNo};
-use agentcoord::core::record::Event;
+use agentcoord::core::ids::Csn;
 use agentcoord::core::store::Backend;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::{Result, Store};
 
+use crate::cursor::Cursor;
 use crate::timeline::{Timeline, TimelineBuilder};
 
-/// How many events are read at a time.
-const PAGE: usize = 1_000;
 /// How many events before the range are read too, at least, to find out what was in progress when it began.
 const LEAD_IN: u64 = 1_000;
-/// How closely the start of the range is located, in events.
-const SEARCH_STEP: u64 = 500;
 
 /// The events since a given time, folded into a timeline.
 #[derive(Debug)]
 pub struct History {
     since: WallMs,
     builder: TimelineBuilder,
-    /// The number of the last event that was read or skipped.
-    position: Csn,
-    /// The request behind that event. It shows whether the backend has lost the event and reused its number.
-    last_request: Option<(Id, RequestNo)>,
+    cursor: Cursor,
     /// The backend's clock at the last read.
     now: WallMs,
-    events_read: usize,
 }
 
 impl History {
@@ -45,13 +37,10 @@ impl History {
         let mut history = Self {
             since,
             builder: TimelineBuilder::new(since),
-            position: Csn(0),
-            last_request: None,
+            cursor: Cursor::before(store, since, LEAD_IN, state.csn).await?,
             now: state.clock.wall,
-            events_read: 0,
         };
 
-        history.position = history.find_start(store, state.csn).await?;
         history.read_up_to(store, state.csn).await?;
         history.add_current_holdings(store).await?;
         Ok(history)
@@ -65,7 +54,7 @@ impl History {
     pub async fn catch_up(&mut self, store: &Store) -> Result<()> {
         let state = store.state().await?;
 
-        if state.csn < self.position || self.has_lost_last_event(store).await? {
+        if self.cursor.is_lost(store, state.csn).await? {
             *self = Self::read(store, self.since).await?;
             return Ok(());
         }
@@ -89,26 +78,7 @@ impl History {
     /// Returns how many events have been fetched so far, which is what reading the history costs.
     #[must_use]
     pub fn events_read(&self) -> usize {
-        self.events_read
-    }
-
-    /// Finds the position to start reading from, by bisecting the log.
-    async fn find_start(&mut self, store: &Store, last: Csn) -> Result<Csn> {
-        // Probing at fixed positions makes the result independent of how far the log has grown.
-        let mut before = 0;
-        let mut after = last.0.div_ceil(SEARCH_STEP);
-
-        while before + 1 < after {
-            let middle = before.midpoint(after);
-            let next = self.fetch(store, Csn(middle * SEARCH_STEP), 1).await?;
-
-            if next.first().is_some_and(|event| event.at < self.since) {
-                before = middle;
-            } else {
-                after = middle;
-            }
-        }
-        Ok(Csn((before * SEARCH_STEP).saturating_sub(LEAD_IN)))
+        self.cursor.events_read()
     }
 
     /// Adds the claims, locks and waits that have lasted so long that none of the events mention them.
@@ -157,44 +127,14 @@ impl History {
         Ok(())
     }
 
-    async fn has_lost_last_event(&mut self, store: &Store) -> Result<bool> {
-        if self.last_request.is_none() {
-            return Ok(false);
-        }
-
-        let last_read = self.fetch(store, Csn(self.position.0 - 1), 1).await?;
-        Ok(last_read.first().map(request_of) != self.last_request)
-    }
-
-    async fn fetch(&mut self, store: &Store, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        let events = store.events(after, limit).await?;
-        self.events_read += events.len();
-        Ok(events)
-    }
-
     async fn read_up_to(&mut self, store: &Store, last: Csn) -> Result<()> {
-        while self.position < last {
-            let events = self.fetch(store, self.position, PAGE).await?;
-            if events.is_empty() {
-                self.builder.note_missing_events(self.now);
-                self.position = last;
-                self.last_request = None;
-                break;
+        while let Some(page) = self.cursor.next_page(store, last).await? {
+            if page.follows_gap {
+                let at = page.events.first().map_or(self.now, |event| event.at);
+                self.builder.note_missing_events(at);
             }
-
-            for event in &events {
-                if event.csn.0 > self.position.0 + 1 {
-                    self.builder.note_missing_events(event.at);
-                }
-                self.builder.add_event(event);
-                self.position = event.csn;
-            }
-            self.last_request = events.last().map(request_of);
+            page.events.iter().for_each(|event| self.builder.add_event(event));
         }
         Ok(())
     }
-}
-
-fn request_of(event: &Event) -> (Id, RequestNo) {
-    (event.client.clone(), event.request)
 }

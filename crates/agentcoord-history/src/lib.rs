@@ -4,6 +4,7 @@
 //! depends on the number of events in the range, not on the length of the log. A [`Report`](report::Report) sums a
 //! timeline up.
 
+mod cursor;
 mod history;
 mod internal_locks;
 pub mod records;
@@ -12,6 +13,7 @@ pub mod report;
 mod tests;
 mod timeline;
 
+pub use cursor::{Cursor, EventPage};
 pub use history::History;
 pub use internal_locks::is_internal_lock;
 pub use timeline::{BackendSwitch, Delegation, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -13,6 +13,7 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
 use agentcoord::escape::excerpt;
+use agentcoord::task_state::LANDING_NOTE;
 use agentcoord::{CoordinationClient, Error, OutcomeKind, audit};
 use agentcoord_git::CommitId;
 use serde_json::json;
@@ -90,7 +91,7 @@ impl Custody<'_> {
             token: claim.token,
             to: claim.holder.clone(),
             lease: None,
-            note: Some(format!("{branch} is in the merge queue for {}", target.branch)),
+            note: Some(format!("{branch}{LANDING_NOTE}{}", target.branch)),
         };
 
         let agent = Actor::Session(claim.agent_session.clone());

@@ -31,13 +31,14 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod tick;
+mod title;
 mod touches;
 mod validation;
 mod warning;
 
 pub use self::diff::{Diff, Issues, Plan};
 pub use self::error::PlanError;
-pub use self::graph::{Flowchart, GraphProgress, Node, NodeState, Omitted, TaskGraph};
+pub use self::graph::{Flowchart, GraphProgress, GraphRecords, Node, NodeState, Omitted, TaskGraph};
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
 pub use self::order::Phases;
@@ -46,4 +47,5 @@ pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
 pub use self::stream::{JsonLines, TaskIds, ValidLines};
 pub use self::tick::{CompletedTask, Obstacle, PlanOrigin, TickError, Ticks, find_plan_origins};
+pub use self::title::{TaskLabel, shorten_title};
 pub use self::warning::{Guess, Mismatch, SkipReason, Warning};

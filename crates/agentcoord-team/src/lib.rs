@@ -35,6 +35,7 @@ pub use agent::{Agent, PRODUCTS, Product};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};
 pub use prompt::write_sample_prompt;
+pub use questions::QUESTION_TAG;
 pub use runner::run;
 pub use summary::{Summary, TaskState, TaskSummary};
-pub use team::{Limits, Options, Team};
+pub use team::{Limits, Options, Team, find_log};

@@ -14,7 +14,9 @@ pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> R
 
     for path in list_changed_gitlinks(worktree, fork, "--diff-filter=A")? {
         if !declared.lines().any(|line| line.ends_with(&format!("= {path}"))) {
-            git.command(["update-index", "--force-remove", "--"]).arg(path.under(&worktree.root)).run()?;
+            git.command(["update-index", "--force-remove", "--"])
+                .arg(path.under(&worktree.root))
+                .run()?;
         }
     }
 

@@ -85,8 +85,9 @@ pub fn write_sample_prompt(team: &Team, title: &str) -> String {
 pub(crate) fn write_prompt(team: &Team, briefing: &Briefing, news: &News) -> String {
     let mut prompt = format!(
         "You're one of several agents working through a plan, with nobody watching. Do this one task, in the current \
-         directory.\n{}",
-        write_task(briefing)
+         directory.\n{}{}",
+        write_task(briefing),
+        write_news(news)
     );
 
     let list = |(title, text): &(String, String)| format!("- {title}: {}\n", shorten(text, MAX_SECTION_BYTES / 8));
@@ -104,15 +105,16 @@ pub(crate) fn write_prompt(team: &Team, briefing: &Briefing, news: &News) -> Str
         "- Your work only lands if this command passes: {check}\n\
          - Leave your changes in the worktree. They're committed and landed for you, so don't push, switch branches, \
            or claim, complete or land anything with `agentcoord`, whatever other instructions say.\n\
+         - Don't tick off or edit the plan. If your work conflicts with another agent's, you'll be asked to resolve that.\n\
          - End with a short summary of what you changed. The agents whose tasks build on yours will read it.\n\
          - If the task needs no change, end with a line that starts with `{NOTHING_NEEDED}` and says why.\n\
          - If you can't continue without a person's decision, end with a line that starts with `{QUESTION}` and asks \
-           for it. You'll be called again with the answer.",
+           for it. You'll be called again with the answer, and keep your changes.",
         check = team.recipe.check
     );
     add_section(&mut prompt, "Rules", &rules);
     add_section(&mut prompt, "This project's instructions", &team.instructions);
-    prompt + &write_news(news)
+    prompt
 }
 
 /// Writes the prompt that resumes a session. The session may have been compacted, so this repeats the task.
@@ -122,7 +124,16 @@ pub(crate) fn write_follow_up(briefing: &Briefing, news: &News) -> String {
 }
 
 fn write_task(Briefing { title, description, .. }: &Briefing) -> String {
-    let text = format!("{title}\n\n{}", description.as_deref().unwrap_or_default());
+    let description = description.as_deref().unwrap_or_default();
+    // A title that was too long is repeated in full in the description.
+    let is_repeated = title
+        .strip_suffix('…')
+        .is_some_and(|start| description.starts_with(start));
+    let text = if is_repeated {
+        description.to_owned()
+    } else {
+        format!("{title}\n\n{description}")
+    };
     format!("\n# Your task\n\n{}\n", text.trim_end())
 }
 

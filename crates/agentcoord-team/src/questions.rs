@@ -9,15 +9,15 @@ use agentcoord::core::board::{ThreadFilter, ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus, WakeTask};
+use agentcoord::task_state::{TaskState, WAITING_NOTE};
 
 use crate::error::Result;
 use crate::event::TaskName;
 use crate::prompt::shorten;
 use crate::run::{Release, Run};
 
-const TAG: &str = "team-question";
-/// The note of a task that has been snoozed until there's an answer.
-const WAITING: &str = "waiting for an answer";
+/// The tag of a thread with an agent's question.
+pub const QUESTION_TAG: &str = "team-question";
 const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
 const MAX_MESSAGES: usize = 20;
 
@@ -31,19 +31,19 @@ pub(crate) struct Question {
 
 /// Returns the way to end the claim on a task that has an open question.
 pub(crate) fn until_answered() -> Release {
-    Release::Snooze(MAX_WAIT, WAITING.to_owned())
+    Release::Snooze(MAX_WAIT, WAITING_NOTE.to_owned())
 }
 
 pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
-    task.status == TaskStatus::Scheduled && task.note.as_deref() == Some(WAITING)
+    TaskState::of(task) == TaskState::Waiting
 }
 
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
 pub(crate) async fn ask(run: &Run, task: &TaskName, question: &str) -> Result<String> {
     let client = run.open_own_session().await?;
-    let thread = client.post_thread(format!("A question about {}", shorten(&task.title, 100)), question);
+    let thread = client.post_thread(format!("About {}", shorten(&task.title, 32)), question);
 
-    let posted = thread.to("human:anyone").tag(TAG).link(&task.id).await?;
+    let posted = thread.to("human:anyone").tag(QUESTION_TAG).link(&task.id).await?;
     client.close().await?;
     Ok(posted.thread)
 }
@@ -53,7 +53,7 @@ pub(crate) async fn list_questions(run: &Run, key: &str) -> Result<Vec<Question>
     let store = run.connection.store().await?;
     let mut filter = ThreadFilter {
         statuses: ThreadStatus::ALL.to_vec(),
-        tag: Some(TAG.to_owned()),
+        tag: Some(QUESTION_TAG.to_owned()),
         link: Some(key.to_owned()),
         ..ThreadFilter::default()
     };

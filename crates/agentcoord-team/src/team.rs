@@ -20,6 +20,9 @@ use crate::agent::Agent;
 use crate::error::{Result, TeamError};
 use crate::target::{create_target, name_run};
 
+/// Where each run has a directory, inside the shared git directory.
+const RUNS_DIR: &str = "agentcoord/team";
+
 /// What the caller wants.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -151,7 +154,7 @@ impl Team {
     }
 
     pub(crate) fn dir(&self) -> PathBuf {
-        self.checkout.common_dir.join("agentcoord/team").join(&self.name)
+        self.checkout.common_dir.join(RUNS_DIR).join(&self.name)
     }
 
     pub(crate) fn time_limit(&self) -> Interrupt {
@@ -221,6 +224,16 @@ impl Team {
             }
         }
     }
+}
+
+/// Finds the output of a task's agents. Returns the directory with all runs, and the log's path inside it.
+pub fn find_log(common_dir: &Path, key: &str) -> Option<(PathBuf, PathBuf)> {
+    let runs = common_dir.join(RUNS_DIR);
+    let names = fs::read_dir(&runs).ok()?.flatten().map(|run| run.file_name());
+    let mut logs = names.map(|name| Path::new(&name).join("logs").join(format!("{key}.log")));
+
+    let log = logs.find(|log| runs.join(log).exists())?;
+    Some((runs, log))
 }
 
 /// Clones share a workspace by giving it a name on the same Redis server.

@@ -2,13 +2,15 @@
 
 use std::convert::Infallible;
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
 use agentcoord::duration::{millis, now_millis};
+use agentcoord::outcome::{self, AgentTurn, Outcome};
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::{CoordinationClient, process};
 use agentcoord_caller::session_variables;
@@ -46,8 +48,10 @@ impl Turn<'_, '_> {
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);
 
-        let target = run.find_target()?;
+        let (target, started) = (run.find_target()?, Instant::now());
         let Finished { ending, transcript } = self.run_agent(job, resumed.as_ref()).await?;
+        self.log_turn(job, &transcript, started.elapsed()).await;
+
         let taken_back = job.branch(&target).take_back_commits(&run.team.target);
         if let Err(error @ TeamError::UncheckedCommit { .. }) = &taken_back {
             run.stop(Some(Stop::Outage(error.to_string())));
@@ -79,6 +83,22 @@ impl Turn<'_, '_> {
             Ending::Failed(how) => format!("{how}: {said}"),
         };
         Ok(Next::PutBack(Release::Retry(failure)))
+    }
+
+    async fn log_turn(&self, job: &Job<'_>, transcript: &Transcript, elapsed: Duration) {
+        let turn = AgentTurn {
+            task: job.task.id.clone(),
+            is_fix: job.record.feedback.is_some(),
+            message: match Answer::parse(&transcript.message) {
+                // That's posted on the board.
+                Answer::Question(_) => String::new(),
+                _ => to_note(transcript.last_words()),
+            },
+            microdollars: transcript.cost().map(|dollars| (dollars * 1e6) as u64),
+            millis: millis(elapsed),
+        };
+        let who = format!("agent:{}", self.client.name());
+        outcome::record(&self.run.connection, &Actor::System, &who, Outcome::Worked(turn)).await;
     }
 
     async fn read_answer(&self, job: &mut Job<'_>, transcript: &Transcript) -> Result<Next> {

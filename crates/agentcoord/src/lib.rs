@@ -123,6 +123,8 @@ pub mod settings;
 #[doc(hidden)]
 pub mod suggest;
 #[doc(hidden)]
+pub mod task_state;
+#[doc(hidden)]
 pub mod timestamp;
 
 pub use agentcoord_core as core;

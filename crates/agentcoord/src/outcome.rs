@@ -47,7 +47,12 @@ pub enum Outcome {
         result: LandingResult,
         /// How long it was in the queue, including its checks.
         millis: u64,
+        /// Where to find out more.
+        #[serde(default, skip_serializing_if = "Evidence::is_empty")]
+        evidence: Evidence,
     },
+    /// An agent that `team` had started has ended its turn on a task.
+    Worked(AgentTurn),
     /// The project's check ran outside the merge queue, for `try` or `commit`.
     Checked {
         /// Why it failed, or `None` if it passed.
@@ -100,6 +105,39 @@ pub struct Landing {
     pub target: String,
     /// The short ID of the task that the landing completes.
     pub task: Option<String>,
+}
+
+/// What else is known about a landing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Evidence {
+    /// The output of the failed check or review, relative to the merge queue's directory on the machine that ran it.
+    pub log: Option<String>,
+    /// The commit that the branch landed on top of.
+    pub base: Option<String>,
+    /// Whether the reviewer approved it, if there was a review.
+    pub is_approved: Option<bool>,
+}
+
+impl Evidence {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// One run of a coding agent on a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AgentTurn {
+    /// The task's short ID.
+    pub task: String,
+    /// Whether the work had been sent back.
+    pub is_fix: bool,
+    /// The agent's last words.
+    pub message: String,
+    /// What it cost in millionths of a dollar, if the agent reports that.
+    pub microdollars: Option<u64>,
+    /// How long it took.
+    pub millis: u64,
 }
 
 /// How a landing ended.
@@ -245,6 +283,7 @@ mod tests {
                 },
                 result: LandingResult::Conflict { paths: vec![huge; 500] },
                 millis: 1,
+                evidence: Evidence::default(),
             },
         };
 

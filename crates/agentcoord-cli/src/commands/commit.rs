@@ -18,7 +18,8 @@ use agentcoord_hooks::install::is_our_git_hook;
 use serde::Serialize;
 use serde_json::json;
 
-use super::tasks::view::{MaybeTask, OneTask, went_on};
+use super::tasks::view::OneTask;
+use super::tasks::view::claim::{MaybeTask, went_on};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;

@@ -42,6 +42,8 @@ pub(crate) struct Args {
 }
 
 fn parse_integration(name: &str) -> Result<&'static Integration, String> {
+    // That's what its program is called.
+    let name = if name == "claude" { "claude-code" } else { name };
     Integration::find(name).ok_or_else(|| format!("use one of {}", Integration::list_names()))
 }
 

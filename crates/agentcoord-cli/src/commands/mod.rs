@@ -29,6 +29,7 @@ pub(crate) mod log;
 pub(crate) mod mcp;
 pub(crate) mod me;
 pub(crate) mod named;
+pub(crate) mod queue;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod status;

@@ -11,8 +11,9 @@ use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
 use agentcoord_build_queue::{BuildQueue, SlotUsage};
 use agentcoord_caller::is_agent;
+use agentcoord_history::is_internal_lock;
 use agentcoord_hooks::install::{Gap, find_gaps};
-use agentcoord_land::is_holder_name;
+use agentcoord_plan::GraphProgress;
 use agentcoord_system::signals::Signal;
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -22,14 +23,17 @@ use super::land::listing::{Landing, landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::events::{self, COMMAND_ROLE, Detail};
+use crate::events::{self, Detail};
 use crate::exit::Exit;
+use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::{find_blocks, view_needs};
 use crate::output::needs::{self, NeedView};
-use crate::output::text::count;
+use crate::output::text::brief_list;
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
 use crate::process::{Signals, StopConditions};
 
+const MAX_LISTED_BRANCHES: usize = 6;
+const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
 const PAUSE: Duration = Duration::from_millis(250);
 /// The longest time between two updates on a screen.
@@ -65,6 +69,11 @@ pub(crate) struct View {
     /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
     backend: String,
+    /// A line for each branch that's in the merge queue or waiting for a fix.
+    #[serde(skip)]
+    branches: Vec<String>,
+    #[serde(skip)]
+    progress: GraphProgress,
     #[serde(skip)]
     is_for_agent: bool,
 }
@@ -78,6 +87,12 @@ struct Audit {
 #[derive(Debug, Serialize)]
 struct Locks {
     held: usize,
+    /// How many of those AgentCoord has taken for itself.
+    #[serde(skip)]
+    internal: usize,
+    /// How many of the waiters are the merge queue's.
+    #[serde(skip)]
+    queued_landings: u64,
     waiting: u64,
     /// The agents that were refused a lock, and aren't in the queue for one.
     blocked: u64,
@@ -86,8 +101,7 @@ struct Locks {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         // The totals take six rows. Items that need a person get at most half of what's left, and agents get the rest.
-        let more =
-            usize::from(!self.unprotected.is_empty()) + usize::from(!self.landing.is_empty()) + self.machine.len();
+        let more = usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len();
         let mut rows = page.screen().saturating_sub(6 + more);
         if !self.needs.is_empty() {
             let most = (rows / 2).max(1);
@@ -102,36 +116,20 @@ impl Render for View {
         page.gap();
         page.line(format!(
             "locks   {} held, {} waiting",
-            self.locks.held,
-            self.locks.waiting + self.locks.blocked
+            self.locks.held - self.locks.internal,
+            self.locks.waiting.saturating_sub(self.locks.queued_landings) + self.locks.blocked
         ));
-        let tasks = self.tasks.iter().filter(|(_, n)| **n > 0);
-        let tasks: Vec<String> = tasks
-            .map(|(status, n)| format!("{n} {}", status.replace('_', " ")))
-            .collect();
-        page.line(format!(
-            "tasks   {}",
-            if tasks.is_empty() {
-                "none".to_owned()
-            } else {
-                tasks.join(", ")
-            }
-        ));
-        if !self.landing.is_empty() {
-            page.line(format!(
-                "landing {}",
-                self.landing.iter().map(Landing::words).collect::<Vec<_>>().join(", ")
-            ));
+        let parts = self.progress.parts().into_iter();
+        let tasks = parts
+            .map(|(word, number, _)| format!("{number} {word}"))
+            .reduce(|all, part| all + ", " + &part);
+        page.line(format!("tasks   {}", tasks.as_deref().unwrap_or("none")));
+
+        for (index, branch) in self.branches.iter().enumerate() {
+            page.line(format!("{:<8}{branch}", if index == 0 { "landing" } else { "" }));
         }
         for usage in &self.machine {
             page.line(format!("machine {usage}"));
-        }
-        if self.audit.entries > 0 {
-            page.line(format!(
-                "audit   {}, {} sealed",
-                count(self.audit.entries, "entry"),
-                self.audit.sealed
-            ));
         }
         page.line(format!("backend {}", self.backend));
         if !self.unprotected.is_empty() {
@@ -225,8 +223,8 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;
-    let (agents, backlog, mut state) = loop {
-        let read = tokio::try_join!(biased; agents.list(false), Backlog::read(&store), store.state())?;
+    let (agents, backlog, mut state, progress) = loop {
+        let read = tokio::try_join!(biased; agents.list(false), Backlog::read(&store), store.state(), GraphProgress::read(&store))?;
         // Ending a session releases its locks and tasks, so read everything again if any were evicted.
         if !connection.evict_ended(&read.0).await {
             break read;
@@ -235,7 +233,10 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
-    let landing = landings(context);
+    let mut landing = landings(context);
+    let branches = describe_branches(context, &landing);
+    landing.retain(|one| !one.is_reported);
+    let locks = || agents.iter().flat_map(|agent| &agent.locks);
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
@@ -243,11 +244,18 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let unqueued = blocks.values().filter(|block| !block.is_queued);
     Ok(View {
         landing,
+        branches,
+        progress,
         machine: BuildQueue::new(context.settings()).usage().await,
         needs: view_needs(&needs, &blocks),
         omitted,
         locks: Locks {
-            held: agents.iter().map(|a| a.locks.len()).sum(),
+            held: locks().count(),
+            internal: locks().filter(|path| is_internal_lock(path.as_str())).count(),
+            queued_landings: agents
+                .iter()
+                .filter(|agent| is_merge_queue(agent) && agent.waiting_for.is_some())
+                .count() as u64,
             waiting: count(state.counts.lock_waiters),
             blocked: unqueued.count() as u64,
         },
@@ -255,7 +263,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
             agents
                 .into_iter()
                 // The merge queue has a line of its own.
-                .filter(|agent| !is_holder_name(&agent.name) || agent.role != COMMAND_ROLE)
+                .filter(|agent| !is_merge_queue(agent))
                 .map(|agent| {
                     let block = blocks.get(&agent.name).cloned();
                     AgentView::new(agent, stuck_after).with_block(block)
@@ -273,6 +281,22 @@ async fn look(context: &Context) -> Result<View, CliError> {
         backend: describe_backend(serving, connection.namespace(), context.settings()),
         is_for_agent: is_agent(context.settings()),
     })
+}
+
+fn describe_branches(context: &Context, landings: &[Landing]) -> Vec<String> {
+    let describe = |landing: &Landing| match &landing.list_files(context)[..] {
+        [] => landing.words(),
+        files => format!("{}: {}", landing.words(), brief_list(files, MAX_LISTED_FILES)),
+    };
+    if context.options().format != Format::Table {
+        return Vec::new();
+    }
+
+    let mut lines: Vec<String> = landings.iter().take(MAX_LISTED_BRANCHES).map(describe).collect();
+    if landings.len() > lines.len() {
+        lines.push(format!("{} more   agentcoord queue", landings.len() - lines.len()));
+    }
+    lines
 }
 
 fn describe_backend(serving: &Serving, namespace: &str, settings: &Settings) -> String {

@@ -122,7 +122,8 @@ impl Context {
     /// Explains why SQLite is standing in for Redis, if it is.
     pub(crate) async fn fallback_warning(&self) -> Option<String> {
         let opened = self.invocation.existing_connection()?.opened().await.ok()?;
-        opened.serving.degraded.then(|| describe_fallback(&opened.serving))
+        let is_unplanned = opened.serving.degraded && opened.serving.by_hand.is_none();
+        is_unplanned.then(|| describe_fallback(&opened.serving))
     }
 
     /// Awaits `wait` unless a signal comes first, in which case its requests are withdrawn and the command exits with

@@ -2,6 +2,7 @@
 
 use agentcoord::core::task::Task;
 use agentcoord::escape::quote_excerpt;
+use agentcoord::task_state::TaskState;
 use agentcoord_check::CheckError;
 use agentcoord_git::GitError;
 use agentcoord_hooks::install::detect_setup;
@@ -20,14 +21,14 @@ impl CliError {
         let message = match &task.name {
             Some(owner) if task.session.is_some() => format!("task {label} is claimed by {owner}, not by you"),
             _ => {
-                let status = task.status.word().replace('_', " ");
-                match status.as_str() {
-                    "pending" | "blocked" | "scheduled" => {
+                let status = TaskState::of(task).word();
+                match status {
+                    "ready" | "blocked" | "scheduled" => {
                         format!("you haven't claimed task {label}; it's still {status}")
                     }
                     "failed" => format!("task {label} has already failed"),
                     "dead" => format!("task {label} has run out of attempts"),
-                    "completed" | "cancelled" => format!("task {label} is already {status}"),
+                    "done" | "cancelled" => format!("task {label} is already {status}"),
                     _ => format!("you haven't claimed task {label}; it's {status}"),
                 }
             }

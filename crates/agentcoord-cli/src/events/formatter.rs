@@ -16,9 +16,10 @@ use super::detail::Detail;
 use super::name_cache::NameCache;
 use super::outcomes::Repeats;
 use super::sentences::describe_event;
-use super::subjects::{find_claimant, find_subject_session};
+use super::subjects::{find_claimant, find_subject_session, find_task_key};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::text::shorten_principal;
 use crate::output::{Format, Stamp, json};
 
 /// Formats events in the context's output format. Give it events in order, since later ones rely on names and paths
@@ -34,11 +35,18 @@ pub(crate) struct EventFormatter<'a> {
 }
 
 /// An item of an event stream, ready for output.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Line {
     /// This is empty if the item is hidden.
     pub(crate) text: String,
     /// If the item is a refusal: who was refused, and how many times in a row.
     pub(crate) refusal: Option<(String, Repeats)>,
+    /// The kind of event, such as `lock`, or `landing`.
+    pub(crate) noun: String,
+    /// Who caused it, such as `agent:finch`.
+    pub(crate) actor: String,
+    /// The short ID of the task that it's about.
+    pub(crate) task: Option<String>,
 }
 
 /// An event in words.
@@ -47,6 +55,16 @@ pub(crate) struct Description {
     pub(crate) actor: String,
     /// What happened, or `None` for an internal event.
     pub(crate) sentence: Option<String>,
+}
+
+impl Description {
+    /// Returns the sentence without the actor's name, for output that shows that separately.
+    pub(crate) fn predicate(&self) -> Option<&str> {
+        let sentence = self.sentence.as_deref()?;
+        let rest = sentence.strip_prefix(shorten_principal(&self.actor));
+        let without_name = rest.and_then(|rest| rest.strip_prefix(": ").or_else(|| rest.strip_prefix(' ')));
+        Some(without_name.unwrap_or(sentence))
+    }
 }
 
 impl<'a> EventFormatter<'a> {
@@ -79,26 +97,23 @@ impl<'a> EventFormatter<'a> {
     /// Formats an item as a line of output.
     pub(crate) async fn format(&mut self, item: Live) -> Result<Line, CliError> {
         let format = self.context.options().format;
-        let mut refusal = None;
 
         let text = match item {
-            Live::Event(event) => {
-                refusal = Record::from_event(&event)
-                    .filter(|record| matches!(record.outcome, Outcome::Refused(_)))
-                    .map(|record| (record.who, Repeats::from_event(&event)));
-                self.format_event(&event, format).await?
-            }
+            Live::Event(event) => return self.format_event(&event, format).await,
             Live::Gap { from, to } => format_missing_range("gap", from, to, format),
             Live::Lost { from, to } => format_missing_range("lost", from, to, format),
             Live::Ahead { since, last } => format_unknown_start(since, last, format),
         };
-        Ok(Line { text, refusal })
+        Ok(Line {
+            text,
+            ..Line::default()
+        })
     }
 
     /// Formats an item for output that can't take a line back. People see a refusal the first time, and again if it's
     /// repeated so often that the event log stops counting.
     pub(super) async fn format_for_stream(&mut self, item: Live) -> Result<String, CliError> {
-        let Line { text, refusal } = self.format(item).await?;
+        let Line { text, refusal, .. } = self.format(item).await?;
 
         if let Some((who, repeats)) = refusal
             && self.context.options().format == Format::Table
@@ -146,7 +161,7 @@ impl<'a> EventFormatter<'a> {
         Ok(Description { actor, sentence })
     }
 
-    async fn format_event(&mut self, event: &Event, format: Format) -> Result<String, CliError> {
+    async fn format_event(&mut self, event: &Event, format: Format) -> Result<Line, CliError> {
         let detail = if format == Format::Table {
             self.detail
         } else {
@@ -159,11 +174,9 @@ impl<'a> EventFormatter<'a> {
             *sentence += &Repeats::from_event(event).to_string();
         }
 
-        if !self.is_wanted(event) {
-            return Ok(String::new());
-        }
-
-        Ok(match format {
+        let actor = description.actor.clone();
+        let text = match format {
+            _ if !self.is_wanted(event) => String::new(),
             Format::Table => match &description.sentence {
                 Some(sentence) => format_line(event, sentence),
                 // People don't see internal events.
@@ -171,6 +184,22 @@ impl<'a> EventFormatter<'a> {
             },
             Format::Id => format!("{}\n", event.csn.0),
             Format::Json | Format::Jsonl => format_json(event, description)?,
+        };
+
+        let record = Record::from_event(event);
+        let noun = match record.as_ref().map(|record| &record.outcome) {
+            Some(Outcome::Refused(_)) => "lock",
+            Some(Outcome::Worked(_)) => "task",
+            Some(_) => "landing",
+            None => event.verb.split('/').next().unwrap_or_default(),
+        };
+        let refusal = record.filter(|record| matches!(record.outcome, Outcome::Refused(_)));
+        Ok(Line {
+            refusal: refusal.map(|record| (record.who, Repeats::from_event(event))),
+            noun: noun.to_owned(),
+            task: find_task_key(event),
+            text,
+            actor,
         })
     }
 

@@ -11,5 +11,5 @@ mod subjects;
 pub(crate) use self::detail::{COMMAND_ROLE, Detail};
 pub(crate) use self::follow::{next_event, print_events, retry_while_unavailable};
 pub(crate) use self::formatter::{Description, EventFormatter, Line};
-pub(crate) use self::outcomes::Repeats;
-pub(crate) use self::subjects::affects_agent;
+pub(crate) use self::outcomes::{Repeats, format_duration};
+pub(crate) use self::subjects::{affects_agent, find_task_key};

@@ -51,6 +51,7 @@ pub(super) fn describe_outcome(who: &str, outcome: &Outcome) -> String {
         Outcome::Refused(refusal) => format!("{who} {}", describe_refusal(refusal)),
         Outcome::LandingStarted(Landing { branch, target, .. }) => format!("{who} queued {branch} to land on {target}"),
         Outcome::LandingFinished { landing, result, .. } => format!("{who} {}", describe_landing(landing, result)),
+        Outcome::Worked(turn) => format!("{who} worked on {} for {}", turn.task, format_duration(turn.millis)),
         Outcome::Checked { failure: None, millis } => format!("{who}: check passed in {}", format_duration(*millis)),
         Outcome::Checked {
             failure: Some(reason), ..
@@ -66,7 +67,7 @@ pub(super) fn describe_outcome(who: &str, outcome: &Outcome) -> String {
         }
         Outcome::WaitedForLanding { branch, millis } => {
             format!(
-                "{who} waited {} for {branch} in the merge queue",
+                "{who} waited {} for the branch {branch} to land",
                 format_duration(*millis)
             )
         }
@@ -103,7 +104,7 @@ fn describe_landing(Landing { branch, target, .. }: &Landing, result: &LandingRe
     format!("couldn't land {branch} on {target}: {problem}")
 }
 
-fn format_duration(millis: u64) -> String {
+pub(crate) fn format_duration(millis: u64) -> String {
     if millis < 1_000 {
         return format!("{millis}ms");
     }
@@ -125,6 +126,7 @@ mod tests {
             landing: landing.clone(),
             result,
             millis: 0,
+            evidence: agentcoord::outcome::Evidence::default(),
         };
         let reason = || "why".to_owned();
         let commit = "de32e44f00d".to_owned();
@@ -147,7 +149,7 @@ mod tests {
             outcomes.map(|outcome| describe_outcome("ann", &outcome)),
             [
                 "ann queued search to land on main",
-                "ann waited 12s for search in the merge queue",
+                "ann waited 12s for the branch search to land",
                 "ann landed search on main as de32e44",
                 "ann couldn't land search on main: conflict in a.py, b.py",
                 "ann couldn't land search on main: check failed: why",

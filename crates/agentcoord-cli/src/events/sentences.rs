@@ -10,12 +10,15 @@ use agentcoord::core::record::{
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{TaskStatus, TurnTasks};
 use agentcoord::outcome::Record;
+use agentcoord::task_state::TaskState;
 use agentcoord_history::records::{reply, written_records};
+use agentcoord_plan::shorten_title;
 
 use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
 use super::outcomes::describe_outcome;
 use super::subjects::{find_subject_session, find_subject_tasks};
+use crate::backend_name::display_name;
 use crate::output::text::{describe_activity, shorten_principal};
 
 /// If a worker completes or claims more tasks than this at once, they're counted instead of named.
@@ -46,7 +49,7 @@ fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) 
         "task" => describe_task_event(event, verb, who),
         "board" => describe_board_event(event, verb, who),
         "approval" => describe_approval_event(event, verb, who),
-        "audit" => describe_audit_event(event, who),
+        "audit" => describe_audit_event(event, who, detail),
         "history" => Record::from_event(event).map(|record| describe_outcome(who, &record.outcome)),
         _ => None,
     }
@@ -232,12 +235,12 @@ fn list_tasks(action: &str, tasks: &[&Keyed<TaskRecord>]) -> Option<String> {
 }
 
 fn describe_failure(task: &Keyed<TaskRecord>, status: TaskStatus) -> String {
-    let sentence = format!("failed {}, now {}", label_task(task), status.word());
+    let sentence = format!("failed {}, now {}", label_task(task), TaskState::from(status).word());
     with_reason(sentence, task.error.as_deref())
 }
 
 fn label_task(task: &Keyed<TaskRecord>) -> String {
-    format!("{} {}", task.key, task.title)
+    format!("{} {}", task.key, shorten_title(&task.title))
 }
 
 fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
@@ -308,11 +311,20 @@ fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<Strin
     })
 }
 
-fn describe_audit_event(event: &Event, who: &str) -> Option<String> {
+fn describe_audit_event(event: &Event, who: &str, detail: Detail) -> Option<String> {
     let record = written_records::<AuditRecord>(event).next()?;
     // Reporting a damaged entry is the job of `audit verify`.
     let entry = agentcoord::audit::Entry::decode(&record.entry).ok()?;
 
+    // Its context is written for the audit log, as in `files to redis, epoch 7`.
+    if entry.decision_type == "engine_switch" && detail == Detail::Normal {
+        let route = entry
+            .context
+            .split_once(", ")
+            .and_then(|(route, _)| route.split_once(" to "));
+        let to = route.map_or("another backend", |(_, to)| display_name(to));
+        return Some(format!("the workspace moved to {to}"));
+    }
     Some(format!("{who} logged {}: {}", entry.decision_type, entry.context))
 }
 

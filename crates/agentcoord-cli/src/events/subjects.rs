@@ -33,6 +33,21 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
     written_records(event).filter(|task| keys.contains(&task.key)).collect()
 }
 
+/// Finds the task that an event is about, if there's exactly one.
+pub(crate) fn find_task_key(event: &Event) -> Option<String> {
+    match Record::from_event(event).map(|record| record.outcome) {
+        Some(Outcome::LandingStarted(landing) | Outcome::LandingFinished { landing, .. }) => landing.task,
+        Some(Outcome::Worked(turn)) => Some(turn.task),
+        Some(_) => None,
+        None => {
+            let [task] = find_subject_tasks(event, event.verb.strip_prefix("task/")?)
+                .try_into()
+                .ok()?;
+            Some(task.key)
+        }
+    }
+}
+
 /// Finds the name of the agent whose attempt at a task a request completed or failed.
 pub(super) fn find_claimant(event: &Event) -> Option<String> {
     let verb = event

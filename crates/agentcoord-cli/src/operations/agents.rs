@@ -2,9 +2,11 @@
 
 use agentcoord::core::agent::Agent;
 use agentcoord::core::store::Backend;
+use agentcoord_land::is_holder_name;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::events::COMMAND_ROLE;
 
 /// Which agents to list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,4 +29,9 @@ pub(crate) async fn list_agents(context: &Context, scope: AgentScope) -> Result<
             return Ok(agents);
         }
     }
+}
+
+/// Whether it's one of the sessions that the merge queue works through, rather than an agent that people know.
+pub(crate) fn is_merge_queue(agent: &Agent) -> bool {
+    is_holder_name(&agent.name) && agent.role == COMMAND_ROLE
 }

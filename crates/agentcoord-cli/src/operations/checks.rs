@@ -89,7 +89,7 @@ pub(crate) async fn run_check(
             exit = signals.next() => Err(CliError::new(exit, "INTERRUPTED", "interrupted")),
         },
     };
-    record_slot_wait(context, &redact::command(&recipe.check), wait_started.elapsed()).await;
+    record_slot_wait(context, &redact::message(&recipe.check), wait_started.elapsed()).await;
     let slot = slot?;
 
     let checked = run_under_check_lock(context, &check, &recipe, &slot).await;
@@ -144,7 +144,7 @@ async fn run_under_check_lock(
 async fn record_check(context: &Context, recipe: &Recipe, result: &CheckResult, elapsed: Duration) {
     let failure = match result {
         CheckResult::Passed(_) => None,
-        CheckResult::Failed(step, failure) => Some(format!("`{}` ({failure})", redact::command(recipe.command(*step)))),
+        CheckResult::Failed(step, failure) => Some(format!("`{}` ({failure})", redact::message(recipe.command(*step)))),
         // An interrupted check says nothing about the changes.
         CheckResult::Stopped => return,
     };

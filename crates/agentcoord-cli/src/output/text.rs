@@ -2,6 +2,7 @@
 
 use agentcoord::activity::Activity;
 use agentcoord::escape::{escape_line, quote_excerpt};
+use agentcoord_plan::shorten_title;
 
 use crate::error::CliError;
 
@@ -24,7 +25,7 @@ pub(crate) fn count(number: impl Into<i128>, noun: &str) -> String {
 
 /// Names a task within a sentence, as in `3fa85f64 "Fix the login"`. An ID alone means nothing to the reader.
 pub(crate) fn task_label(id: &str, title: &str) -> String {
-    format!("{id} {}", quote_excerpt(title))
+    format!("{id} {}", quote_excerpt(shorten_title(title)))
 }
 
 /// Shortens `agent:NAME` to the name, unless the agent has chosen one that would then pass for a person's.
@@ -48,10 +49,15 @@ pub(crate) fn describe_activity(activity: Activity<'_>) -> String {
 
 /// Returns the first word, followed by how many more there are, as in `a.rs +2`.
 pub(crate) fn brief(words: &[impl AsRef<str>]) -> String {
-    match words {
-        [] => String::new(),
-        [only] => only.as_ref().to_owned(),
-        [first, others @ ..] => format!("{} +{}", first.as_ref(), others.len()),
+    brief_list(words, 1)
+}
+
+/// Like [`brief`], with up to `limit` words.
+pub(crate) fn brief_list(words: &[impl AsRef<str>], limit: usize) -> String {
+    let shown = Vec::from_iter(words.iter().take(limit).map(AsRef::as_ref)).join(", ");
+    match words.len().saturating_sub(limit) {
+        0 => shown,
+        hidden => format!("{shown} +{hidden}"),
     }
 }
 

@@ -17,8 +17,8 @@ pub(super) const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// How many events the log keeps.
 const MAX_LOG_LINES: usize = 200;
 
-/// The most recent events as lines of text, newest first.
-pub(super) type EventLog = Vec<String>;
+/// The most recent events, newest first.
+pub(super) type EventLog = Vec<Line>;
 
 pub(super) struct EventFeed<'a> {
     stream: EventStream,
@@ -91,8 +91,7 @@ impl<'a> EventFeed<'a> {
                 return error;
             }
 
-            let lines = self.lines.iter().rev().flat_map(|line| line.text.lines());
-            log.send_replace(lines.map(str::to_owned).collect());
+            log.send_replace(self.lines.iter().rev().cloned().collect());
             tokio::time::sleep(MIN_REFRESH_INTERVAL).await;
         }
     }

@@ -97,7 +97,7 @@ fn tasks_go_from_one_agent_to_the_next() {
     let id = claimed.split_whitespace().nth(1).unwrap();
     repository.said("bob", &["tasks", "done", id]);
     let status = repository.said("ann", &["status"]);
-    assert!(status.contains("bob") && status.contains("1 completed"), "{status}");
+    assert!(status.contains("bob") && status.contains("1 done"), "{status}");
 }
 
 #[test]

@@ -191,7 +191,7 @@ fn verify_names_what_a_power_cut_took_until_a_person_explains_it() {
         terminal
             .run(&["audit", "verify"])
             .stdout
-            .contains("missing     entry 4\n")
+            .contains("rewritten   entry 4\n")
     );
     let refused = ben.run(&["audit", "explain", "it was me"]);
     assert!(

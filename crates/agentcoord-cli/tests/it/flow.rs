@@ -62,7 +62,7 @@ fn answer_without_a_task_says_what_is_left() {
     let left = ben.run(&["tasks", "claim", "--tag", "backend"]);
     assert!(
         left.stdout
-            .contains("1 task pending, but nothing matches your tags and capabilities"),
+            .contains("1 task ready, but nothing matches your tags and capabilities"),
         "{}",
         left.stdout
     );

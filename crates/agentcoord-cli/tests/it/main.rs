@@ -64,6 +64,7 @@ mod serve_timeline;
 mod setup;
 mod signatures;
 mod store;
+mod stories;
 mod task_results;
 mod task_titles;
 mod tasks;

@@ -45,6 +45,7 @@ async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: i
         },
         result,
         millis: 0,
+        evidence: agentcoord::outcome::Evidence::default(),
     };
     let refusal = Outcome::Refused(Refusal {
         paths: vec![text("src/a.rs")],

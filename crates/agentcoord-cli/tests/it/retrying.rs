@@ -40,7 +40,7 @@ fn a_bad_id_among_several_fails_the_command() {
     let [a, b] = ["a", "b"].map(|tag| add_dead_task(&ann, tag));
 
     assert_eq!(retry(&ann, &[&a, "0123456789"]).0, 3);
-    assert_eq!(ann.run(&["tasks", "retry", &a]).stdout, format!("{a}  pending  a\n"));
+    assert_eq!(ann.run(&["tasks", "retry", &a]).stdout, format!("{a}  ready  a\n"));
 
     let said = ann.run(&["--json", "tasks", "retry", &a, &b]);
     let details = &serde_json::from_str::<Value>(&said.stderr).unwrap()["error"]["details"];

@@ -97,8 +97,7 @@ fn workspace_moves_while_agents_are_at_work() {
     }
     let said = terminal.run(&["status"]);
     assert!(
-        said.stderr
-            .contains("moved the workspace; to move it back: agentcoord store use redis"),
+        said.stdout.contains("moved manually") && !said.stderr.contains("warning"),
         "{}",
         said.stderr
     );

@@ -302,7 +302,7 @@ fn status_on_a_screen_outlives_an_outage() {
     screen.until(|text| text.matches("; waiting").count() == 2);
     server.restart();
     terminal.data(&["tasks", "add", "Do it"]);
-    screen.shows("tasks   1 pending");
+    screen.shows("tasks   1 ready");
     screen.press("q");
     assert_eq!(running.finish().exit, 0);
 }

@@ -13,6 +13,8 @@ use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{Blocker, DependencyState, Dependent, TaskStatus};
 use crate::time::WallMs;
 
+const MAX_REPEATED_TASKS: usize = 20_000;
+
 impl Store {
     /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out.
     #[boxed]
@@ -62,11 +64,17 @@ impl Store {
         let records = self.get_all::<TaskRecord>(&keys).await?;
 
         let mut listed = HashSet::new();
+        let mut listed_before = 0;
         let mut blockers = Vec::new();
         for (key, task) in keys.into_iter().zip(records) {
             // It was retried a moment ago, and its dependents don't know yet.
             if task.as_ref().is_some_and(|task| !task.status.is_final()) {
                 continue;
+            }
+
+            // Each blocker gets all the tasks behind it, unless repeating them would take too much memory.
+            if listed_before < MAX_REPEATED_TASKS {
+                listed_before += std::mem::take(&mut listed).len();
             }
 
             let dependent = |task: &BlockedTask| Dependent {

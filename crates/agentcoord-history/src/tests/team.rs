@@ -123,6 +123,7 @@ pub(super) fn landing_result(landing: Landing, result: LandingResult, millis: u6
         landing,
         result,
         millis,
+        evidence: agentcoord::outcome::Evidence::default(),
     }
 }
 

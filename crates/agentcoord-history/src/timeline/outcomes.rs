@@ -37,11 +37,14 @@ pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
             landing,
             result,
             millis,
+            ..
         } => {
             spans.take(&Cause::Landing(landing.branch.clone()));
             let result = Some(result);
             (SpanKind::Landing { landing, result }, millis)
         }
+        // The claim on the task already covers this time.
+        Outcome::Worked(_) => return,
         Outcome::Checked { failure, millis } => (SpanKind::Check { failure }, millis),
         Outcome::Built { command, millis } => (SpanKind::Build(command), millis),
         Outcome::WaitedForSlot { command, millis } => (SpanKind::Wait(Wait::BuildSlot(command)), millis),

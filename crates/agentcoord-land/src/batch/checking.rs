@@ -103,7 +103,7 @@ impl Checker<'_> {
         let text = format!(
             "`{}` failed ({}) on {target} at {}, without any branch on top. Nothing can land until a branch repairs \
              that, or the check's settings are corrected. The output is in {}",
-            redact::command(&failure.command),
+            redact::message(&failure.command),
             failure.why,
             self.base.short(),
             failure.log.display()

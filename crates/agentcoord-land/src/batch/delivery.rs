@@ -72,10 +72,13 @@ impl Deliverer<'_> {
 
         let mut notes = pass.notes;
         let moved = self.move_target(stack, &commits, &mut notes).await;
-        for Stacked { submission, .. } in stack {
-            if matches!(moved, Ok(true)) && !notes.is_empty() {
-                let queue = context.queue;
-                queue.update_one(&submission.id, |stored| stored.notes.extend(notes.clone()))?;
+        let bases = std::iter::once(&self.state.base).chain(&commits);
+        for (Stacked { submission, .. }, base) in stack.iter().zip(bases) {
+            if matches!(moved, Ok(true)) {
+                context.queue.update_one(&submission.id, |stored| {
+                    stored.notes.extend(notes.clone());
+                    stored.landed_on = Some(base.clone());
+                })?;
             }
             conclude_delivery(context, submission, &self.own.id)?;
         }

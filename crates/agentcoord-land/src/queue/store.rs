@@ -99,6 +99,11 @@ impl Queue {
         Ok(self.read()?.submissions)
     }
 
+    /// Returns the directory that has its files.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Reads a submission.
     pub fn get(&self, id: &Id) -> Result<Submission> {
         let submission = self.read()?.find(id).cloned();

@@ -104,6 +104,12 @@ pub struct Submission {
     /// The command that has yet to approve it. Until then, it isn't checked.
     #[serde(default)]
     pub(crate) review: Option<String>,
+    /// Whether a reviewer has approved it.
+    #[serde(default)]
+    pub(crate) is_approved: bool,
+    /// The commit that it has landed on top of.
+    #[serde(default)]
+    pub landed_on: Option<CommitId>,
     /// The submissions that it's stacked on, which have to land first.
     pub(crate) bases: Vec<Id>,
     /// Stands for the settings that the check runs with. Submissions share a check only if this is the same.
@@ -217,6 +223,8 @@ impl Submission {
             start: None,
             bound_task: None,
             review: None,
+            is_approved: false,
+            landed_on: None,
             bases: Vec::new(),
             batch_key: String::new(),
             slot_tokens: Vec::new(),
@@ -333,7 +341,7 @@ impl Submission {
     }
 
     /// Lists the files that its commits change.
-    pub(crate) fn changed_paths(&self, git: &Git) -> Result<Vec<RepoPath>> {
+    pub fn changed_paths(&self, git: &Git) -> Result<Vec<RepoPath>> {
         match &self.start {
             Some(start) => Ok(git.changed_paths(start, &self.tip)?),
             None => Ok(Vec::new()),

@@ -9,7 +9,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
 use agentcoord::core::redact;
 use agentcoord::duration::millis;
-use agentcoord::outcome::{self, Landing, LandingResult, Outcome};
+use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
 use agentcoord_caller::person_name;
 use agentcoord_check::last_lines;
 
@@ -62,9 +62,25 @@ pub(super) async fn record_finish(context: LandContext<'_>, submission: &Submiss
         landing: submission.into(),
         result,
         millis: millis(elapsed),
+        evidence: gather_evidence(context, submission),
     };
     // A person has no session, and an agent's may have ended by now.
     record(context, &Actor::System, submission.agent.as_deref(), finished).await;
+}
+
+fn gather_evidence(context: LandContext<'_>, submission: &Submission) -> Evidence {
+    let failure = match &submission.state {
+        State::Failed(Failure::CheckFailed(failure)) => Some(failure),
+        _ => None,
+    };
+    let log = failure.and_then(|failure| failure.log.strip_prefix(context.queue.dir()).ok()?.to_str());
+    let is_rejected = failure.is_some_and(|failure| failure.review.is_some());
+
+    Evidence {
+        log: log.map(str::to_owned),
+        base: submission.landed_on.as_ref().map(ToString::to_string),
+        is_approved: (submission.is_approved || is_rejected).then_some(!is_rejected),
+    }
 }
 
 async fn record(context: LandContext<'_>, actor: &Actor, agent: Option<&str>, outcome: Outcome) {
@@ -128,7 +144,7 @@ fn describe_failure(failure: &FailedCheck) -> String {
         return why.clone();
     }
 
-    let summary = format!("`{}` failed ({why})", redact::command(command));
+    let summary = format!("`{}` failed ({why})", redact::message(command));
     match find_telling_line(&last_lines(log)) {
         Some(line) => format!("{summary}: {}", redact::prose(line)),
         None => summary,

@@ -52,7 +52,7 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
 
     if queue.read()?.result_of(&key) != Some(true) {
         queue.update_one(&own.id, |stored| {
-            stored.obstacle = Some("it's being reviewed".to_owned())
+            stored.obstacle = Some("it's being reviewed".to_owned());
         })?;
         let (log, started) = (queue.dir_of(&own.id).join("review.log"), Instant::now());
 
@@ -74,7 +74,9 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
         queue.update(|contents| contents.record_result(key, true))?;
     }
 
-    queue.update_one(&own.id, |stored| (stored.review, stored.obstacle) = (None, None))?;
+    queue.update_one(&own.id, |stored| {
+        (stored.review, stored.obstacle, stored.is_approved) = (None, None, true);
+    })?;
     Ok(None)
 }
 

@@ -10,7 +10,7 @@ mod json;
 pub(crate) mod json_lines;
 pub(crate) mod markdown;
 mod payloads;
-mod prose;
+pub(crate) mod prose;
 pub(crate) mod trackers;
 pub(crate) mod unsupported;
 

@@ -2,16 +2,18 @@
 //!
 //! Following dependencies would take a round trip for each layer, so the whole graph is read from the index instead.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::boxed;
-use agentcoord::core::record::DependencyRecord;
-use agentcoord::core::table::{Entry, Keyed, Range};
-use agentcoord::core::task::DependencyState;
+use agentcoord::core::op::decode;
+use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
+use agentcoord::core::store::Backend;
+use agentcoord::core::table::{Entry, Keyed, Range, Table};
+use agentcoord::core::task::{DependencyState, TaskFilter, TaskStatus};
 use agentcoord::{Result, Store};
 use futures_util::future::{try_join_all, try_join3};
 
-use super::model::TaskGraph;
+use super::model::{GraphProgress, TaskGraph};
 
 /// The number of index entries in one scan.
 const SCAN_PAGE_ENTRIES: usize = 10_000;
@@ -25,12 +27,90 @@ const CONCURRENT_FETCHES: usize = 64;
 impl TaskGraph {
     /// Reads every task and dependency. This takes a few round trips per 10,000 tasks, whatever the graph's shape.
     pub async fn load(store: &Store) -> Result<Self> {
+        Ok(GraphRecords::load(store).await?.to_graph())
+    }
+}
+
+impl GraphProgress {
+    /// Counts the tasks without reading the graph, so a stuck task counts as blocked.
+    #[boxed]
+    pub async fn read(store: &Store) -> Result<Self> {
+        let list = async |statuses: &[TaskStatus]| {
+            let filter = TaskFilter {
+                statuses: statuses.to_vec(),
+                limit: FETCH_PAGE_TASKS,
+                ..TaskFilter::default()
+            };
+            store.tasks().list(&filter).await
+        };
+        let (state, active, scheduled) = try_join3(
+            store.state(),
+            list(&[TaskStatus::Claimed, TaskStatus::InProgress]),
+            list(&[TaskStatus::Scheduled]),
+        )
+        .await?;
+
+        let (counts, size) = (state.counts, |count: i64| usize::try_from(count).unwrap_or(0));
+        let mut progress = Self {
+            done: size(counts.completed),
+            active: size(counts.claimed + counts.in_progress),
+            ready: size(counts.pending),
+            scheduled: size(counts.scheduled),
+            blocked: size(counts.blocked),
+            failed: size(counts.failed + counts.dead),
+            dead: size(counts.dead),
+            cancelled: size(counts.cancelled),
+            ..Self::default()
+        };
+        for task in active.items.iter().chain(&scheduled.items) {
+            progress.count_detail(task);
+        }
+        Ok(progress)
+    }
+}
+
+/// The records that a graph is made of. Events keep them up to date, which is much cheaper than reading them again.
+#[derive(Debug)]
+pub struct GraphRecords {
+    tasks: BTreeMap<String, TaskRecord>,
+    dependencies: BTreeMap<String, DependencyRecord>,
+}
+
+impl GraphRecords {
+    /// Reads every task and dependency.
+    pub async fn load(store: &Store) -> Result<Self> {
         load(store).await
+    }
+
+    /// Applies an event. It does no harm if that happened before the records were read.
+    pub fn apply(&mut self, event: &Event) -> Result<()> {
+        for image in &event.images {
+            let (key, bytes) = (image.key.clone(), &image.record);
+            match (image.table, bytes.is_empty()) {
+                (Table::Task, true) => drop(self.tasks.remove(&key)),
+                (Table::Task, false) => drop(self.tasks.insert(key, decode(bytes, "task")?)),
+                (Table::Dependency, true) => drop(self.dependencies.remove(&key)),
+                (Table::Dependency, false) => drop(self.dependencies.insert(key, decode(bytes, "dependency")?)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the graph.
+    #[must_use]
+    pub fn to_graph(&self) -> TaskGraph {
+        let tasks = self
+            .tasks
+            .clone()
+            .into_iter()
+            .map(|(key, record)| Keyed { key, record });
+        TaskGraph::new(tasks.collect(), &Vec::from_iter(self.dependencies.values().cloned()))
     }
 }
 
 #[boxed]
-async fn load(store: &Store) -> Result<TaskGraph> {
+async fn load(store: &Store) -> Result<GraphRecords> {
     let (pending, others, links) = try_join3(
         scan(store, Range::under(&["ready", ""])),
         scan(store, Range::under(&["status"])),
@@ -54,8 +134,11 @@ async fn load(store: &Store) -> Result<TaskGraph> {
     }
 
     let tasks = keys.into_iter().zip(records);
-    let tasks = tasks.filter_map(|(key, record)| Some(Keyed { key, record: record? }));
-    Ok(TaskGraph::new(tasks.collect(), &dependencies))
+    let with_key = |link: DependencyRecord| (format!("{}/{}", link.dependency, link.dependent), link);
+    Ok(GraphRecords {
+        tasks: tasks.filter_map(|(key, record)| Some((key, record?))).collect(),
+        dependencies: dependencies.into_iter().map(with_key).collect(),
+    })
 }
 
 async fn scan(store: &Store, mut range: Range) -> Result<Vec<Entry>> {

@@ -6,5 +6,6 @@ mod mermaid;
 mod model;
 mod select;
 
+pub use self::load::GraphRecords;
 pub use self::mermaid::Flowchart;
 pub use self::model::{GraphProgress, Node, NodeState, Omitted, TaskGraph};

@@ -3,7 +3,10 @@
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::escape::mention;
+use agentcoord::task_state::TaskState;
 use serde::Serialize;
+
+use crate::title::shorten_title;
 
 /// Tasks and the dependencies between them.
 ///
@@ -58,7 +61,9 @@ impl Node {
     /// Returns the task's title, unescaped, or a placeholder if the task has been pruned.
     #[must_use]
     pub fn title(&self) -> &str {
-        self.task.as_ref().map_or("(pruned task)", |task| &task.title)
+        self.task
+            .as_ref()
+            .map_or("(pruned task)", |task| shorten_title(&task.title))
     }
 
     /// Returns the name of the agent that's working on the task.
@@ -74,10 +79,19 @@ impl Node {
         self.task.as_ref()?.percent.filter(|_| self.state == NodeState::Active)
     }
 
+    /// Returns the word for where the task stands.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match &self.task {
+            Some(task) if self.state != NodeState::Stuck => TaskState::of(task).word(),
+            _ => self.state.word(),
+        }
+    }
+
     /// Describes where the task stands, as in `blocked` or `active (ann, 60%)`.
     #[must_use]
     pub fn describe_state(&self) -> String {
-        let state = self.state.word();
+        let state = self.word();
 
         match (self.agent().map(mention), self.percent()) {
             (Some(agent), Some(percent)) => format!("{state} ({agent}, {percent}%)"),
@@ -158,6 +172,13 @@ pub struct GraphProgress {
     pub stuck: usize,
     pub failed: usize,
     pub cancelled: usize,
+    /// These three are part of `active`, `scheduled` and `failed`.
+    #[serde(skip)]
+    pub landing: usize,
+    #[serde(skip)]
+    pub waiting: usize,
+    #[serde(skip)]
+    pub dead: usize,
 }
 
 impl GraphProgress {
@@ -174,8 +195,39 @@ impl GraphProgress {
                 NodeState::Failed => &mut progress.failed,
                 NodeState::Cancelled => &mut progress.cancelled,
             } += 1;
+            node.task.iter().for_each(|task| progress.count_detail(task));
         }
         progress
+    }
+
+    pub(super) fn count_detail(&mut self, task: &TaskRecord) {
+        match TaskState::of(task) {
+            TaskState::Landing => self.landing += 1,
+            TaskState::Waiting => self.waiting += 1,
+            TaskState::Dead => self.dead += 1,
+            _ => {}
+        }
+    }
+
+    /// Lists the word for each state that has tasks, with their number and the state that the graph counts them as.
+    #[must_use]
+    pub fn parts(&self) -> Vec<(&'static str, usize, NodeState)> {
+        let whole = |state: NodeState, number| (state.word(), number, state);
+        let mut parts = vec![
+            whole(NodeState::Done, self.done),
+            (TaskState::Landing.word(), self.landing, NodeState::Active),
+            whole(NodeState::Active, self.active.saturating_sub(self.landing)),
+            (TaskState::Waiting.word(), self.waiting, NodeState::Scheduled),
+            whole(NodeState::Ready, self.ready),
+            whole(NodeState::Scheduled, self.scheduled.saturating_sub(self.waiting)),
+            whole(NodeState::Blocked, self.blocked),
+            whole(NodeState::Stuck, self.stuck),
+            whole(NodeState::Failed, self.failed.saturating_sub(self.dead)),
+            (TaskState::Dead.word(), self.dead, NodeState::Failed),
+            whole(NodeState::Cancelled, self.cancelled),
+        ];
+        parts.retain(|(_, number, _)| *number > 0);
+        parts
     }
 
     /// Returns the number of tasks that are done or still to do. Cancelled tasks are neither.

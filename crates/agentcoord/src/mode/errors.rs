@@ -11,7 +11,8 @@ pub(super) fn changed(what: &str) -> Error {
 
 pub(crate) fn not_ours(host: &Host) -> Error {
     let reason = format!(
-        "{} holds a different or newer copy of namespace {}, so it will not be overwritten",
+        "{} holds a different or newer copy of namespace {}, so it will not be overwritten; if another clone has \
+         shared it, run `agentcoord store join` to use that copy",
         host.shown_url(),
         host.namespace().name()
     );

@@ -9,15 +9,19 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::blocked::find_block;
 use crate::output::{Page, Render};
+use crate::story::{StoryView, Subject};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct AgentDetail {
     agent: AgentView,
+    #[serde(skip)]
+    story: Option<StoryView>,
 }
 
 impl Render for AgentDetail {
     fn table(&self, page: &mut Page) {
         fields(&self.agent, page);
+        self.story.iter().for_each(|story| story.print(page));
     }
 
     fn ids(&self) -> Vec<String> {
@@ -35,6 +39,14 @@ impl AgentDetail {
         let stuck_after = context.settings().duration(STUCK_AFTER);
         Ok(Self {
             agent: AgentView::new(agent, stuck_after).with_block(block),
+            story: None,
         })
+    }
+
+    /// Adds what the agent has done in its latest session.
+    pub(super) async fn with_story(mut self, context: &Context) -> Result<Self, CliError> {
+        let (name, since) = (self.agent.name.clone(), self.agent.started_at.0);
+        self.story = StoryView::read(context, Subject::Agent { name, since }).await?;
+        Ok(self)
     }
 }

@@ -6,9 +6,9 @@ use serde::Serialize;
 use super::view::{AgentView, grid};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::agents::{AgentScope, list_agents};
+use crate::operations::agents::{AgentScope, is_merge_queue, list_agents};
 use crate::operations::blocked::find_blocks;
-use crate::output::{Page, Render, items};
+use crate::output::{Format, Page, Render, items};
 
 /// Which agents to list.
 #[derive(Debug, clap::Args)]
@@ -41,7 +41,10 @@ impl Render for View {
 /// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let scope = if args.all { AgentScope::All } else { AgentScope::Live };
-    let agents = list_agents(context, scope).await?;
+    let mut agents = list_agents(context, scope).await?;
+    if !args.all && context.options().format == Format::Table {
+        agents.retain(|agent| !is_merge_queue(agent));
+    }
     let mut blocks = find_blocks(&context.store().await?, &agents).await?;
 
     let items = agents.into_iter().map(|agent| {

@@ -16,5 +16,5 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` if no agent matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
-    AgentDetail::find(context, &args.agent).await
+    AgentDetail::find(context, &args.agent).await?.with_story(context).await
 }

@@ -7,6 +7,7 @@ use agentcoord::activity::{Activity, WaitingFor};
 use agentcoord::core::agent::{Agent, AgentState};
 use agentcoord::duration;
 use agentcoord::location::AgentLocation;
+use agentcoord_history::is_internal_lock;
 use serde::Serialize;
 
 use crate::operations::blocked::Block;
@@ -227,7 +228,9 @@ pub(crate) fn grid(agents: &[AgentView]) -> Grid {
             state.to_owned(),
             agent.does(),
             agent.waits_for().unwrap_or_default(),
-            brief(&agent.locks),
+            brief(&Vec::from_iter(
+                agent.locks.iter().filter(|path| !is_internal_lock(path)),
+            )),
             agent.place.clone().filter(|_| !is_one_place).unwrap_or_default(),
             ago(agent.last_heartbeat),
         ];

@@ -73,7 +73,12 @@ impl Render for View {
         page.line(format!("anchor      {}", upto(self.anchored)));
         match (&self.first_bad, self.missing) {
             (Some(Bad { why, .. }), Some(missing)) => {
-                page.toned(Tone::Bad, format!("missing     {missing}"));
+                let what = if missing.first > self.entries {
+                    "missing"
+                } else {
+                    "rewritten"
+                };
+                page.toned(Tone::Bad, format!("{what:<12}{missing}"));
                 page.line(format!("            {why}"));
                 page.line(
                     "            Someone removed or rewrote them, or a crash, power failure or restore lost them.",

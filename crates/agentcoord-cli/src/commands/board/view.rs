@@ -190,7 +190,8 @@ impl Render for PostedView {
         if self.duplicate {
             page.toned(Tone::Faint, "already posted with this key");
         }
-        if !self.away.is_empty() {
+        // `team` reads the answers to its questions without a session.
+        if !self.away.is_empty() && !self.thread.tags.iter().any(|tag| tag == agentcoord_team::QUESTION_TAG) {
             let who = self.away.join(", ");
             page.toned(
                 Tone::Warn,

@@ -27,7 +27,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "run",
         ],
     ),
-    ("Test, commit and merge", &["try", "commit", "switch", "land"]),
+    ("Test, commit and merge", &["try", "commit", "switch", "land", "queue"]),
     ("Manage the workspace", &["config", "trust", "store", "export"]),
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
 ];

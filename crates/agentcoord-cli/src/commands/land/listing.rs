@@ -1,9 +1,10 @@
-//! What `status` and `me` show of the merge queue.
+//! What `queue`, `status` and `me` show of the merge queue.
 
 use std::time::Duration;
 
 use agentcoord::duration;
 use agentcoord::escape::escape_line;
+use agentcoord_git::Git;
 use agentcoord_land::{Failure, Queue, Submission};
 use serde::Serialize;
 
@@ -11,10 +12,10 @@ use super::view::format_estimate;
 use crate::context::Context;
 use crate::error::CliError;
 
-/// If a branch's worktree is gone, nobody will come to read why it didn't land, so it's only shown for this long.
+/// How long a failure is shown once its agent has seen it, or its worktree is gone.
 const MAX_ORPHAN_AGE: Duration = Duration::from_secs(24 * 3_600);
 
-/// A branch that's in the queue, or that couldn't land and whose agent hasn't seen why.
+/// A branch that's in the queue, or that couldn't land.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Landing {
     branch: String,
@@ -26,6 +27,11 @@ pub(crate) struct Landing {
     estimated_seconds: Option<u64>,
     /// Whether its worker was killed, which leaves it waiting for another `land`.
     interrupted: bool,
+    /// Whether its agent has seen the outcome. The JSON of `status` and `me` leaves those out.
+    #[serde(skip)]
+    pub(crate) is_reported: bool,
+    #[serde(skip)]
+    pub(crate) submission: Submission,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -40,18 +46,17 @@ enum State {
 impl Landing {
     fn new(queue: &Queue, submission: Submission) -> Result<Option<Self>, CliError> {
         let state = match &submission.state {
-            _ if submission.is_reported() => return Ok(None),
             agentcoord_land::State::Failed(failure) if submission.is_settled => match failure {
                 Failure::CheckFailed(_) => State::CheckFailed,
                 Failure::Conflict(_) => State::Conflict,
                 Failure::Error(_) | Failure::Rewritten => State::Error,
             },
-            _ if submission.is_settled => return Ok(None),
+            _ if submission.is_settled || submission.is_reported() => return Ok(None),
             _ => State::Waits,
         };
         let is_active = queue.is_active(&submission) || queue.has_worker(&submission.id);
         let is_old = submission.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
-        if !is_active && is_old && !submission.root.exists() {
+        if !is_active && is_old && (submission.is_reported() || !submission.root.exists()) {
             return Ok(None);
         }
 
@@ -63,14 +68,25 @@ impl Landing {
             checked_for: checking.map(|(_, elapsed)| elapsed.as_secs()),
             estimated_seconds: position.estimated_wait.map(|wait| wait.as_secs()),
             interrupted: state == State::Waits && !is_active,
-            branch: submission.branch,
-            agent: submission.agent,
+            is_reported: submission.is_reported(),
+            branch: submission.branch.clone(),
+            agent: submission.agent.clone(),
+            submission,
             state,
         }))
     }
 
-    /// Describes it in a few words.
-    pub(crate) fn words(&self) -> String {
+    /// Lists the files that it changes. That's none if its commits are gone.
+    pub(crate) fn list_files(&self, context: &Context) -> Vec<String> {
+        let paths = self.submission.changed_paths(&Git::at(&context.settings().root));
+        paths.unwrap_or_default().iter().map(ToString::to_string).collect()
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.state != State::Waits || self.interrupted
+    }
+
+    pub(crate) fn describe_state(&self) -> String {
         let state = match (self.state, self.checked_for) {
             (State::CheckFailed, _) => "the check failed".to_owned(),
             (State::Conflict, _) => "conflict".to_owned(),
@@ -79,16 +95,20 @@ impl Landing {
             (State::Waits, Some(seconds)) => format!("checking for {}", duration::format_short(seconds * 1_000)),
             (State::Waits, None) => "waiting".to_owned(),
         };
+        match self.estimated_seconds {
+            Some(seconds) => format!("{state}, about {} left", format_estimate(seconds)),
+            None => state,
+        }
+    }
+
+    /// Describes it in a few words.
+    pub(crate) fn words(&self) -> String {
         let agent = self
             .agent
             .as_ref()
             .map(|agent| format!("{agent}, "))
             .unwrap_or_default();
-        let estimate = self
-            .estimated_seconds
-            .map(|seconds| format!(", about {} left", format_estimate(seconds)))
-            .unwrap_or_default();
-        format!("{} ({agent}{state}{estimate})", escape_line(&self.branch))
+        format!("{} ({agent}{})", escape_line(&self.branch), self.describe_state())
     }
 }
 
@@ -108,12 +128,12 @@ pub(crate) fn landings(context: &Context) -> Vec<Landing> {
         context.note(&format!("could not read the merge queue: {}", error.message));
         Vec::new()
     });
-    landings.sort_by_key(|landing| landing.state != State::Waits || landing.interrupted);
+    landings.sort_by_key(Landing::has_failed);
     landings
 }
 
 /// Returns the first of an agent's branches that's in the queue or couldn't land.
 pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Landing> {
     let mut landings = landings(context).into_iter();
-    landings.find(|landing| landing.agent.as_deref() == Some(agent))
+    landings.find(|landing| !landing.is_reported && landing.agent.as_deref() == Some(agent))
 }

@@ -15,9 +15,12 @@ pub(crate) mod worker;
 
 use std::time::Duration;
 
+use agentcoord::core::agent::Agent;
+use agentcoord::location::AgentLocation;
 use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::{TASK_ID, TEAM};
 use agentcoord_land::{LandContext, Submission, Withdrawal};
+use agentcoord_system::quote::shell_quote;
 use tokio::time::Instant;
 
 pub(crate) use self::args::Args;
@@ -25,10 +28,11 @@ use self::follow::Follower;
 use self::older::wait_for_older_workers;
 use self::submit::land;
 pub(crate) use self::view::View;
-use crate::commands::tasks::view::MaybeTask;
+use crate::commands::tasks::view::claim::MaybeTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::agents::{AgentScope, list_agents};
 use crate::operations::land_workers::resume_interrupted;
 use crate::operations::landings::Repository;
 use crate::operations::tasks::claimed::list_own_claims;
@@ -74,6 +78,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     };
     let mut view = follower.settle(result).await?;
 
+    if view.has_landed_or_is_queued() && context.invocation().agent_name().is_none() && !args.no_task {
+        mention_claims_in_worktree(context).await;
+    }
     if args.next && view.has_landed_or_is_queued() {
         match move_to_next_task(context, queue).await {
             // It's too late for Ctrl-C now, because the agent has to hear about its new task.
@@ -115,6 +122,25 @@ async fn cancel(context: &Context, queue: LandContext<'_>, follower: &mut Follow
     Ok(follower.show(ended?).await?.requested_here())
 }
 
+/// Someone who forgets `--as` in an agent's worktree would otherwise leave that agent's task open without noticing.
+async fn mention_claims_in_worktree(context: &Context) {
+    let settings = context.settings();
+    let is_here =
+        |agent: &Agent| AgentLocation::from_agent(agent).is_some_and(|place| place.directory == settings.root);
+    if settings.is_agent() {
+        return;
+    }
+
+    // The branch has landed either way.
+    let agents = list_agents(context, AgentScope::Live).await.unwrap_or_default();
+    for Agent { name, .. } in agents.iter().filter(|agent| agent.tasks > 0 && is_here(agent)) {
+        let name = shell_quote(name);
+        context.note(&format!(
+            "{name} works here, and still has a task; if this was its work, run: agentcoord --as {name} tasks done ID"
+        ));
+    }
+}
+
 /// Returns the task that the agent already has, or else claims one. Those that it has submitted don't count.
 async fn move_to_next_task(context: &Context, queue: LandContext<'_>) -> Result<MaybeTask, CliError> {
     let caller = context.invocation().caller(IfUnknown::Register).await?;
@@ -123,14 +149,7 @@ async fn move_to_next_task(context: &Context, queue: LandContext<'_>) -> Result<
 
     let mut claims = list_own_claims(context, &caller.session).await?.into_iter();
     let outcome = match claims.find(|task| !submissions.iter().any(|one| one.is_for(&task.key))) {
-        Some(held) => {
-            let task = Box::new(find_task(context, &held.key).await?);
-            let dependency_results = context.connection().await?.dependency_results(&task).await?;
-            ClaimOutcome::Claimed {
-                task,
-                dependency_results,
-            }
-        }
+        Some(held) => ClaimOutcome::describe(context, find_task(context, &held.key).await?).await?,
         None => claim_next_task(context, &caller).await?,
     };
 

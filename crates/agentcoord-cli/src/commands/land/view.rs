@@ -13,7 +13,8 @@ use agentcoord_land::{
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use crate::commands::tasks::view::{MaybeTask, OneTask, went_on};
+use crate::commands::tasks::view::OneTask;
+use crate::commands::tasks::view::claim::{MaybeTask, went_on};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::{count, task_label};

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::output::Stamp;
 use crate::output::text::shorten_principal;
+use crate::story;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Entry {
@@ -35,5 +36,20 @@ impl Entry {
 
     pub(super) fn who(&self) -> &str {
         self.by.strip_prefix("human:").unwrap_or(shorten_principal(&self.by))
+    }
+}
+
+impl From<story::Entry> for Entry {
+    fn from(entry: story::Entry) -> Self {
+        let what = match entry.quote {
+            Some(quote) => format!("{}: {quote}", entry.text),
+            None => entry.text,
+        };
+        let tip = entry.commits.as_ref().and_then(|commits| commits.rsplit("..").next());
+
+        Self {
+            commit: tip.map(|tip| format!("{tip:.8}")),
+            ..Self::new(entry.at, entry.by, what)
+        }
     }
 }

@@ -13,7 +13,6 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::events::{Description, EventFormatter, affects_agent};
 use crate::output::Stamp;
-use crate::output::text::shorten_principal;
 
 /// How many events to read at a time.
 const PAGE: u64 = 1_000;
@@ -69,16 +68,9 @@ pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>,
     Ok(entries)
 }
 
-fn to_entry(event: &Event, Description { actor, sentence }: Description) -> Option<Entry> {
-    let sentence = sentence?;
-
-    // The name has its own column.
-    let without_name = sentence
-        .strip_prefix(shorten_principal(&actor))
-        .and_then(|rest| rest.strip_prefix(": ").or_else(|| rest.strip_prefix(' ')));
-    let what = without_name.unwrap_or(&sentence).to_owned();
-
-    Some(Entry::new(Stamp(event.at), actor, what))
+fn to_entry(event: &Event, description: Description) -> Option<Entry> {
+    let what = description.predicate()?.to_owned();
+    Some(Entry::new(Stamp(event.at), description.actor, what))
 }
 
 /// Returns an entry for each lock, refusal and merge conflict on the `wanted` paths.

@@ -16,7 +16,9 @@ use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::events::Detail;
 use crate::operations::locks::suggest::warn_about_typos;
+use crate::operations::tasks::lookup::find_task;
 use crate::output::{Grid, Page, Render, Stamp, Tone, json};
+use crate::story::Story;
 
 /// Which files, which agent, and since when.
 #[derive(Debug, clap::Args)]
@@ -27,9 +29,9 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
         what that agent did and what happened to it."
 )]
 pub(crate) struct Args {
-    /// Show the edits, commits, refusals and conflicts involving these files or directories [default: show all
-    /// activity]
-    #[arg(value_name = "PATH")]
+    /// Show the edits, commits, refusals and conflicts involving these files or directories, or the history of a task
+    /// [default: show all activity]
+    #[arg(value_name = "PATH|TASK")]
     paths: Vec<String>,
     /// How far back to go: a time (9:00, yesterday) or a duration (2h)
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::past, allow_hyphen_values = true)]
@@ -98,6 +100,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         items.extend(commits::read(context, &query)?);
         items.sort_by_key(|entry| std::cmp::Reverse(entry.at));
         items.truncate(query.limit);
+    }
+
+    // A file with the same name comes first.
+    if let ([], [word]) = (&items[..], &args.paths[..])
+        && let Ok(task) = find_task(context, word).await
+    {
+        let story = Story::read(context, (&task.task).into()).await?;
+        let entries = story.entries.into_iter().rev().map(Entry::from);
+        let is_wanted = |entry: &Entry| entry.at >= query.since && query.includes_author(entry);
+        let items = entries.filter(is_wanted).take(query.limit).collect();
+        return Ok(View { items });
     }
 
     if items.is_empty() {

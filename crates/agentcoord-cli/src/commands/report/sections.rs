@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use agentcoord::EngineKind;
+use agentcoord::core::redact;
 use agentcoord_history::BackendSwitch;
 use agentcoord_history::report::{
     AgentTime, Collision, CollisionKind, Failure, FailureKind, Report, TaskName, WaitCause,
@@ -76,6 +77,8 @@ pub(super) fn write(layout: &mut Layout<'_>, report: &Report) {
 
 fn summarize(report: &Report) -> String {
     let unresolved = report.failures.iter().filter(|failure| is_unresolved(failure)).count();
+    let is_cancelled = |failure: &&Failure| matches!(failure.kind, FailureKind::Cancelled(_));
+    let cancelled = report.failures.iter().filter(is_cancelled).count();
     let resolution = match unresolved {
         0 => String::new(),
         number => format!(" ({number} unresolved)"),
@@ -90,7 +93,8 @@ fn summarize(report: &Report) -> String {
     let facts: Vec<String> = [
         counted(report.finished.len(), "task", " finished"),
         (!report.landed.is_empty()).then(|| format!("{} {branches} landed", report.landed.len())),
-        counted(report.failures.len(), "failure", &resolution),
+        counted(report.failures.len() - cancelled, "failure", &resolution),
+        counted(cancelled, "task", " cancelled"),
         counted(report.collisions.len(), "collision", " prevented"),
         counted(fallbacks.count(), "fallback", " to SQLite"),
     ]
@@ -116,7 +120,7 @@ fn is_unresolved(failure: &Failure) -> bool {
 
 fn failure_row(failure: &Failure) -> [String; 4] {
     let why = match &failure.kind {
-        FailureKind::Attempt { reason, .. } | FailureKind::Cancelled(reason) => reason.clone(),
+        FailureKind::Attempt { reason, .. } | FailureKind::Cancelled(reason) => redact::message(reason).to_string(),
         FailureKind::Conflict(paths) if paths.is_empty() => "conflict".to_owned(),
         FailureKind::Conflict(paths) => format!("conflict in {}", paths.join(", ")),
         FailureKind::Check(reason) => format!("check failed: {reason}"),

@@ -148,7 +148,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     };
     let now = match &condition.redis {
         RedisNow::NotAsked => "not configured".to_owned(),
-        RedisNow::Serves => "serves".to_owned(),
+        RedisNow::Serves => "in use".to_owned(),
         // A workspace that was moved manually has to be moved back manually.
         RedisNow::Ready if condition.by_hand => {
             "healthy; to move the workspace back: agentcoord store use redis".to_owned()

@@ -6,12 +6,13 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
 use agentcoord::{duration, priority};
 use agentcoord_caller::IfUnknown;
+use futures_util::future::try_join_all;
 
 use super::view::OneTask;
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::operations::tasks::id::parse_task_id;
+use crate::operations::tasks::id::resolve_task_id;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::Stamp;
 
@@ -89,12 +90,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     task.lease = args.lease.map(duration::millis);
     task.backoff = args.backoff.map(|pause| Backoff::from_pause(duration::millis(pause)));
     task.not_before = args.not_before.map(|at| at.0);
-    let ids: Result<Vec<_>, _> = args
+    let store = context.store().await?;
+    let ids = args
         .depends_on
         .iter()
-        .map(|typed| parse_task_id("depends-on", typed))
-        .collect();
-    task.depends_on = context.store().await?.tasks().keys(&ids?).await?;
+        .map(|typed| resolve_task_id(&store, "depends-on", typed));
+    task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
     task.key = args.key;
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let created = context

@@ -14,7 +14,7 @@ use crate::operations::tasks::lookup::assign_task;
 /// Arguments for `tasks assign`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Task ID or unique prefix
+    /// Task ID, unique prefix or label
     id: String,
     /// The agent's name
     agent: String,

@@ -12,7 +12,7 @@ use crate::operations::tasks::lookup::change_task;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Task ID or unique prefix
+    /// Task ID, unique prefix or label
     id: String,
     /// Why you're cancelling the task
     #[arg(short = 'm', long = "reason", value_name = "REASON")]

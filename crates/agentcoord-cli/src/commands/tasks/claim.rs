@@ -8,7 +8,7 @@ use agentcoord::{Error, duration};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
 
-use super::view::MaybeTask;
+use super::view::claim::MaybeTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::landings::Repository;

@@ -4,7 +4,8 @@ use agentcoord::core::task::{CompleteTask, SettleTask};
 use agentcoord_caller::{CallerError, IfUnknown};
 use serde::Serialize;
 
-use super::view::{MaybeTask, OneTask, went_on};
+use super::view::OneTask;
+use super::view::claim::{MaybeTask, went_on};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};

@@ -12,7 +12,7 @@ use crate::operations::tasks::lookup::find_task;
 /// Which task, and what to change.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Task ID or unique prefix
+    /// Task ID, unique prefix or label
     id: String,
     /// Set a new one-line title
     #[arg(long, value_name = "TEXT", required_unless_present_any = ["description", "tags", "priority"])]

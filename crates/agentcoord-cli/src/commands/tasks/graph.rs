@@ -202,18 +202,8 @@ fn describe_progress(progress: GraphProgress) -> String {
     let bar = "█".repeat(filled) + &"░".repeat(PROGRESS_BAR_WIDTH - filled);
     let mut line = format!("{bar}  {} of {} done", progress.done, progress.total());
 
-    for (number, state) in [
-        (progress.active, NodeState::Active),
-        (progress.ready, NodeState::Ready),
-        (progress.scheduled, NodeState::Scheduled),
-        (progress.blocked, NodeState::Blocked),
-        (progress.stuck, NodeState::Stuck),
-        (progress.failed, NodeState::Failed),
-        (progress.cancelled, NodeState::Cancelled),
-    ] {
-        if number > 0 {
-            line += &format!(", {number} {}", state.word());
-        }
+    for (word, number, _) in progress.parts().iter().filter(|part| part.2 != NodeState::Done) {
+        line += &format!(", {number} {word}");
     }
     line
 }

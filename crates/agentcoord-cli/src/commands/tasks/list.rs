@@ -1,8 +1,8 @@
 //! `tasks list`.
 
-use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::core::task::TaskFilter;
 
-use super::listing::TaskList;
+use super::listing::{StateFilter, TaskList};
 use crate::context::Context;
 use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
@@ -12,9 +12,9 @@ use crate::number;
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Only list tasks in this state (repeatable)
-    #[arg(long = "status", value_name = "STATE", value_parser = status)]
-    statuses: Vec<TaskStatus>,
+    /// Only list tasks in this state, such as ready, active, landing or done (repeatable)
+    #[arg(long = "status", value_name = "STATE", value_parser = StateFilter::parse)]
+    statuses: Vec<StateFilter>,
     /// Only list tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
@@ -31,27 +31,18 @@ pub(crate) struct Args {
     cursor: Option<String>,
 }
 
-fn status(word: &str) -> Result<TaskStatus, String> {
-    // Accept "done" too, because that's the subcommand that completes a task.
-    let word = if word == "done" { "completed" } else { word };
-    TaskStatus::parse(&word.replace([' ', '-'], "_")).map_err(|_| {
-        let known: Vec<&str> = TaskStatus::ALL.iter().map(|s| s.word()).collect();
-        format!("expected one of {}", known.join(", "))
-    })
-}
-
 /// Lists tasks.
 ///
 /// # Errors
 /// `INVALID` for an invalid cursor.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<TaskList, CliError> {
     let filter = TaskFilter {
-        statuses: args.statuses,
+        statuses: Vec::new(),
         tags: args.tags,
         claimed_by: args.whose.agent(context).await?,
         text: args.text,
         limit: args.limit.into(),
         cursor: args.cursor,
     };
-    TaskList::read(context, filter).await
+    TaskList::read(context, filter, &args.statuses).await
 }

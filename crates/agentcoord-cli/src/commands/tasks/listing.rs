@@ -4,6 +4,7 @@ use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
+use agentcoord::task_state::TaskState;
 use serde::Serialize;
 
 use super::view::{TaskView, grid};
@@ -19,9 +20,51 @@ const MAX_PAGES: usize = 10;
 /// We stop counting matching tasks at this number.
 const MAX_COUNTED_TASKS: usize = 1_000;
 
-const ACTIVE_STATUSES: [TaskStatus; 2] = [TaskStatus::Claimed, TaskStatus::InProgress];
-/// Marks a cursor that points into the active tasks, meaning that the other tasks are still to come.
-const ACTIVE_CURSOR_PREFIX: &str = "active.";
+/// What people see first, each with the prefix of a cursor that points into it. The backend's order has blocked tasks
+/// before these.
+const LEADING_GROUPS: [(&str, &[TaskStatus]); 2] = [
+    ("active.", &[TaskStatus::Claimed, TaskStatus::InProgress]),
+    ("ready.", &[TaskStatus::Pending]),
+];
+
+/// A value of `--status`: the word that people see, or the one that JSON has.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum StateFilter {
+    Status(TaskStatus),
+    State(TaskState),
+}
+
+impl StateFilter {
+    pub(super) fn parse(word: &str) -> Result<Self, String> {
+        let status = TaskStatus::parse(&word.replace([' ', '-'], "_")).ok();
+        let state = TaskState::ALL.into_iter().find(|state| state.word() == word);
+
+        let filter = status.map(Self::Status).or(state.map(Self::State));
+        filter.ok_or_else(|| format!("expected one of {}", TaskState::ALL.map(TaskState::word).join(", ")))
+    }
+
+    fn statuses(self) -> Vec<TaskStatus> {
+        match self {
+            Self::Status(status) => vec![status],
+            Self::State(state) => state.statuses(),
+        }
+    }
+
+    fn matches(self, task: &Task) -> bool {
+        match self {
+            Self::Status(status) => task.status == status,
+            Self::State(state) => TaskState::of(task) == state,
+        }
+    }
+
+    /// Whether it matches every task with one of its statuses.
+    fn is_by_status(self) -> bool {
+        !matches!(
+            self,
+            Self::State(TaskState::Active | TaskState::Landing | TaskState::Waiting)
+        )
+    }
+}
 
 #[derive(Debug, Serialize)]
 pub(crate) struct TaskList {
@@ -54,25 +97,32 @@ impl TaskList {
     #[boxed]
     pub(crate) async fn claimed_by(context: &Context, agent: &str) -> Result<TaskList, CliError> {
         let filter = TaskFilter {
-            statuses: ACTIVE_STATUSES.to_vec(),
+            statuses: TaskState::Active.statuses(),
             claimed_by: Some(agent.to_owned()),
             limit: MAX_CLAIMED_TASKS,
             ..TaskFilter::default()
         };
-        Self::read(context, filter).await
+        Self::read(context, filter, &[]).await
     }
 
-    /// Reads one page of the tasks that match a filter.
-    pub(super) async fn read(context: &Context, filter: TaskFilter) -> Result<Self, CliError> {
+    /// Reads one page of the tasks that match a filter, and one of the `states` if there are any.
+    pub(super) async fn read(
+        context: &Context,
+        mut filter: TaskFilter,
+        states: &[StateFilter],
+    ) -> Result<Self, CliError> {
+        filter.statuses.extend(states.iter().flat_map(|state| state.statuses()));
         let store = context.store().await?;
+        let reader = Reader { store: &store, states };
+
         let (items, cursor) = match context.options().format {
-            Format::Table => read_active_first(&store, filter.clone()).await?,
+            Format::Table => reader.read_by_urgency(filter.clone()).await?,
             // Scripts rely on the backend's order.
-            Format::Json | Format::Jsonl | Format::Id => read_page(&store, filter.clone()).await?,
+            Format::Json | Format::Jsonl | Format::Id => reader.read_page(filter.clone()).await?,
         };
         let total = match (&filter.cursor, &cursor) {
             (None, None) => Total::exactly(items.len()),
-            _ => count_matches(&store, filter).await?,
+            _ => reader.count_matches(filter).await?,
         };
         Ok(Self {
             items: items.into_iter().map(TaskView::from).collect(),
@@ -82,80 +132,90 @@ impl TaskList {
     }
 }
 
-/// Returns the number of tasks that match a filter.
-async fn count_matches(store: &Store, filter: TaskFilter) -> Result<Total, CliError> {
-    // The backend keeps a count for each state. For any other filter, we have to read the tasks.
-    if filter.tags.is_empty() && filter.claimed_by.is_none() && filter.text.is_none() {
-        let (mut counts, _) = store.now().await?;
-        let wanted = |status: &TaskStatus| filter.statuses.is_empty() || filter.statuses.contains(status);
-        let number: i64 = TaskStatus::ALL
-            .into_iter()
-            .filter(wanted)
-            .map(|status| *status.counter(&mut counts))
-            .sum();
-        return Ok(Total::exactly(usize::try_from(number).unwrap_or(0)));
-    }
-    let (found, rest) = read_page(
-        store,
-        TaskFilter {
+/// Some tasks, and the cursor to continue from.
+type TaskPage = (Vec<Task>, Option<String>);
+
+struct Reader<'a> {
+    store: &'a Store,
+    states: &'a [StateFilter],
+}
+
+impl Reader<'_> {
+    async fn count_matches(&self, filter: TaskFilter) -> Result<Total, CliError> {
+        // The backend keeps a count for each status. For any other filter, we have to read the tasks.
+        let is_by_status = self.states.iter().all(|state| state.is_by_status());
+        if is_by_status && filter.tags.is_empty() && filter.claimed_by.is_none() && filter.text.is_none() {
+            let (mut counts, _) = self.store.now().await?;
+            let number: i64 = list_statuses(&filter).map(|status| *status.counter(&mut counts)).sum();
+            return Ok(Total::exactly(usize::try_from(number).unwrap_or(0)));
+        }
+
+        let from_start = TaskFilter {
             cursor: None,
             limit: MAX_COUNTED_TASKS,
             ..filter
-        },
-    )
-    .await?;
-    Ok(if rest.is_none() {
-        Total::exactly(found.len())
-    } else {
-        Total::at_least(found.len())
-    })
-}
-
-/// Like [`read_page`], but starts with the tasks that agents are working on.
-async fn read_active_first(store: &Store, filter: TaskFilter) -> Result<(Vec<Task>, Option<String>), CliError> {
-    let (active, others): (Vec<_>, Vec<_>) = TaskStatus::ALL
-        .into_iter()
-        .filter(|status| filter.statuses.is_empty() || filter.statuses.contains(status))
-        .partition(|status| ACTIVE_STATUSES.contains(status));
-    if active.is_empty() || others.is_empty() {
-        return read_page(store, filter).await;
+        };
+        Ok(match self.read_page(from_start).await? {
+            (found, None) => Total::exactly(found.len()),
+            (found, Some(_)) => Total::at_least(found.len()),
+        })
     }
 
-    let select = |statuses, cursor: Option<&str>, limit| TaskFilter {
-        statuses,
-        cursor: cursor.map(str::to_owned),
-        limit,
-        ..filter.clone()
-    };
+    /// Like [`Self::read_page`], but starts with the [`LEADING_GROUPS`].
+    async fn read_by_urgency(&self, filter: TaskFilter) -> Result<TaskPage, CliError> {
+        let is_leading = |status: &TaskStatus| LEADING_GROUPS.iter().any(|(_, group)| group.contains(status));
+        let rest = Vec::from_iter(TaskStatus::ALL.into_iter().filter(|status| !is_leading(status)));
+        let groups = LEADING_GROUPS.into_iter().chain([("", &rest[..])]);
 
-    let cursor = filter.cursor.as_deref();
-    let active_cursor = cursor.and_then(|cursor| cursor.strip_prefix(ACTIVE_CURSOR_PREFIX));
-    if cursor.is_some() && active_cursor.is_none() {
-        return read_page(store, select(others, cursor, filter.limit)).await;
-    }
+        let mut cursor = filter.cursor.as_deref();
+        let mut items = Vec::new();
+        for (prefix, group) in groups {
+            let statuses = Vec::from_iter(list_statuses(&filter).filter(|status| group.contains(status)));
+            if statuses.is_empty() || cursor.is_some_and(|cursor| !cursor.starts_with(prefix)) {
+                continue;
+            }
 
-    let (mut items, next) = read_page(store, select(active, active_cursor, filter.limit)).await?;
-    if let Some(next) = next {
-        return Ok((items, Some(format!("{ACTIVE_CURSOR_PREFIX}{next}"))));
-    }
+            let part = TaskFilter {
+                statuses,
+                cursor: cursor.take().map(|cursor| cursor[prefix.len()..].to_owned()),
+                limit: filter.limit - items.len(),
+                ..filter.clone()
+            };
+            let (found, next) = self.read_page(part).await?;
+            items.extend(found);
+            if let Some(next) = next {
+                return Ok((items, Some(format!("{prefix}{next}"))));
+            }
+        }
 
-    let (rest, next) = read_page(store, select(others, None, filter.limit - items.len())).await?;
-    items.extend(rest);
-    Ok((items, next))
-}
-
-/// Returns matching tasks, and the cursor to continue from.
-async fn read_page(store: &Store, mut filter: TaskFilter) -> Result<(Vec<Task>, Option<String>), CliError> {
-    let mut items = Vec::new();
-    // The backend returns short pages when few tasks match.
-    for _ in 0..MAX_PAGES {
-        let page = store.tasks().list(&filter).await?;
-        filter.limit -= page.items.len();
-        filter.cursor = page.cursor;
-        items.extend(page.items);
-        if filter.limit == 0 || filter.cursor.is_none() {
-            break;
+        // A cursor that belongs to no group is from machine-readable output.
+        match cursor {
+            Some(_) => self.read_page(filter).await,
+            None => Ok((items, None)),
         }
     }
-    Ok((items, filter.cursor))
+
+    async fn read_page(&self, mut filter: TaskFilter) -> Result<TaskPage, CliError> {
+        let is_wanted = |task: &Task| self.states.is_empty() || self.states.iter().any(|state| state.matches(task));
+        let mut items = Vec::new();
+
+        // The backend returns short pages when few tasks match.
+        for _ in 0..MAX_PAGES {
+            let mut page = self.store.tasks().list(&filter).await?;
+            page.items.retain(is_wanted);
+
+            filter.limit -= page.items.len();
+            filter.cursor = page.cursor;
+            items.extend(page.items);
+            if filter.limit == 0 || filter.cursor.is_none() {
+                break;
+            }
+        }
+        Ok((items, filter.cursor))
+    }
+}
+
+fn list_statuses(filter: &TaskFilter) -> impl Iterator<Item = TaskStatus> {
+    let is_wanted = |status: &TaskStatus| filter.statuses.is_empty() || filter.statuses.contains(status);
+    TaskStatus::ALL.into_iter().filter(is_wanted)
 }

@@ -27,6 +27,7 @@ super::noun! {
     /// The `tasks` subcommands.
     enum Verb {
         /// List tasks by state, then in the order they'll be claimed
+        #[command(aliases = ["ls"])]
         List(list),
         /// Add a task to the queue
         Add(add),
@@ -61,7 +62,7 @@ super::noun! {
         /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
         #[command(aliases = ["redrive"])]
         Retry(retry),
-        /// Show a task's details, including its description, payload and result
+        /// Show a task's description, result and history
         Show(show),
         /// Wait for tasks to finish, and print their results
         Wait(wait),

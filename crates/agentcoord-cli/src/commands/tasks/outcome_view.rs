@@ -2,6 +2,7 @@
 
 use agentcoord::core::json::JsonText;
 use agentcoord::escape::escape_line;
+use agentcoord::task_state::TaskState;
 use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
 use serde::Serialize;
 
@@ -80,7 +81,8 @@ pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mu
 
     for (outcome, result) in outcomes.iter().zip(results) {
         let title = escape_line(outcome.title.as_deref().unwrap_or_default());
-        let heading = format!("{}  {}  {title}", outcome.id, outcome.outcome);
+        let state = TaskStatus::parse(outcome.outcome).map_or(outcome.outcome, |status| TaskState::from(status).word());
+        let heading = format!("{}  {state}  {title}", outcome.id);
         page.block(heading.trim_end(), indent);
 
         if let Some(reason) = &outcome.reason {

@@ -4,11 +4,12 @@ use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
+use crate::story::StoryView;
 
 /// Arguments for `tasks show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Task ID or unique prefix
+    /// Task ID, unique prefix or label
     id: String,
 }
 
@@ -19,5 +20,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = find_task(context, &args.id).await?;
     let dependency_results = context.connection().await?.dependency_results(&task).await?;
-    Ok(OneTask::full(task, dependency_results))
+    let story = StoryView::read(context, (&task.task).into()).await?;
+
+    let mut view = OneTask::full(task, dependency_results);
+    view.story = story;
+    Ok(view)
 }

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use agentcoord::duration::format_short;
 use agentcoord::escape::{escape_line, excerpt};
+use agentcoord_plan::shorten_title;
 use agentcoord_team::{Event, TaskName};
 
 use crate::clock::Stamp;
 use crate::context::Context;
 use crate::output::{self, Format};
 
+const MAX_TITLE_CHARS: usize = 40;
 const ERASE_LINE: &str = "\r\u{1b}[K";
 
 pub(super) struct Printer<'a> {
@@ -113,5 +115,8 @@ fn describe(event: &Event) -> String {
 }
 
 pub(super) fn label(task: &TaskName) -> String {
-    format!("{} {}", task.id, escape_line(&excerpt(&task.title)))
+    let title = shorten_title(&task.title);
+    let start: String = title.chars().take(MAX_TITLE_CHARS).collect();
+    let ellipsis = if start.len() < title.len() { "…" } else { "" };
+    format!("{} {}{ellipsis}", task.id, escape_line(&start))
 }

@@ -206,6 +206,8 @@ impl Ended {
             ));
         }
 
+        page.line("To see what happened to each task: agentcoord serve, or agentcoord tasks show ID");
+
         let has_landings = tasks.iter().any(|task| matches!(task.state, TaskState::Landed { .. }));
         if let Some(base) = self.base.as_deref().filter(|_| has_landings) {
             let (base, target) = (shell_quote(base), shell_quote(target));

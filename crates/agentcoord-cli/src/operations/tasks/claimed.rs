@@ -7,7 +7,7 @@ use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
 use agentcoord_caller::variables::{SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};
 
-use super::id::{explain_lookup_error, parse_task_id};
+use super::id::{explain_lookup_error, resolve_task_id};
 use super::lookup::find_task;
 use crate::context::Context;
 use crate::error::CliError;
@@ -18,7 +18,7 @@ use crate::output::text::task_label;
 /// Identifies a claim on a task.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClaimSelector {
-    /// Task ID or unique prefix
+    /// Task ID, unique prefix or label
     pub(crate) id: String,
     /// The claim's fencing token [default: your current claim's token]
     #[arg(long, value_name = "N")]
@@ -104,7 +104,7 @@ impl ClaimedTask {
         let store = invocation.store().await.map_err(FindClaimError::Caller)?;
 
         let read_task = async {
-            let id = parse_task_id("id", &selector.id)?;
+            let id = resolve_task_id(&store, "id", &selector.id).await?;
             let found = store.tasks().find(&id).await;
             found.map_err(|error| explain_lookup_error(error, &selector.id))
         };

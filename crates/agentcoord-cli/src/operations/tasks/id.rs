@@ -1,13 +1,72 @@
-//! Task IDs as users type them: a prefix of the ID shown in lists, or `#42` for the task imported from an issue.
+//! Task IDs as users type them: a prefix of the ID shown in lists, a plan's label such as `T1`, or `#42` for the
+//! task imported from an issue.
 
-use agentcoord::Error;
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
-use agentcoord::core::task::Issue;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Issue, TaskFilter};
+use agentcoord::{Error, Noun, Store};
+use agentcoord_plan::TaskLabel;
 
 use crate::error::CliError;
 
-/// Parses an ID, an ID prefix or an issue number. `field` names the argument in the error.
-pub(crate) fn parse_task_id(field: &'static str, typed: &str) -> Result<IdPrefix, CliError> {
+/// How many tasks to read at a time.
+pub(super) const PAGE_TASKS: usize = 500;
+/// How many of an ambiguous label's tasks are listed.
+const MAX_CANDIDATES: usize = 10;
+
+/// Turns what a user has typed into an ID or a prefix. `field` names the argument in the error.
+///
+/// This only asks the backend if the text could be a label. Even then, an ID that starts with it comes first.
+pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &str) -> Result<IdPrefix, CliError> {
+    let parsed = parse_task_id(field, typed);
+    let is_certain = typed.starts_with('#') || parsed.is_ok() && typed.len() >= SHORT_ID;
+    let Some(label) = TaskLabel::parse(typed).filter(|_| !is_certain) else {
+        return parsed;
+    };
+    if let Ok(id) = &parsed
+        && !matches!(store.tasks().find(id).await, Err(Error::NotFound { .. }))
+    {
+        return parsed;
+    }
+
+    let mut candidates = find_labelled(store, &label).await?;
+    match &candidates[..] {
+        [] => parsed
+            .map_err(|_| Error::invalid(field, typed, "a task's ID, or the label that its title starts with").into()),
+        [key] => Ok(IdPrefix::parse(field, key)?),
+        _ => {
+            candidates.truncate(MAX_CANDIDATES);
+            let (noun, prefix) = (Noun::Task, typed.to_owned());
+            Err(Error::Ambiguous {
+                noun,
+                prefix,
+                candidates,
+            }
+            .into())
+        }
+    }
+}
+
+async fn find_labelled(store: &Store, label: &TaskLabel) -> agentcoord::Result<Vec<String>> {
+    let mut keys = Vec::new();
+    let mut filter = TaskFilter {
+        limit: PAGE_TASKS,
+        ..TaskFilter::default()
+    };
+
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        let labelled = page.items.into_iter().filter(|task| label.starts(&task.title));
+        keys.extend(labelled.map(|task| task.key));
+
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() {
+            return Ok(keys);
+        }
+    }
+}
+
+fn parse_task_id(field: &'static str, typed: &str) -> Result<IdPrefix, CliError> {
     let Some(after_hash) = typed.trim().strip_prefix('#') else {
         return Ok(IdPrefix::parse(field, typed)?);
     };

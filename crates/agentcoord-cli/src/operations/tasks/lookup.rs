@@ -7,18 +7,16 @@ use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord_caller::login_name;
+use futures_util::future::try_join_all;
 
-use super::id::{explain_lookup_error, parse_task_id};
+use super::id::{PAGE_TASKS, explain_lookup_error, resolve_task_id};
 use crate::context::Context;
 use crate::error::CliError;
-
-/// How many dead tasks to read at a time.
-const PAGE_TASKS: usize = 500;
 
 /// Reads a task, including its description, payload and result.
 pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskDetail, CliError> {
     let store = context.store().await?;
-    let id = parse_task_id("id", typed_id)?;
+    let id = resolve_task_id(&store, "id", typed_id).await?;
 
     let found = store.tasks().show(&id).await;
     found.map_err(|error| explain_lookup_error(error, typed_id))
@@ -47,10 +45,10 @@ pub(crate) async fn list_dead_tasks(context: &Context, tags: Vec<String>) -> Res
 
 /// Returns the tasks' short IDs, in the order they were typed.
 pub(crate) async fn resolve_task_ids(context: &Context, typed_ids: &[String]) -> Result<Vec<String>, CliError> {
-    let ids = typed_ids.iter().map(|typed| parse_task_id("id", typed));
-    let ids = ids.collect::<Result<Vec<_>, _>>()?;
+    let store = context.store().await?;
+    let ids = try_join_all(typed_ids.iter().map(|typed| resolve_task_id(&store, "id", typed))).await?;
 
-    let found = context.store().await?.tasks().keys(&ids).await;
+    let found = store.tasks().keys(&ids).await;
     found.map_err(|error| {
         let is_missing =
             |id: &IdPrefix| matches!(&error, Error::NotFound { id: missing, .. } if missing == id.as_str());

@@ -5,5 +5,6 @@ pub(crate) mod id;
 pub(crate) mod import;
 pub(crate) mod lookup;
 pub(crate) mod next;
+pub(crate) mod overlap;
 pub(crate) mod remaining;
 pub(crate) mod titles;

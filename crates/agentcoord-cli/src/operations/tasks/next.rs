@@ -7,6 +7,7 @@ use agentcoord::core::task::{ClaimTask, TaskDetail};
 use agentcoord::{TaskOutcome, duration};
 use agentcoord_caller::Caller;
 
+use super::overlap::{Overlap, find_overlaps};
 use super::remaining::RemainingTasks;
 use crate::context::Context;
 use crate::error::CliError;
@@ -26,11 +27,29 @@ pub(crate) enum ClaimOutcome {
     Claimed {
         task: Box<TaskDetail>,
         dependency_results: Vec<TaskOutcome>,
+        overlaps: Vec<Overlap>,
     },
     NothingToClaim {
         waited: bool,
         remaining: RemainingTasks,
     },
+}
+
+impl ClaimOutcome {
+    /// Adds what an agent needs to know about a task that it has claimed.
+    pub(crate) async fn describe(context: &Context, task: TaskDetail) -> Result<Self, CliError> {
+        let results = context.connection().await?.dependency_results(&task).await;
+        let dependency_results = results.map_err(|error| {
+            let show = format!("agentcoord tasks show {}", task.task.key);
+            CliError::from(error).next("you have claimed the task; to read it", show)
+        })?;
+
+        Ok(Self::Claimed {
+            overlaps: find_overlaps(context, &task.task).await,
+            task: Box::new(task),
+            dependency_results,
+        })
+    }
 }
 
 /// Claims the best task that matches `request`. The inner error is the backend's response to the claim itself.
@@ -76,17 +95,7 @@ pub(crate) async fn claim_task(
     connection.settle().await?;
 
     Ok(Ok(match claimed {
-        Some(task) => {
-            let dependency_results = connection.dependency_results(&task).await.map_err(|error| {
-                let show = format!("agentcoord tasks show {}", task.task.key);
-                CliError::from(error).next("you have claimed the task; to read it", show)
-            })?;
-            let task = Box::new(task);
-            ClaimOutcome::Claimed {
-                task,
-                dependency_results,
-            }
-        }
+        Some(task) => ClaimOutcome::describe(context, task).await?,
         None => {
             let remaining = RemainingTasks::read(&connection.store().await?, caller).await?;
             for (task, branch) in list_queued_tasks(context, &caller.name) {

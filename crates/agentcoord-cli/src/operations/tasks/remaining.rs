@@ -5,6 +5,7 @@ use std::fmt;
 use agentcoord::Store;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::task_state::TaskState;
 use agentcoord_caller::Caller;
 use serde::Serialize;
 
@@ -32,6 +33,8 @@ struct OtherClaim {
     id: String,
     title: String,
     claimed_by: Option<String>,
+    #[serde(skip)]
+    is_landing: bool,
 }
 
 impl RemainingTasks {
@@ -51,6 +54,7 @@ impl RemainingTasks {
                 id: task.key.clone(),
                 title: task.title.clone(),
                 claimed_by: task.name.clone(),
+                is_landing: TaskState::of(&task) == TaskState::Landing,
             })
             .collect();
 
@@ -79,7 +83,7 @@ impl fmt::Display for RemainingTasks {
                 (0, 0, done) => write!(f, "{} done, none left", count(done, "task")),
                 (pending @ 1.., ..) => write!(
                     f,
-                    "{} pending, but nothing matches your tags and capabilities",
+                    "{} ready, but nothing matches your tags and capabilities",
                     count(pending, "task")
                 ),
                 (_, blocked, _) => {
@@ -91,8 +95,11 @@ impl fmt::Display for RemainingTasks {
 
         let mut parts = Vec::new();
         for task in self.claimed.iter().take(MAX_CLAIMS_NAMED) {
-            let owner = task.claimed_by.as_deref().unwrap_or("another agent");
-            parts.push(format!("{owner} is working on {}", task_label(&task.id, &task.title)));
+            let label = task_label(&task.id, &task.title);
+            parts.push(match task.claimed_by.as_deref().unwrap_or("another agent") {
+                _ if task.is_landing => format!("{label} is landing"),
+                owner => format!("{owner} is working on {label}"),
+            });
         }
         if self.claimed.len() > MAX_CLAIMS_NAMED {
             parts.push(format!("{} more in progress", self.claimed.len() - MAX_CLAIMS_NAMED));

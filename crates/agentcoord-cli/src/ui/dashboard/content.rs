@@ -1,32 +1,39 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
+use agentcoord::core::store::Backend;
 use agentcoord::escape::escape_line;
-use agentcoord_plan::TaskGraph;
+use agentcoord_plan::GraphProgress;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
+use super::commits::load_commits;
 use super::histories::Histories;
 use super::html::forms::{ActionForms, render_add_task_form};
-use super::html::graph::render_graph;
+use super::html::graph::{render_graph, render_progress};
 use super::html::layout::Content;
-use super::html::merge_queue::render_merge_queue;
+use super::html::merge_queue::{render_merge_queue, render_queue_summary};
 use super::html::output::{self, DetailsPage};
+use super::html::story::{render_agent_story, render_task_story};
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, needs, table};
 use super::merge_queue::MergeQueue;
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
 use crate::error::CliError;
+use crate::events::Line;
+use crate::operations::tasks::lookup::find_task;
 use crate::output::grid::Row;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
+use crate::story::{Story, Subject};
 use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
-use crate::ui::panes::{Pane, details_command};
+use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
 use crate::ui::runner::{CommandResult, CommandRunner};
 
 /// How many needs the overview shows. Any more would push the agents out of sight.
 const MAX_OVERVIEW_NEEDS: usize = 15;
 const MAX_OVERVIEW_AGENTS: usize = 20;
+const MAX_RESULTS_PER_LIST: usize = 10;
 
 /// Loads the content of views for one refresh.
 pub(super) struct ContentLoader<'a> {
@@ -35,28 +42,116 @@ pub(super) struct ContentLoader<'a> {
     /// The result of `inbox`, which all views share.
     pub(super) inbox: &'a CommandResult,
     /// Recent events, newest first.
-    pub(super) log: &'a [String],
+    pub(super) log: &'a [Line],
     pub(super) histories: &'a Histories,
 }
 
 impl ContentLoader<'_> {
     pub(super) async fn load(&self, view: &View, params: &ViewParams) -> Result<Content, CliError> {
+        if params.search.is_empty() {
+            return self.load_view(view, params).await;
+        }
+
+        // A list keeps its matching rows. Any other page makes way for the results.
+        let own = match view {
+            View::Details { .. } | View::Commits(_) => Content::default(),
+            _ => self.load_view(view, params).await?,
+        };
+        let elsewhere = self.search_elsewhere(view, params).await?;
+        let is_empty = own.body.0.is_empty() && elsewhere.0.is_empty();
+
+        Ok(Content {
+            heading: Some(format!("Results for “{}”", params.search)),
+            body: html! { (own.body) (elsewhere) @if is_empty { p.faint { "nothing found" } } },
+        })
+    }
+
+    async fn load_view(&self, view: &View, params: &ViewParams) -> Result<Content, CliError> {
         match view {
-            View::Overview => {
-                let inbox = self.load_inbox(view, params, MAX_OVERVIEW_NEEDS).await?;
-                let agents = self.load_overview_agents(params).await?;
-                Ok(Content {
-                    heading: inbox.heading,
-                    body: html! { (inbox.body) (agents) },
-                })
-            }
+            View::Overview => self.load_overview(params).await,
             View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
             View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
             View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
             View::Graph => self.load_graph(params).await.map(Content::without_heading),
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
-            View::Details { show_command, id } => self.load_details(show_command, id).await,
+            View::Commits(range) => load_commits(self.runner.context(), range),
+            View::Details { show_command, id } => {
+                let mut content = self.load_details(show_command, id).await?;
+                content.body.0 += &self.load_story(show_command, id).await?.0;
+                Ok(content)
+            }
+        }
+    }
+
+    /// Nothing here reads the event log, so it costs the same however long that is.
+    async fn load_overview(&self, params: &ViewParams) -> Result<Content, CliError> {
+        let inbox = self.load_inbox(&View::Overview, params, MAX_OVERVIEW_NEEDS).await?;
+        if !params.search.is_empty() {
+            return Ok(inbox);
+        }
+
+        let context = self.runner.context();
+        let progress = GraphProgress::read(&context.store().await?).await?;
+        let agents = self.load_overview_agents(params).await?;
+        let queue = MergeQueue::read(context, None, params).await?;
+
+        Ok(Content {
+            heading: inbox.heading,
+            body: html! {
+                (inbox.body)
+                @if progress.total() > 0 {
+                    h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
+                    (render_progress(&progress))
+                }
+                // Advice on setting up agents would be out of place after a finished run.
+                @if progress.total() == 0 || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
+                (render_queue_summary(&queue))
+            },
+        })
+    }
+
+    /// Lists the first matches in each list that the view doesn't show itself.
+    async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+        let mut sections = Vec::new();
+
+        for pane in [Pane::Tasks, Pane::Agents, Pane::Locks, Pane::Board] {
+            if *view == View::Pane(pane) || (view, pane) == (&View::Graph, Pane::Tasks) {
+                continue;
+            }
+
+            let page = output::to_full_page(self.list_rows(pane, params).await?.as_ref());
+            let Some(grid) = output::find_grid(&page) else { continue };
+            let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
+            let (shown, hidden) = rows.split_at(rows.len().min(MAX_RESULTS_PER_LIST));
+
+            sections.push(html! {
+                @if !rows.is_empty() {
+                    h2 { (pane.title()) " " b { (rows.len()) } }
+                    (table::render_table(grid, shown))
+                    (render_more_link(&View::Pane(pane), params, hidden.len()))
+                }
+            });
+        }
+        Ok(html! { @for section in sections { (section) } })
+    }
+
+    async fn load_story(&self, show_command: &str, id: &str) -> Result<Markup, CliError> {
+        let context = self.runner.context();
+
+        match show_command {
+            "tasks show" => {
+                let task = find_task(context, id).await?.task;
+                let render = |story: &Story| render_task_story(context, story, &task.key);
+                self.histories.with_story(context, (&task).into(), render).await
+            }
+            "agents show" => {
+                let agent = context.store().await?.agents().find(id).await?;
+                let (name, since) = (agent.name, agent.started_at);
+                let subject = Subject::Agent { name, since };
+                self.histories.with_story(context, subject, render_agent_story).await
+            }
+            _ => Ok(Markup::default()),
         }
     }
 
@@ -98,16 +193,16 @@ impl ContentLoader<'_> {
         }
     }
 
-    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Markup, CliError> {
-        let agents = self.list_rows(Pane::Agents, params).await?;
-        let agents_view = View::Pane(Pane::Agents);
+    /// Returns `None` if there are no agents.
+    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Option<Markup>, CliError> {
+        let page = output::to_full_page(self.list_rows(Pane::Agents, params).await?.as_ref());
+        let view = View::Pane(Pane::Agents);
 
-        Ok(render_with_search(agents.as_ref(), params, |grid, rows| {
-            let count = rows.len();
+        Ok(output::find_grid(&page).filter(|grid| grid.len() > 0).map(|grid| {
             html! {
-                @if count > 0 { h2 { a href=(agents_view.url()) { "Agents" } " " b { (count) } } }
-                (lists::render_agents(grid, rows, MAX_OVERVIEW_AGENTS))
-                (render_more_link(&agents_view, params, count.saturating_sub(MAX_OVERVIEW_AGENTS)))
+                h2 { a href=(view.url()) { "Agents" } " " b { (grid.len()) } }
+                (lists::render_agents(grid, grid.rows().iter().collect(), MAX_OVERVIEW_AGENTS))
+                (render_more_link(&view, params, grid.len().saturating_sub(MAX_OVERVIEW_AGENTS)))
             }
         }))
     }
@@ -138,7 +233,7 @@ impl ContentLoader<'_> {
 
     async fn load_graph(&self, params: &ViewParams) -> Result<Markup, CliError> {
         let store = self.runner.context().store().await?;
-        Ok(render_graph(TaskGraph::load(&store).await?, params))
+        Ok(render_graph(self.histories.graph(&store).await?, params))
     }
 
     async fn load_merge_queue(&self, params: &ViewParams) -> Result<Markup, CliError> {
@@ -146,7 +241,7 @@ impl ContentLoader<'_> {
         let store = context.store().await?;
         let timeline = self.histories.timeline(&store, params.range).await?;
 
-        let queue = MergeQueue::read(context, &timeline, params).await?;
+        let queue = MergeQueue::read(context, Some(&timeline), params).await?;
         Ok(render_merge_queue(&queue, params))
     }
 
@@ -182,12 +277,20 @@ impl ContentLoader<'_> {
     }
 
     async fn list_rows(&self, pane: Pane, params: &ViewParams) -> CommandResult {
-        let command = if params.search.is_empty() {
-            pane.list_command()
-        } else {
-            pane.search_command()
+        let Some(longest_word) = params.search.split_whitespace().max_by_key(|word| word.len()) else {
+            return self.runner.run(&pane.list_command()).await;
         };
-        self.runner.run(&command).await
+        let list = self.runner.run(&pane.search_command()).await?;
+
+        // If there are more tasks than can be listed, the backend can still search their titles.
+        if pane == Pane::Tasks && list.ids().len() >= MAX_SEARCHED_ROWS {
+            let command = pane.search_command().args([format!("--text={longest_word}")]);
+            let narrowed = self.runner.run(&command).await?;
+            if !narrowed.ids().is_empty() {
+                return Ok(narrowed);
+            }
+        }
+        Ok(list)
     }
 
     async fn list_agent_names(&self) -> Result<Vec<String>, CliError> {
@@ -216,6 +319,15 @@ fn render_with_search(
             } @else {
                 (output::render_part(part))
             }
+        }
+    }
+}
+
+fn render_no_agents() -> Markup {
+    html! {
+        p.faint {
+            "No agents are running. " code.inline { "agentcoord team PLAN.md" } " starts some, and "
+            code.inline { "agentcoord init" } " sets up those that you start yourself."
         }
     }
 }

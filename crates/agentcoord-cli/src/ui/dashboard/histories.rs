@@ -8,17 +8,24 @@ use agentcoord::Store;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::limits::EVENT_WINDOW;
 use agentcoord::core::time::WallMs;
-use agentcoord_history::{History, Timeline};
+use agentcoord_history::{Cursor, History, Timeline};
+use agentcoord_plan::{GraphRecords, TaskGraph};
 
 use super::range::TimeRange;
+use crate::context::Context;
 use crate::error::CliError;
+use crate::story::{Story, Subject};
 
 /// How long to keep a history that no page is showing.
 const IDLE_HISTORY_TTL: Duration = Duration::from_secs(120);
 
-/// One history for each length of range in use, so that a short range never pays for a long one.
+/// There's one history for each length of range in use, so that a short range never pays for a long one.
 #[derive(Default)]
-pub(super) struct Histories(RefCell<HashMap<u64, CachedHistory>>);
+pub(super) struct Histories {
+    ranges: RefCell<HashMap<u64, CachedHistory>>,
+    stories: RefCell<HashMap<Subject, (Story, Instant)>>,
+    graph: RefCell<Option<(GraphRecords, Cursor)>>,
+}
 
 struct CachedHistory {
     history: History,
@@ -42,7 +49,7 @@ impl Histories {
             csn: state.csn,
         };
 
-        let cached = self.0.borrow_mut().remove(&range.millis());
+        let cached = self.ranges.borrow_mut().remove(&range.millis());
         let (history, first_read) = match cached {
             Some(mut cached) if !is_outgrown(cached.first_read, now, range) => {
                 cached.history.catch_up(store).await?;
@@ -57,15 +64,72 @@ impl Histories {
             first_read,
             last_used: Instant::now(),
         };
-        self.0.borrow_mut().insert(range.millis(), cached);
+        self.ranges.borrow_mut().insert(range.millis(), cached);
         Ok(timeline)
     }
 
-    pub(super) fn drop_unused(&mut self) {
-        self.0
-            .get_mut()
-            .retain(|_, cached| cached.last_used.elapsed() < IDLE_HISTORY_TTL);
+    /// Brings the history of a task or an agent up to date, and passes it to `render`.
+    pub(super) async fn with_story<T>(
+        &self,
+        context: &Context,
+        subject: Subject,
+        render: impl FnOnce(&Story) -> T,
+    ) -> Result<T, CliError> {
+        let cached = self.stories.borrow_mut().remove(&subject);
+        let story = match cached {
+            Some((mut story, _)) => story.catch_up(context).await.map(|()| story),
+            None => Story::read(context, subject.clone()).await,
+        }?;
+
+        let rendered = render(&story);
+        self.stories.borrow_mut().insert(subject, (story, Instant::now()));
+        Ok(rendered)
     }
+
+    /// Returns the task graph. Its tasks are only read again if events have been missed.
+    pub(super) async fn graph(&self, store: &Store) -> Result<TaskGraph, CliError> {
+        let last = store.state().await?.csn;
+        let mut cached = self.graph.take();
+        if let Some((records, cursor)) = &mut cached
+            && !apply_events(store, records, cursor, last).await?
+        {
+            cached = None;
+        }
+
+        let (records, cursor) = match cached {
+            Some(cached) => cached,
+            None => (GraphRecords::load(store).await?, Cursor::after(last)),
+        };
+        let graph = records.to_graph();
+        self.graph.replace(Some((records, cursor)));
+        Ok(graph)
+    }
+
+    pub(super) fn drop_unused(&mut self) {
+        let is_in_use = |last_used: &Instant| last_used.elapsed() < IDLE_HISTORY_TTL;
+        self.ranges.get_mut().retain(|_, cached| is_in_use(&cached.last_used));
+        self.stories.get_mut().retain(|_, (_, last_used)| is_in_use(last_used));
+    }
+}
+
+/// Returns false if the log doesn't have all the events since the cursor.
+async fn apply_events(
+    store: &Store,
+    records: &mut GraphRecords,
+    cursor: &mut Cursor,
+    last: Csn,
+) -> Result<bool, CliError> {
+    if cursor.is_lost(store, last).await? {
+        return Ok(false);
+    }
+
+    while let Some(page) = cursor.next_page(store, last).await? {
+        if page.follows_gap {
+            return Ok(false);
+        }
+        page.events.iter().try_for_each(|event| records.apply(event))?;
+    }
+    Ok(true)
 }
 
 /// A history never forgets, so it's replaced once it could hold twice as much as a new one.

@@ -12,6 +12,7 @@ use agentcoord::outcome::{Landing, LandingResult};
 use agentcoord::{Store, duration};
 use agentcoord_history::{Span, SpanKind, Timeline};
 use agentcoord_land::{Submission, to_landing_result};
+use agentcoord_plan::shorten_title;
 
 use super::range::HOUR;
 use super::view::ViewParams;
@@ -54,9 +55,11 @@ pub(super) struct Attempt {
     pub(super) at: WallMs,
     /// Roughly how much longer it will take, if it's in the queue and recent checks give a basis for that.
     pub(super) estimated_wait: Option<Duration>,
+    /// The commit that it landed on top of, if this clone's queue remembers that.
+    pub(super) base: Option<String>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(super) enum State {
     Waiting,
     WaitingForSlot,
@@ -93,14 +96,28 @@ impl Listing {
 
 impl MergeQueue {
     /// Reads the branches whose name, agent or task title matches the search.
-    pub(super) async fn read(context: &Context, timeline: &Timeline, params: &ViewParams) -> Result<Self, CliError> {
-        let since = timeline.until.saturating_sub(params.range.millis());
-        let mut recent = list_finished(timeline, since);
-
+    ///
+    /// Without a timeline, the recent attempts are the landings that this clone's queue remembers.
+    pub(super) async fn read(
+        context: &Context,
+        timeline: Option<&Timeline>,
+        params: &ViewParams,
+    ) -> Result<Self, CliError> {
         let (mut queued, stopped): (Vec<_>, Vec<_>) = read_submissions(context)?
             .into_iter()
             .partition(|attempt| !matches!(attempt.state, State::Interrupted | State::Finished(_)));
         queued.sort_by_key(|attempt| !matches!(attempt.state, State::Checking(_) | State::WaitingForSlot));
+
+        let since = |timeline: &Timeline| timeline.until.saturating_sub(params.range.millis());
+        let has_landed = |attempt: &&Attempt| matches!(attempt.state, State::Finished(LandingResult::Landed { .. }));
+        let mut recent = match timeline {
+            Some(timeline) => list_finished(timeline, since(timeline)),
+            None => stopped.iter().filter(has_landed).cloned().collect(),
+        };
+        for attempt in &mut recent {
+            let same = stopped.iter().find(|other| other.state == attempt.state);
+            attempt.base = same.and_then(|same| same.base.clone());
+        }
 
         let mut failed = find_latest_attempts(stopped.iter().chain(&recent));
         failed.retain(|attempt| {
@@ -118,7 +135,7 @@ impl MergeQueue {
 
         for attempts in [&mut queued, &mut failed, &mut recent] {
             for attempt in attempts.iter_mut() {
-                attempt.task_title = find_task(attempt).map(|task| task.title.clone());
+                attempt.task_title = find_task(attempt).map(|task| shorten_title(&task.title).to_owned());
             }
         }
 
@@ -131,7 +148,7 @@ impl MergeQueue {
             queued,
             failed: Listing::new(failed),
             recent: Listing::new(recent),
-            is_pruned: timeline.complete_since.is_some_and(|at| at > since),
+            is_pruned: timeline.is_some_and(|timeline| timeline.complete_since > Some(since(timeline))),
         })
     }
 }
@@ -156,6 +173,7 @@ fn list_finished(timeline: &Timeline, since: WallMs) -> Vec<Attempt> {
             task_title: None,
             at: span.end,
             estimated_wait: None,
+            base: None,
         }),
         _ => None,
     };
@@ -204,13 +222,18 @@ fn read_submissions(context: &Context) -> Result<Vec<Attempt>, CliError> {
                     _ => State::Waiting,
                 }
             }
-            _ if is_abandoned(&submission) => continue,
+            _ if is_abandoned(&submission) && !submission.state.is_landed() => continue,
             None => State::Interrupted,
             Some(result) => State::Finished(result),
         };
 
+        let took = match submission.state {
+            agentcoord_land::State::Landed { seconds, .. } => Duration::from_secs(seconds),
+            _ => Duration::ZERO,
+        };
         attempts.push(Attempt {
-            at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default()),
+            at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default() + took),
+            base: submission.landed_on.as_ref().map(ToString::to_string),
             landing: Landing::from(&submission),
             who: submission.agent.map(|name| format!("agent:{name}")),
             task_title: None,

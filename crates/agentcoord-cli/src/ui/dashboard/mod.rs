@@ -4,6 +4,7 @@
 //! The worker loads the [`content`] of a [`view`] by running commands, renders it as [`html`], and runs [`actions`].
 
 mod actions;
+mod commits;
 mod content;
 mod histories;
 mod html;

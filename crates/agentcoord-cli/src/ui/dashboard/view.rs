@@ -18,7 +18,7 @@ const ENCODED_CHARACTERS: AsciiSet = NON_ALPHANUMERIC
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum View {
-    /// The start of the inbox, followed by the agents.
+    /// What needs a person, and how the work is going.
     Overview,
     Pane(Pane),
     /// What each agent did, in lanes.
@@ -28,6 +28,8 @@ pub(super) enum View {
     MergeQueue,
     /// Recent events.
     Log,
+    /// What a landing has changed, given as `BASE..TIP` or as one commit.
+    Commits(String),
     /// One row in full.
     Details {
         /// The subcommand that shows it, such as `tasks show`.
@@ -43,9 +45,13 @@ impl View {
     pub(super) fn from_path(path: &str) -> Option<Self> {
         let Some((noun, id)) = path.split_once('/') else {
             return Self::menu()
-                .chain([Self::INBOX])
+                .chain([Self::INBOX, Self::Pane(Pane::Agents)])
                 .find(|view| view.url() == format!("/{path}"));
         };
+
+        if noun == "commits" {
+            return Some(Self::Commits(id.to_owned()));
+        }
 
         // This only finds commands that show a row, so a URL can't run anything else.
         let row_type = ROW_TYPES
@@ -57,16 +63,15 @@ impl View {
         })
     }
 
-    /// Lists the views that every page links to. The overview stands in for the inbox.
+    /// Lists the views that every page links to. The overview stands in for the inbox and the agents.
     pub(super) fn menu() -> impl Iterator<Item = Self> {
         [
             Self::Overview,
-            Self::Timeline,
-            Self::Pane(Pane::Agents),
-            Self::Pane(Pane::Locks),
             Self::Pane(Pane::Tasks),
             Self::Graph,
             Self::MergeQueue,
+            Self::Timeline,
+            Self::Pane(Pane::Locks),
             Self::Pane(Pane::Board),
             Self::Log,
         ]
@@ -75,7 +80,8 @@ impl View {
 
     /// Whether it changes by the second, even without any event.
     pub(super) fn follows_the_clock(&self) -> bool {
-        matches!(self, Self::Timeline | Self::MergeQueue)
+        let has_agent_output = matches!(self, Self::Details { show_command, .. } if *show_command == "tasks show");
+        has_agent_output || matches!(self, Self::Timeline | Self::MergeQueue)
     }
 
     /// The menu entry that this view belongs to, such as the list that a row came from.
@@ -84,8 +90,9 @@ impl View {
             Self::Details { show_command, .. } => Pane::ALL
                 .into_iter()
                 .find(|pane| pane.subcommand() == command_noun(show_command))
-                .map_or(Self::Overview, Self::Pane),
-            Self::Pane(Pane::Inbox) => Self::Overview,
+                .map_or(Self::Overview, |pane| Self::Pane(pane).menu_entry()),
+            Self::Pane(Pane::Inbox | Pane::Agents) => Self::Overview,
+            Self::Commits(_) => Self::MergeQueue,
             _ => self.clone(),
         }
     }
@@ -98,6 +105,7 @@ impl View {
             Self::Graph => "/graph".to_owned(),
             Self::MergeQueue => "/merge-queue".to_owned(),
             Self::Log => "/log".to_owned(),
+            Self::Commits(range) => format!("/commits/{}", percent_encode(range)),
             Self::Details { show_command, id } => details_url(show_command, id),
         }
     }
@@ -113,6 +121,7 @@ impl View {
             ("open", &params.expanded_id),
             ("range", range),
             ("task", &params.focus),
+            ("kind", &params.noun),
         ];
 
         let pairs: Vec<String> = values
@@ -136,6 +145,7 @@ impl View {
             Self::Graph => "Task graph",
             Self::MergeQueue => "Merge queue",
             Self::Log => "Log",
+            Self::Commits(_) => "Commits",
             Self::Details { id, .. } => id,
         }
     }
@@ -156,6 +166,9 @@ pub(super) struct ViewParams {
     /// The task that the graph is narrowed to, or empty for none.
     #[serde(rename = "task")]
     pub(super) focus: String,
+    /// The kind of event that the log is narrowed to, or empty for all.
+    #[serde(rename = "kind")]
+    pub(super) noun: String,
 }
 
 impl ViewParams {

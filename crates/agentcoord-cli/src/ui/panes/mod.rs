@@ -4,6 +4,8 @@ pub(super) mod actions;
 
 use super::runner::CommandLine;
 
+pub(super) const MAX_SEARCHED_ROWS: usize = 1_000;
+
 /// A list that shows the output of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pane {
@@ -50,7 +52,7 @@ impl Pane {
     /// The command that lists the rows to search, including some beyond the pane's usual limit.
     pub(super) fn search_command(self) -> CommandLine {
         match self {
-            Self::Locks | Self::Tasks => self.command_with_limit(1000),
+            Self::Locks | Self::Tasks => self.command_with_limit(MAX_SEARCHED_ROWS),
             Self::Inbox | Self::Agents | Self::Board => self.list_command(),
         }
     }

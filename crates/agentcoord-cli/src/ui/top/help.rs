@@ -6,7 +6,7 @@ use crate::output::{Page, Render};
 use crate::ui::panes::actions::{Access, ROW_TYPES, RowType};
 
 const NAVIGATION_KEYS: [(&str, &str); 6] = [
-    ("1 to 7, tab", "switch panes"),
+    ("1 to 8, tab", "switch panes"),
     (
         "up, down, j, k",
         "select a row or scroll (also page up, page down, g and G)",

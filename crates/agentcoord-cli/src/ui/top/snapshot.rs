@@ -33,7 +33,11 @@ impl Snapshot {
         let list = match query.tab {
             Tab::Status => runner.run(&CommandLine::new("status")).await,
             Tab::Pane(pane) => runner.run(&pane.list_command()).await,
-            Tab::Log => Ok(Fact::of_lines(log.borrow().clone(), []).into_answer()),
+            Tab::Log => {
+                let lines = Vec::from_iter(log.borrow().iter().map(|line| line.text.trim_end().to_owned()));
+                Ok(Fact::of_lines(lines, []).into_answer())
+            }
+            Tab::MergeQueue => runner.run(&CommandLine::new("queue")).await,
         };
 
         let mut details = Vec::new();

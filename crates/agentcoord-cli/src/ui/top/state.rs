@@ -157,8 +157,10 @@ impl State {
 
     pub(super) fn switch_tab(&mut self, tab: Tab) {
         self.close_details();
-        self.list = List::default();
-        self.tab = tab;
+        if tab != self.tab {
+            self.list = List::default();
+            self.tab = tab;
+        }
     }
 }
 

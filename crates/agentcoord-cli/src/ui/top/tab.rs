@@ -10,6 +10,7 @@ pub(super) enum Tab {
     Pane(Pane),
     /// Recent events, newest first.
     Log,
+    MergeQueue,
 }
 
 impl Tab {
@@ -18,7 +19,7 @@ impl Tab {
         [Self::Status]
             .into_iter()
             .chain(Pane::ALL.map(Self::Pane))
-            .chain([Self::Log])
+            .chain([Self::Log, Self::MergeQueue])
     }
 
     /// Finds the tab that a number key selects.
@@ -38,7 +39,7 @@ impl Tab {
 
     /// The tab to the left, wrapping around at the start.
     pub(super) fn previous(self) -> Self {
-        Self::from_number(self.number() - 1).unwrap_or(Self::Log)
+        Self::from_number(self.number() - 1).unwrap_or(Self::MergeQueue)
     }
 
     pub(super) fn title(self) -> &'static str {
@@ -46,6 +47,7 @@ impl Tab {
             Self::Status => "Status",
             Self::Pane(pane) => pane.title(),
             Self::Log => "Log",
+            Self::MergeQueue => "Queue",
         }
     }
 }
@@ -56,8 +58,11 @@ mod tests {
 
     #[test]
     fn tabs_form_a_ring() {
-        assert_eq!(Tab::all().map(Tab::number).collect::<Vec<_>>(), [1, 2, 3, 4, 5, 6, 7]);
-        assert_eq!(Tab::Log.next(), Tab::Status);
+        assert_eq!(
+            Tab::all().map(Tab::number).collect::<Vec<_>>(),
+            [1, 2, 3, 4, 5, 6, 7, 8]
+        );
+        assert_eq!(Tab::MergeQueue.next(), Tab::Status);
 
         for tab in Tab::all() {
             assert_eq!(tab.next().previous(), tab);

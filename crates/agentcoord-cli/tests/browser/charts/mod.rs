@@ -33,6 +33,7 @@ fn landing(branch: &str, task: Option<&str>, result: LandingResult) -> Outcome {
         landing,
         result,
         millis: 5_000,
+        evidence: agentcoord::outcome::Evidence::default(),
     }
 }
 

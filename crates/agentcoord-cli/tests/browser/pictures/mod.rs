@@ -115,7 +115,7 @@ fn timeline() {
     browser.visit(&format!("http://{}/timeline", server.address));
 
     for total in [
-        "6 Tasks completed",
+        "6 Tasks done",
         "3 Landings",
         "1 Refusal",
         "1 Conflict",

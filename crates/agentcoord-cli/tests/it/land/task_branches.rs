@@ -13,7 +13,9 @@ fn with_tasks(check: &str) -> Project {
 }
 
 fn statuses(project: &Project) -> String {
-    let script = r#"for id in $ONE $TWO $THREE; do agentcoord -q tasks show $id | sed -n 's/^status *//p'; done"#;
+    let script = r#"for id in $ONE $TWO $THREE; do
+        agentcoord --json tasks show $id | grep -o '"status": *"[a-z_]*' | head -n 1 | cut -d '"' -f 4
+    done"#;
     project.sh("repo", script).replace('\n', " ")
 }
 

@@ -19,7 +19,7 @@ prompt=$TOP/prompt-$task; cat > "$prompt"
 "#;
 
 /// Creates a project whose check refuses a file called `bad`.
-pub(super) fn project(items: &[&str], agent: &str) -> Project {
+pub(crate) fn project(items: &[&str], agent: &str) -> Project {
     let project = Project::new("").with_check("test ! -e bad");
     let plan: Vec<String> = items.iter().map(|item| format!("- [ ] {item}\n")).collect();
 
@@ -30,7 +30,7 @@ pub(super) fn project(items: &[&str], agent: &str) -> Project {
 }
 
 #[track_caller]
-pub(super) fn run(project: &Project, exit: i32, script: &str) -> Output {
+pub(crate) fn run(project: &Project, exit: i32, script: &str) -> Output {
     project.expect("repo", exit, &format!("{TEAM}{script}"))
 }
 

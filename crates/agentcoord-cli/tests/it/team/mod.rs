@@ -1,6 +1,6 @@
 //! `team`, with shell scripts as its agents.
 
-mod fixture;
+pub(crate) mod fixture;
 mod outages;
 mod simulation;
 mod starting;

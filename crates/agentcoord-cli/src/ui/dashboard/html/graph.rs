@@ -4,7 +4,7 @@ use agentcoord_plan::{GraphProgress, Node, NodeState, TaskGraph};
 use maud::{Markup, html};
 
 use super::charts::{clip, render_empty_state};
-use super::style::render_agent;
+use super::style::render_agent_link;
 use crate::output::text::count;
 use crate::ui::dashboard::view::{View, ViewParams, details_url};
 
@@ -83,12 +83,7 @@ fn arrange_columns(graph: &TaskGraph) -> Vec<Vec<usize>> {
 
 fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
     let is_match = |node: &&Node| {
-        let texts = [
-            &node.key,
-            node.title(),
-            node.state.word(),
-            node.agent().unwrap_or_default(),
-        ];
+        let texts = [&node.key, node.title(), node.word(), node.agent().unwrap_or_default()];
         params.matches(&texts.map(str::to_owned))
     };
     let matches: Vec<&Node> = graph.nodes.iter().filter(is_match).collect();
@@ -100,27 +95,19 @@ fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
     }
 }
 
-fn render_progress(progress: &GraphProgress) -> Markup {
-    let counts = [
-        (NodeState::Done, progress.done),
-        (NodeState::Active, progress.active),
-        (NodeState::Failed, progress.failed),
-        (NodeState::Stuck, progress.stuck),
-        (NodeState::Ready, progress.ready),
-        (NodeState::Scheduled, progress.scheduled),
-        (NodeState::Blocked, progress.blocked),
-    ];
-    let counts = counts.iter().filter(|(_, count)| *count > 0);
+pub(in crate::ui::dashboard) fn render_progress(progress: &GraphProgress) -> Markup {
+    let mut parts = progress.parts();
+    parts.retain(|(.., state)| *state != NodeState::Cancelled);
     let share = |count: usize| format!("{:.2}", count as f64 * 100.0 / progress.total() as f64);
 
     html! {
         div #progress {
             p { b { (progress.percent()) "%" } " " (progress.done) " of " (count(progress.total() as u64, "task")) " done" }
             div.meter aria-hidden="true" {
-                @for (state, count) in counts.clone() { i class=(state_class(*state)) data-width=(share(*count)) {} }
+                @for (_, count, state) in &parts { i class=(state_class(*state)) data-width=(share(*count)) {} }
             }
             ul.legend {
-                @for (state, count) in counts { li class=(state_class(*state)) { (count) " " (state.word()) } }
+                @for (word, count, state) in &parts { li class=(state_class(*state)) { (count) " " (word) } }
             }
         }
     }
@@ -169,8 +156,8 @@ fn render_card(graph: &TaskGraph, node: &Node) -> Markup {
             aria-current=[is_focus.then_some("true")] {
             a.name href=(View::Graph.url_with(&focus_params)) { (clip(node.title())) }
             div.facts {
-                span.standing { (node.state.word()) }
-                @if let Some(agent) = node.agent() { (render_agent(agent)) }
+                span.standing { (node.word()) }
+                @if let Some(agent) = node.agent() { (render_agent_link(agent)) }
                 @if node.task.is_some() { a.id href=(details_url("tasks show", &node.key)) { (node.key) } }
             }
             @if matches!(node.state, NodeState::Blocked | NodeState::Stuck) {

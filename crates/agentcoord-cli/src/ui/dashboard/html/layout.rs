@@ -3,7 +3,7 @@
 use agentcoord::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::prose::render_row_text;
+use super::prose::{render_prose, render_row_text};
 use crate::ui::dashboard::view::{View, ViewParams};
 
 const DISCONNECTED_MESSAGE: &str =
@@ -55,13 +55,12 @@ impl Frame<'_> {
     fn render_heading(&self, heading: &str) -> Markup {
         match self.view {
             View::Details { show_command, .. } => render_row_text(show_command, heading),
+            View::Commits(_) => render_prose(heading),
             _ => html! { (escape_line(heading)) },
         }
     }
 
     fn render_header(&self, current_entry: &View) -> Markup {
-        let is_searchable = !matches!(self.view, View::Details { .. });
-
         html! {
             header {
                 strong { (escape_line(self.repository)) }
@@ -73,10 +72,8 @@ impl Frame<'_> {
                         }
                     }
                 }
-                @if is_searchable {
-                    input #find type="search" placeholder="Search" aria-label="Search"
-                        value=(self.params.search) autocomplete="off";
-                }
+                input #find type="search" placeholder="Search" aria-label="Search"
+                    value=(self.params.search) autocomplete="off";
             }
         }
     }
@@ -116,6 +113,7 @@ pub(in crate::ui::dashboard) fn render_document(body_html: &str, etag: &str) -> 
                 link rel="icon" href="data:,";
                 link rel="stylesheet" href="/page.css";
                 link rel="stylesheet" href="/charts.css";
+                link rel="stylesheet" href="/story.css";
                 script src="/page.js" defer {}
                 script src="/charts.js" defer {}
             }

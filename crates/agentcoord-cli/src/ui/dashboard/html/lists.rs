@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use agentcoord::task_state::TaskState;
 use maud::Markup;
 use serde_json::Value;
 
@@ -14,16 +15,17 @@ use crate::output::{Answer, Grid, Stamp};
 pub(in crate::ui::dashboard) const AGENT_STATES: [&str; 6] = ["silent", "stuck", "waiting", "active", "busy", "idle"];
 
 /// The states of a task, in the order of their groups.
-const TASK_STATES: [&str; 9] = [
-    "failed",
-    "dead",
-    "in progress",
-    "claimed",
-    "pending",
-    "blocked",
-    "scheduled",
-    "completed",
-    "cancelled",
+const TASK_STATES: [TaskState; 10] = [
+    TaskState::Failed,
+    TaskState::Dead,
+    TaskState::Waiting,
+    TaskState::Active,
+    TaskState::Landing,
+    TaskState::Ready,
+    TaskState::Blocked,
+    TaskState::Scheduled,
+    TaskState::Done,
+    TaskState::Cancelled,
 ];
 
 /// Renders the `max_rows` most urgent agents.
@@ -44,7 +46,12 @@ pub(in crate::ui::dashboard) fn render_tasks(tasks: &dyn Answer, grid: &Grid, mu
         status_column: column_index(grid, "STATUS"),
         start_times: read_start_times(tasks),
     };
-    rows.sort_by_key(|row| (rank(&TASK_STATES, grouping.state(row)), grouping.start_time(row)));
+    rows.sort_by_key(|row| {
+        (
+            rank(&TASK_STATES.map(TaskState::word), grouping.state(row)),
+            grouping.start_time(row),
+        )
+    });
 
     let groups: Vec<RowGroup<'_>> = rows
         .chunk_by(|a, b| grouping.heading(a) == grouping.heading(b))

@@ -1,10 +1,11 @@
 //! Renders the list of locks, grouped by holder and intent.
 
 use agentcoord::escape::escape_line;
+use agentcoord_history::is_internal_lock;
 use maud::{Markup, html};
 
 use super::prose::render_prose;
-use super::style::render_agent;
+use super::style::render_agent_link;
 use crate::output::grid::Row;
 use crate::output::{Grid, text};
 use crate::ui::dashboard::view::details_url;
@@ -44,7 +45,8 @@ impl<'a> LockRow<'a> {
 /// Renders one entry for each holder and intent, starting with those that other agents are waiting for.
 pub(in crate::ui::dashboard) fn render_locks(grid: &Grid, rows: &[&Row]) -> Markup {
     let mut groups: Vec<Vec<LockRow<'_>>> = Vec::new();
-    for lock in rows.iter().map(|row| LockRow::new(grid, row)) {
+    let locks = rows.iter().map(|row| LockRow::new(grid, row));
+    for lock in locks.filter(|lock| !is_internal_lock(lock.path)) {
         match groups.iter_mut().find(|group| group[0].belongs_with(&lock)) {
             Some(group) => group.push(lock),
             None => groups.push(vec![lock]),
@@ -70,9 +72,11 @@ fn render_group(locks: &[LockRow<'_>]) -> Markup {
 
     html! {
         div.line {
-            @if first.holder == NO_HOLDER { span.faint { "requested" } } @else { (render_agent(first.holder)) }
-            @if !first.worktree.is_empty() { span.faint { "in " (escape_line(first.worktree)) } }
-            span.what { (render_prose(first.intent)) }
+            @if first.holder == NO_HOLDER { span.faint { "requested" } } @else { (render_agent_link(first.holder)) }
+            span.what {
+                (render_prose(first.intent))
+                @if !first.worktree.is_empty() { small { "in " (escape_line(first.worktree)) } }
+            }
             span.faint { (text::count(locks.len() as u64, "file")) }
             span.when { @if !first.expires.is_empty() { "expires " (first.expires) } }
         }

@@ -5,26 +5,62 @@ use std::slice;
 use maud::{Markup, html};
 
 use super::prose::render_code_spans;
-use crate::ui::dashboard::view::ViewParams;
+use super::style::render_agent_link;
+use crate::events::Line;
+use crate::output::text::shorten_principal;
+use crate::ui::dashboard::view::{View, ViewParams, details_url};
 
-/// Renders the lines that match the search.
-pub(in crate::ui::dashboard) fn render_log(lines: &[String], params: &ViewParams) -> Markup {
-    let matching = lines.iter().filter(|line| params.matches(slice::from_ref(line)));
+/// The label of each filter, and the noun that it keeps.
+const FILTERS: [(&str, &str); 7] = [
+    ("All", ""),
+    ("Tasks", "task"),
+    ("Landings", "landing"),
+    ("Locks", "lock"),
+    ("Agents", "agent"),
+    ("Board", "board"),
+    ("Approvals", "approval"),
+];
+
+/// Renders the lines that match the filter and the search.
+pub(in crate::ui::dashboard) fn render_log(lines: &[Line], params: &ViewParams) -> Markup {
+    let is_wanted = |line: &&Line| {
+        (params.noun.is_empty() || params.noun == line.noun) && params.matches(slice::from_ref(&line.text))
+    };
+    let matching: Vec<&Line> = lines.iter().filter(is_wanted).collect();
 
     html! {
-        @if lines.is_empty() { p.faint { "no events yet" } }
+        div.ranges.filters role="group" aria-label="Kind of event" {
+            @for (label, noun) in FILTERS {
+                @let url = View::Log.url_with(&ViewParams { noun: noun.to_owned(), ..params.clone() });
+                a href=(url) aria-current=[(params.noun == noun).then_some("true")] { (label) }
+            }
+        }
+        @if lines.is_empty() { p.faint { "no events yet" } } @else if matching.is_empty() { p.faint { "nothing found" } }
         ol.log {
             @for line in matching { li { (render_line(line)) } }
         }
     }
 }
 
-fn render_line(line: &str) -> Markup {
-    let columns: Vec<&str> = line.splitn(3, "  ").collect();
-
-    match columns[..] {
-        [_number, time, description] => html! { time { (time) } " " span { (render_code_spans(description)) } },
+fn render_line(line: &Line) -> Markup {
+    let columns: Vec<&str> = line.text.trim_end().splitn(3, "  ").collect();
+    let [_number, time, sentence] = columns[..] else {
         // A notice about missing events has no columns.
-        _ => html! { (line) },
+        return html! { (line.text) };
+    };
+
+    let after_name = sentence.strip_prefix(shorten_principal(&line.actor));
+    let rest = after_name.filter(|rest| line.actor.contains(':') && rest.starts_with([' ', ':']));
+    let text = render_code_spans(rest.unwrap_or(sentence));
+
+    html! {
+        time { (time) } " "
+        span {
+            @if rest.is_some() { (render_agent_link(&line.actor)) }
+            @match &line.task {
+                Some(key) => a href=(details_url("tasks show", key)) { (text) },
+                None => (text),
+            }
+        }
     }
 }

@@ -1,11 +1,12 @@
 //! Renders the merge queue.
 
 use agentcoord::duration;
+use agentcoord::outcome::LandingResult;
 use maud::{Markup, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
 use super::prose::render_code_spans;
-use super::style::render_agent;
+use super::style::render_agent_link;
 use crate::clock::Stamp;
 use crate::commands::land::view::format_estimate;
 use crate::ui::dashboard::merge_queue::{Attempt, Listing, MergeQueue, State};
@@ -13,6 +14,7 @@ use crate::ui::dashboard::range::TimeRange;
 use crate::ui::dashboard::timeline::{Kind, describe_landing_result, format_length};
 use crate::ui::dashboard::view::{View, ViewParams, details_url};
 
+const MAX_SUMMARY_ROWS: usize = 6;
 const RANGES: [TimeRange; 3] = [TimeRange::Hour, TimeRange::EightHours, TimeRange::Day];
 
 pub(in crate::ui::dashboard) fn render_merge_queue(queue: &MergeQueue, params: &ViewParams) -> Markup {
@@ -57,6 +59,27 @@ pub(in crate::ui::dashboard) fn render_merge_queue(queue: &MergeQueue, params: &
     }
 }
 
+/// Renders what the overview shows of the queue.
+pub(in crate::ui::dashboard) fn render_queue_summary(queue: &MergeQueue) -> Markup {
+    let (url, failed) = (View::MergeQueue.url(), &queue.failed.attempts);
+
+    html! {
+        @if !queue.queued.is_empty() || !failed.is_empty() {
+            h2 { a href=(url) { "Merge queue" } " " b { (queue.queued.len() + failed.len() + queue.failed.hidden) } }
+            ul.list.attempts {
+                @for (_, attempt) in queue.queued.iter().take(MAX_SUMMARY_ROWS) { (render_attempt(attempt, None)) }
+                @for attempt in failed.iter().take(MAX_SUMMARY_ROWS) { (render_attempt(attempt, None)) }
+            }
+        }
+        @if !queue.recent.attempts.is_empty() {
+            h2 { a href=(url) { "Latest landings" } }
+            ul.list.attempts {
+                @for attempt in queue.recent.attempts.iter().take(MAX_SUMMARY_ROWS) { (render_attempt(attempt, None)) }
+            }
+        }
+    }
+}
+
 fn render_listing(listing: &Listing) -> Markup {
     html! {
         ul.list.attempts { @for attempt in &listing.attempts { (render_attempt(attempt, None)) } }
@@ -86,17 +109,29 @@ fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Markup {
     let landing = &attempt.landing;
     let task = landing.task.as_ref().zip(attempt.task_title.as_ref());
 
+    let commits = match (&attempt.state, &attempt.base) {
+        (State::Finished(LandingResult::Landed { commit }), Some(base)) => Some(format!("{base}..{commit}")),
+        (State::Finished(LandingResult::Landed { commit }), None) => Some(commit.clone()),
+        _ => None,
+    };
+
     html! {
         li class=(kind_class(kind)) {
             @if let Some(place) = place { b.rank { (place) } }
             div.subject {
-                @if let Some((id, title)) = task { a href=(details_url("tasks show", id)) { (clip(title)) } }
+                @if let Some((id, title)) = task { a href=(details_url("tasks show", id)) { (render_code_spans(&clip(title))) } }
                 code { (clip(&landing.branch)) " → " (clip(&landing.target)) }
             }
-            div.who { @if let Some(who) = &attempt.who { (render_agent(who)) } }
+            div.who { @if let Some(who) = &attempt.who { (render_agent_link(who)) } }
             div.outcome {
                 // The reason quotes the check's command. In a conflict's paths, a backtick is only a backtick.
-                @if kind == Kind::FailedCheck { (render_code_spans(&clip(&state))) } @else { (clip(&state)) }
+                @if kind == Kind::FailedCheck {
+                    (render_code_spans(&clip(&state)))
+                } @else if let Some(commits) = commits {
+                    a href=(View::Commits(commits).url()) { (clip(&state)) }
+                } @else {
+                    (clip(&state))
+                }
                 @if let Some(wait) = attempt.estimated_wait { ", about " (format_estimate(wait.as_secs())) " left" }
             }
             div.when { (time) }

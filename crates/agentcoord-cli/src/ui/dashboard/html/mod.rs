@@ -4,6 +4,7 @@
 //! characters that are invisible or change the writing direction.
 
 mod charts;
+pub(super) mod commits;
 pub(super) mod forms;
 pub(super) mod graph;
 pub(super) mod layout;
@@ -14,6 +15,7 @@ pub(super) mod merge_queue;
 pub(super) mod needs;
 pub(super) mod output;
 mod prose;
+pub(super) mod story;
 mod style;
 pub(super) mod table;
 pub(super) mod timeline;

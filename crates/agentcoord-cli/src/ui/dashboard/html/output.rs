@@ -1,15 +1,16 @@
 //! Renders the output of any command as HTML.
 
 use agentcoord::escape::escape_block;
+use agentcoord_plan::shorten_title;
 use maud::{Markup, html};
 
 use super::prose::{render_prose, render_prose_block, render_row_text};
-use super::style::{label_class, tone_class};
+use super::style::{label_class, render_agent_link, tone_class};
 use super::table::render_table;
 use crate::output::grid::Row;
 use crate::output::page::Part;
 use crate::output::text::shorten_principal;
-use crate::output::{Answer, Page, Tone};
+use crate::output::{Answer, Grid, Page, Tone};
 
 /// Wide enough that nothing is truncated. The browser does the layout.
 const PAGE_COLUMNS: usize = 1000;
@@ -37,6 +38,14 @@ pub(in crate::ui::dashboard) fn table_rows(page: &Page) -> impl Iterator<Item = 
     })
 }
 
+/// Finds the first table on a page.
+pub(in crate::ui::dashboard) fn find_grid(page: &Page) -> Option<&Grid> {
+    page.parts().iter().find_map(|part| match part {
+        Part::Table(grid, _) => Some(grid),
+        _ => None,
+    })
+}
+
 /// Renders the details of a row. Its ID is used as the title if there's no better one.
 pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, show_command: &str, id: &'a str) -> DetailsPage<'a> {
     let [Part::Fields(fields), rest @ ..] = page.parts() else {
@@ -53,7 +62,11 @@ pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, show_command:
         .filter(|(name, value)| name != "id" && value != id);
 
     DetailsPage {
-        title: title_field.map_or(id, |(_, title)| title),
+        title: match title_field {
+            Some((_, title)) if show_command == "tasks show" => shorten_title(title),
+            Some((_, title)) => title,
+            None => id,
+        },
         body: html! { (render_fields(show_command, other_fields)) (render_row_parts(show_command, rest)) },
     }
 }
@@ -71,9 +84,15 @@ pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
 
 /// Renders the parts of a row's details.
 fn render_row_parts(show_command: &str, parts: &[Part]) -> Markup {
+    let follows_prose_label = |index: usize| {
+        let label = index.checked_sub(1).map(|before| &parts[before]);
+        matches!(label, Some(Part::Line(_, label)) if label == "outcome")
+    };
+
     html! {
-        @for part in parts {
+        @for (index, part) in parts.iter().enumerate() {
             @match part {
+                Part::Block(_, text) if follows_prose_label(index) => pre.prose { (render_prose_block(text)) },
                 Part::Line(tone, line) => p class=(tone_class(*tone)) { (render_value(show_command, line)) },
                 Part::Fields(fields) => (render_fields(show_command, fields.iter())),
                 // Other blocks may be data, such as a task's payload.
@@ -95,14 +114,17 @@ fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (Strin
     html! {
         dl {
             @for (name, value) in fields {
-                div class=(label_class(name)) { dt { (name) } dd { (render_value(show_command, value)) } }
+                div class=(label_class(name)) {
+                    dt { (name) }
+                    dd { @if name == "claimed by" { (render_agent_link(value)) } @else { (render_value(show_command, value)) } }
+                }
             }
         }
     }
 }
 
 /// Colors the lines of a diff. Adjacent lines with the same tone share an element.
-fn render_diff(diff: &str) -> Markup {
+pub(super) fn render_diff(diff: &str) -> Markup {
     let diff = escape_block(diff);
     let lines: Vec<&str> = diff.split_inclusive('\n').collect();
 

@@ -6,6 +6,7 @@ use sha2::{Digest, Sha256};
 
 use crate::output::Tone;
 use crate::output::text::shorten_principal;
+use crate::ui::dashboard::view::details_url;
 
 /// The number of agent colors in `page.css`.
 const BADGE_COLORS: u8 = 8;
@@ -18,6 +19,19 @@ pub(super) fn render_agent(name: &str) -> Markup {
     let name = shorten_principal(name);
 
     html! { span class={ "agent " (badge_classes(name)) } { (escape_line(name)) } }
+}
+
+/// Like [`render_agent`], as a link to the agent's page. People have no page.
+pub(super) fn render_agent_link(name: &str) -> Markup {
+    let short = shorten_principal(name);
+
+    html! {
+        @if short.contains(':') {
+            (render_agent(name))
+        } @else {
+            a href=(details_url("agents show", short)) { (render_agent(name)) }
+        }
+    }
 }
 
 /// Chooses two different colors and a pattern. With a single color, two agents in a team of five would usually share one.

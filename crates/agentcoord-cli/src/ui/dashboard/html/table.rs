@@ -4,7 +4,7 @@ use agentcoord::escape::escape_line;
 use maud::{Markup, html};
 
 use super::prose::render_prose;
-use super::style::{label_class, render_agent, tone_class};
+use super::style::{label_class, render_agent, render_agent_link, tone_class};
 use crate::output::Grid;
 use crate::output::grid::Row;
 use crate::ui::dashboard::view::details_url;
@@ -114,6 +114,9 @@ fn render_row(row: &Row, columns: &[Column]) -> Markup {
                     @match &row.subject {
                         Some(subject) if position == 0 => {
                             a href=(details_url(subject.opens, &subject.id)) { (render_cell(row, column)) }
+                        }
+                        _ if AGENT_COLUMNS.contains(&column.name) && !row.cells[column.index].is_empty() => {
+                            (render_agent_link(&row.cells[column.index]))
                         }
                         _ => (render_cell(row, column)),
                     }

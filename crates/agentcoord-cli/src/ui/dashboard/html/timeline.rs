@@ -11,7 +11,7 @@ use agentcoord_history::BackendSwitch;
 use maud::{Markup, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
-use super::style::render_agent;
+use super::style::render_agent_link;
 use crate::output::text::count;
 use crate::ui::dashboard::range::TimeRange;
 use crate::ui::dashboard::timeline::{Caption, Chart, ChartLane, Kind, Mark, Row, Window, format_length};
@@ -44,7 +44,7 @@ pub(in crate::ui::dashboard) fn render_timeline(chart: &Chart<'_>, params: &View
 
 fn render_totals(chart: &Chart<'_>) -> Markup {
     let totals = [
-        (Kind::Task, chart.completed_tasks, "Task completed", "Tasks completed"),
+        (Kind::Task, chart.completed_tasks, "Task done", "Tasks done"),
         (Kind::Landed, chart.count(Kind::Landed), "Landing", "Landings"),
         (Kind::Refused, chart.count(Kind::Refused), "Refusal", "Refusals"),
         (Kind::Conflict, chart.count(Kind::Conflict), "Conflict", "Conflicts"),
@@ -149,7 +149,7 @@ fn render_lane(lane: &ChartLane<'_>, window: &Window) -> Markup {
 
     html! {
         div.lane id=(id) role="group" aria-label=(clip(lane.who)) {
-            div.who { (render_agent(lane.who)) }
+            div.who { (render_agent_link(lane.who)) }
             div.rows {
                 @for (index, row) in lane.rows.iter().enumerate() {
                     (render_row(row, &format!("{id}-{}{}", row.track.name(), count_same_track(lane, index)), window))

@@ -36,6 +36,7 @@ const MAX_LONG_POLLS: usize = 3;
 const STYLESHEET: &str = include_str!("../assets/page.css");
 const SCRIPT: &str = include_str!("../assets/page.js");
 const CHARTS_STYLESHEET: &str = include_str!("../assets/charts.css");
+const STORY_STYLESHEET: &str = include_str!("../assets/story.css");
 const CHARTS_SCRIPT: &str = include_str!("../assets/charts.js");
 
 /// A response, which is an `Err` when the handler returns early.
@@ -67,6 +68,7 @@ pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, worker: m
     Router::new()
         .route("/page.css", static_file("text/css; charset=utf-8", STYLESHEET))
         .route("/page.js", static_file("text/javascript; charset=utf-8", SCRIPT))
+        .route("/story.css", static_file("text/css; charset=utf-8", STORY_STYLESHEET))
         .route("/charts.css", static_file("text/css; charset=utf-8", CHARTS_STYLESHEET))
         .route(
             "/charts.js",

@@ -71,7 +71,7 @@ fn describe_task_result(result: Option<&TaskResult>, is_open: bool) -> String {
     match result {
         None if is_open => "in progress".to_owned(),
         None => "returned to the queue".to_owned(),
-        Some(TaskResult::Completed) => "completed".to_owned(),
+        Some(TaskResult::Completed) => "done".to_owned(),
         Some(TaskResult::Failed { reason, .. }) => format!("failed ({reason})"),
         Some(TaskResult::Cancelled { .. }) => "cancelled".to_owned(),
     }

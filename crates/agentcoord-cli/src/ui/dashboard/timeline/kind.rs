@@ -1,7 +1,7 @@
 //! Sorts spans into the kinds that the legend explains, and into the tracks of a lane.
 
 use agentcoord::outcome::LandingResult;
-use agentcoord_history::{SpanKind, TaskResult};
+use agentcoord_history::{SpanKind, TaskResult, Wait};
 
 /// How a span is drawn. The kinds are ordered by how much they matter, least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,6 +109,8 @@ impl Track {
     /// Returns `None` for idle time, which is left blank.
     pub(super) fn from_span(span: &SpanKind) -> Option<Self> {
         match span {
+            // The landing's own bar covers the same time.
+            SpanKind::Wait(Wait::Landing(_)) => return None,
             SpanKind::Idle => None,
             SpanKind::Task { .. } => Some(Self::Tasks),
             SpanKind::Active | SpanKind::Lock(_) => Some(Self::Busy),

@@ -91,7 +91,11 @@ fn one_check_lands_all_that_wait_and_a_bad_one_stops_no_other() {
     assert_said(&agents[2].run(&["land", "--wait", "0"]), 6, &[place]);
     let status = agents[0].run(&["status"]).stdout;
     assert!(
-        status.contains("landing ann (ann, checking for ") && status.contains("ben (ben, waiting), cid"),
+        status.contains("landing ann (ann, checking for ") && status.contains("ben (ben, waiting): ben.rs\n"),
+        "{status}"
+    );
+    assert!(
+        status.contains("0 held, 0 waiting") && !status.contains("merge-queue"),
         "{status}"
     );
     std::fs::write(&gate, "go\n").unwrap();

@@ -1,20 +1,19 @@
 //! How tasks appear in command output.
 
+pub(crate) mod claim;
+
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
-use agentcoord_land::{LandContext, Switched, Work};
-use serde::Serialize;
+use agentcoord::task_state::TaskState;
+use agentcoord_land::is_target_tag;
+use agentcoord_plan::shorten_title;
+use serde::{Deserialize, Serialize};
 
 use super::outcome_view::{OutcomeView, print_outcomes};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::landings::describe_switch;
-use crate::operations::tasks::next::ClaimOutcome;
-use crate::operations::tasks::remaining::RemainingTasks;
-use crate::output::text::task_label;
-use crate::output::{Grid, Page, Render, Stamp, Taken, Tone, ago};
+use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
+use crate::story::StoryView;
 
 /// The maximum number of dependencies or failed attempts to print.
 const LISTED: usize = 20;
@@ -26,6 +25,8 @@ pub(crate) struct TaskView {
     /// A one-line title.
     pub(crate) title: String,
     pub(crate) status: TaskStatus,
+    #[serde(skip)]
+    state: TaskState,
     priority: u8,
     tags: Vec<String>,
     requires: Vec<String>,
@@ -123,6 +124,7 @@ impl From<Task> for TaskView {
             stranded,
         } = task;
         Self {
+            state: TaskState::of(&task),
             id: key,
             title: task.title,
             status: task.status,
@@ -190,15 +192,13 @@ fn tone(status: TaskStatus) -> Tone {
     }
 }
 
-fn words(status: TaskStatus) -> String {
-    status.word().replace('_', " ")
-}
-
-/// Returns a task's state, plus the number of dependencies that finished without completing.
-fn standing(task: &TaskView) -> String {
-    match task.lost {
-        0 => words(task.status),
-        n => format!("{}, {n} lost", words(task.status)),
+impl TaskView {
+    /// Returns its state, plus the number of dependencies that finished without completing.
+    fn standing(&self) -> String {
+        match self.lost {
+            0 => self.state.word().to_owned(),
+            n => format!("{}, {n} lost", self.state.word()),
+        }
     }
 }
 
@@ -218,13 +218,14 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
         let percent = task.percent.filter(|_| !task.status.is_final());
         // While an agent has the task, what matters is how long it's been working on it.
         let since = task.claimed_at.unwrap_or(task.created_at);
+        let title = shorten_title(&task.title);
         let cells = [
             task.id.clone(),
-            standing(task),
+            task.standing(),
             task.priority.to_string(),
             task.issue
-                .map_or_else(|| task.title.clone(), |number| format!("#{number} {}", task.title)),
-            task.tags.join(", "),
+                .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
+            Vec::from_iter(task.tags.iter().filter(|tag| !is_target_tag(tag)).cloned()).join(", "),
             task.claimed_by.clone().unwrap_or_default(),
             ago(since),
             percent.map(|percent| format!("{percent}%")).unwrap_or_default(),
@@ -269,13 +270,15 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     } else {
         ""
     };
-    let start = task.not_before.filter(|_| !task.status.is_final());
+    // These say nothing once it has ended, or while it's up to a person when it continues.
+    let is_current = !task.status.is_final() && task.state != TaskState::Waiting;
+    let start = task.not_before.filter(|_| is_current);
     page.set_state(task.status.word());
     page.fields([
         ("id", Some(task.id.clone())),
         ("issue", task.issue.map(|number| format!("#{number}{closes}"))),
         ("title", Some(task.title.clone())),
-        ("status", known(words(task.status))),
+        ("status", known(task.state.word().to_owned())),
         ("priority", known(task.priority.to_string())),
         ("tags", list(&task.tags)),
         ("requires", list(&task.requires)),
@@ -285,7 +288,7 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
             "not before",
             start.map(|at| format!("{} ({})", at.rfc3339(), at.ahead())),
         ),
-        ("next try", task.retry_at.map(Stamp::ahead)),
+        ("next try", task.retry_at.filter(|_| is_current).map(Stamp::ahead)),
         (
             "stranded",
             task.stranded
@@ -303,7 +306,7 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
                 known(attempt)
             },
         ),
-        ("progress", progress),
+        ("progress", progress.filter(|_| !task.status.is_final())),
         ("error", task.error.clone()),
         (
             "created",
@@ -317,7 +320,7 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     let texts = [
         ("description", long.description.clone()),
         ("payload", long.payload.as_ref().map(JsonText::pretty)),
-        ("result", long.result.as_ref().map(JsonText::pretty)),
+        long.result.as_ref().map_or(("result", None), describe_result),
     ];
     for (name, text) in texts {
         if let Some(text) = text {
@@ -336,6 +339,37 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     }
 }
 
+/// The result that the merge queue or `team` gives a task.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LandingResult {
+    commit: Option<String>,
+    summary: Option<String>,
+    #[serde(default)]
+    unchanged: bool,
+}
+
+/// Returns a heading and a text for a result.
+fn describe_result(result: &JsonText) -> (&'static str, Option<String>) {
+    let json = result.pretty();
+    let Ok(LandingResult {
+        commit,
+        summary,
+        unchanged,
+    }) = serde_json::from_str(&json)
+    else {
+        return ("result", Some(json));
+    };
+
+    let outcome = match commit {
+        Some(commit) => format!("Landed as {commit:.8}."),
+        None if unchanged => "No change was needed.".to_owned(),
+        None => return ("result", Some(json)),
+    };
+    let text = format!("{outcome} {}", summary.unwrap_or_default());
+    ("outcome", Some(text.trim_end().to_owned()))
+}
+
 /// Prints a task's dependencies, starting with the ones that aren't completed.
 fn dependencies(all: &[DependencyView], page: &mut Page) {
     if all.is_empty() {
@@ -345,15 +379,18 @@ fn dependencies(all: &[DependencyView], page: &mut Page) {
     page.line("depends on");
     let is_done = |d: &DependencyView| d.status == Some(TaskStatus::Completed);
     let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|d| is_done(d));
+    let mut grid = Grid::new(["ID", "STATUS", "TITLE"]);
+
     // The list may be truncated, and the open dependencies are the ones that hold up the task.
-    for dependency in open.into_iter().chain(done).take(LISTED) {
-        let status = dependency.status.map_or_else(|| "missing".to_owned(), words);
-        let title = dependency.title.as_deref().unwrap_or_default();
-        page.line(format!("  {}  {status}  {title}", dependency.id).trim_end());
+    for DependencyView { id, title, status } in open.into_iter().chain(done) {
+        let state = status.map_or("missing", |status| TaskState::from(status).word());
+        let title = shorten_title(title.as_deref().unwrap_or_default());
+        let row = grid.row(Tone::Plain, [id, state, title].map(str::to_owned));
+        if let Some(status) = status {
+            row.about("tasks show", id, status.word());
+        }
     }
-    if all.len() > LISTED {
-        page.block(format!("and {} more", all.len() - LISTED), 2);
-    }
+    page.excerpt(grid, LISTED);
 }
 
 /// Prints the most recent attempts that failed or were lost.
@@ -384,6 +421,8 @@ pub(crate) struct OneTask {
     task: TaskView,
     #[serde(skip)]
     full: bool,
+    #[serde(skip)]
+    pub(super) story: Option<StoryView>,
 }
 
 impl OneTask {
@@ -391,6 +430,7 @@ impl OneTask {
         Self {
             task: TaskView::from(detail).with_dependency_results(dependency_results),
             full: true,
+            story: None,
         }
     }
 
@@ -398,6 +438,7 @@ impl OneTask {
         Self {
             task: detail.into(),
             full: false,
+            story: None,
         }
     }
 }
@@ -407,120 +448,19 @@ impl Render for OneTask {
         let task = &self.task;
         if self.full {
             fields(task, false, page);
+            self.story.iter().for_each(|story| story.print(page));
         } else {
-            page.line(format!("{}  {}  {}", task.id, words(task.status), task.title));
+            page.line(format!(
+                "{}  {}  {}",
+                task.id,
+                task.state.word(),
+                shorten_title(&task.title)
+            ));
         }
     }
 
     fn ids(&self) -> Vec<String> {
         vec![self.task.id.clone()]
-    }
-}
-
-#[derive(Debug, Serialize)]
-pub(crate) struct MaybeTask {
-    task: Option<TaskView>,
-    /// What's left in the queue. `None` if a task was claimed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    left: Option<RemainingTasks>,
-    /// The task's branch, if the command has switched to it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    switched: Option<Switched>,
-    #[serde(skip)]
-    waited: bool,
-}
-
-impl MaybeTask {
-    /// Switches to the branch of the task that was claimed, if any. A new one gets this name, and starts at `from`.
-    pub(crate) fn on_branch(
-        outcome: ClaimOutcome,
-        queue: LandContext<'_>,
-        name: Option<&str>,
-        from: Option<&str>,
-    ) -> Result<Self, CliError> {
-        let ClaimOutcome::Claimed { task, .. } = &outcome else {
-            return Ok(outcome.into());
-        };
-
-        let switched = queue.switch(Work::Task(&task.task, name), from).map_err(|error| {
-            let retry = format!("agentcoord switch {}", task.task.key);
-            CliError::from(error).next("you have claimed a task; once that's sorted out, start it", retry)
-        })?;
-        Ok(Self {
-            switched: Some(switched),
-            ..outcome.into()
-        })
-    }
-}
-
-impl From<ClaimOutcome> for MaybeTask {
-    fn from(outcome: ClaimOutcome) -> Self {
-        match outcome {
-            ClaimOutcome::Claimed {
-                task,
-                dependency_results,
-            } => Self {
-                task: Some(TaskView::from(*task).with_dependency_results(dependency_results)),
-                left: None,
-                switched: None,
-                waited: false,
-            },
-            ClaimOutcome::NothingToClaim { waited, remaining } => Self {
-                task: None,
-                left: Some(remaining),
-                switched: None,
-                waited,
-            },
-        }
-    }
-}
-
-impl Render for MaybeTask {
-    fn table(&self, page: &mut Page) {
-        match &self.task {
-            Some(task) => fields(task, true, page),
-            None if !self.left.as_ref().is_some_and(RemainingTasks::may_become_available) => {
-                page.line("no task to claim");
-            }
-            None if self.waited => page.line("no task to claim yet"),
-            None => {
-                page.line("no task to claim   (to wait for one: agentcoord tasks claim --until-empty --wait 10m)");
-            }
-        }
-        if let Some(left) = &self.left {
-            page.line(left.to_string());
-        }
-        if let Some(switched) = &self.switched {
-            page.gap();
-            describe_switch(switched, page);
-        }
-    }
-
-    fn ids(&self) -> Vec<String> {
-        self.task.iter().map(|task| task.id.clone()).collect()
-    }
-
-    fn exit(&self) -> Exit {
-        if self.task.is_some() { Exit::Done } else { Exit::Nothing }
-    }
-
-    fn taken(&self) -> Option<Taken> {
-        let TaskView { id, title, .. } = self.task.as_ref()?;
-        Some(Taken {
-            fact: format!("{} is claimed", task_label(id, title)),
-            undo: format!("tasks release {id}"),
-        })
-    }
-}
-
-/// Prints the task that was completed, followed by the one that was claimed next.
-pub(crate) fn went_on(done: Option<&OneTask>, next: Option<&MaybeTask>, page: &mut Page) {
-    if let Some(done) = done {
-        page.line(format!("completed {}", task_label(&done.task.id, &done.task.title)));
-    }
-    if let Some(next) = next {
-        page.gap();
-        next.table(page);
     }
 }
 

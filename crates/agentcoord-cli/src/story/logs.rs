@@ -1,0 +1,49 @@
+//! Finds the output of checks and agents on this machine.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_check::read_log_end;
+use agentcoord_git::Checkout;
+
+use crate::context::Context;
+use crate::operations::landings::open_queue;
+
+/// A log that AgentCoord has written.
+#[derive(Debug)]
+pub(crate) struct LogFile(PathBuf);
+
+impl LogFile {
+    /// Finds the output of a check or a review, by the name that an event gives it.
+    pub(crate) fn of_check(context: &Context, name: &str) -> Option<Self> {
+        Self::inside(open_queue(context).ok()?.dir(), Path::new(name))
+    }
+
+    /// Finds the output of the agents that `team` has run on a task.
+    pub(crate) fn of_agents(context: &Context, key: &str) -> Option<Self> {
+        let checkout = Checkout::open(&context.settings().root)?;
+        let (runs, log) = agentcoord_team::find_log(&checkout.common_dir, key)?;
+        Self::inside(&runs, &log)
+    }
+
+    /// Any agent can write an event or create a link, so neither may lead to another file.
+    fn inside(directory: &Path, name: &Path) -> Option<Self> {
+        let path = directory.join(name).canonicalize().ok()?;
+        let is_log = path.extension().is_some_and(|extension| extension == "log") && path.is_file();
+        (is_log && path.starts_with(directory.canonicalize().ok()?)).then_some(Self(path))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Reads the whole lines in the last `max_bytes`, and says whether that leaves anything out.
+    pub(crate) fn read_end(&self, max_bytes: u64) -> (String, bool) {
+        let text = read_log_end(&self.0, max_bytes).unwrap_or_default();
+        let is_cut = self.0.metadata().is_ok_and(|file| file.len() > max_bytes);
+
+        match text.trim_end().split_once('\n').filter(|_| is_cut) {
+            Some((_, whole_lines)) => (whole_lines.to_owned(), true),
+            None => (text, is_cut),
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! Collects a history from the event log, and keeps up with new events.
+
+use std::collections::VecDeque;
+
+use agentcoord::Store;
+use agentcoord::core::record::{Event, MessageRecord, TaskRecord, ThreadRecord};
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::Task;
+use agentcoord::core::time::WallMs;
+use agentcoord::outcome::Record;
+use agentcoord_history::Cursor;
+use agentcoord_history::records::written_records;
+
+use super::entry::{Entry, Kind};
+use super::task::describe_change;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::events::{EventFormatter, affects_agent, find_task_key};
+use crate::output::text::shorten_principal;
+
+const MAX_ENTRIES: usize = 200;
+/// How long after a task has ended its landing may still be recorded, in milliseconds.
+const AFTERMATH: u64 = 10_000;
+
+/// What a history is about, and the time that it covers. Only that part of the log is read.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Subject {
+    Task {
+        key: String,
+        since: WallMs,
+        until: Option<WallMs>,
+    },
+    Agent {
+        name: String,
+        since: WallMs,
+    },
+}
+
+impl From<&Task> for Subject {
+    fn from(task: &Task) -> Self {
+        Self::Task {
+            key: task.key.clone(),
+            since: task.created_at,
+            until: task.completed_at.map(|at| at + AFTERMATH),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Story {
+    subject: Subject,
+    cursor: Cursor,
+    /// Whether the events have gone past the subject's time.
+    is_over: bool,
+    /// The task, as of the last event.
+    record: Option<TaskRecord>,
+    /// The latest entries, oldest first.
+    pub(crate) entries: VecDeque<Entry>,
+    /// Whether earlier entries are missing, because there are too many or the log has been pruned.
+    pub(crate) is_partial: bool,
+    /// What the agents have cost in millionths of a dollar, if they report that.
+    pub(crate) microdollars: Option<u64>,
+}
+
+impl Story {
+    pub(crate) async fn read(context: &Context, subject: Subject) -> Result<Self, CliError> {
+        let store = context.store().await?;
+        let (Subject::Task { since, .. } | Subject::Agent { since, .. }) = subject;
+
+        let mut story = Self {
+            cursor: Cursor::before(&store, since, 0, store.state().await?.csn).await?,
+            is_over: false,
+            record: None,
+            entries: VecDeque::new(),
+            // Seeing the task being created proves otherwise.
+            is_partial: matches!(subject, Subject::Task { .. }),
+            microdollars: None,
+            subject,
+        };
+        story.read_new_events(context, &store).await?;
+        Ok(story)
+    }
+
+    pub(crate) async fn catch_up(&mut self, context: &Context) -> Result<(), CliError> {
+        let store = context.store().await?;
+        if self.cursor.is_lost(&store, store.state().await?.csn).await? {
+            *self = Self::read(context, self.subject.clone()).await?;
+            return Ok(());
+        }
+        self.read_new_events(context, &store).await
+    }
+
+    async fn read_new_events(&mut self, context: &Context, store: &Store) -> Result<(), CliError> {
+        let (last, subject) = (store.state().await?.csn, self.subject.clone());
+        let mut formatter = EventFormatter::new(context);
+
+        while !self.is_over
+            && let Some(page) = self.cursor.next_page(store, last).await?
+        {
+            for event in &page.events {
+                let entry = match &subject {
+                    Subject::Task { since, .. } | Subject::Agent { since, .. } if event.at < *since => None,
+                    Subject::Task { key, until, .. } => {
+                        self.is_over = until.is_some_and(|until| event.at > until);
+                        self.describe_for_task(store, &mut formatter, event, key).await?
+                    }
+                    Subject::Agent { name, .. } => describe_for_agent(&mut formatter, event, name).await?,
+                };
+                entry.into_iter().for_each(|entry| self.push(entry));
+            }
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, entry: Entry) {
+        if let Some(cost) = entry.microdollars {
+            self.microdollars = Some(self.microdollars.unwrap_or_default().saturating_add(cost));
+        }
+
+        self.entries.push_back(entry);
+        if self.entries.len() > MAX_ENTRIES {
+            self.entries.pop_front();
+            self.is_partial = true;
+        }
+    }
+
+    async fn describe_for_task(
+        &mut self,
+        store: &Store,
+        formatter: &mut EventFormatter<'_>,
+        event: &Event,
+        key: &str,
+    ) -> Result<Option<Entry>, CliError> {
+        if let Some(Record { who, outcome }) = Record::from_event(event) {
+            let is_own = find_task_key(event).as_deref() == Some(key);
+            return Ok(Entry::from_outcome(event.at, &who, outcome).filter(|_| is_own));
+        }
+        if event.verb.starts_with("board/") {
+            return Ok(describe_message(store, event, key).await?);
+        }
+        if !event.images.iter().any(|image| image.key == key) {
+            return Ok(None);
+        }
+
+        // A task that has only been offered to a waiting agent may never reach it.
+        let mut tasks = written_records::<TaskRecord>(event);
+        let Some(task) = tasks.find(|task| task.key == key && task.offer.is_none()) else {
+            return Ok(None);
+        };
+        self.is_partial &= self.record.is_some() || event.verb != "task/create";
+
+        let actor = formatter.describe(event).await?.actor;
+        let entry = describe_change(event, &actor, key, self.record.as_ref(), &task);
+        self.record = Some(task.record);
+        Ok(entry)
+    }
+}
+
+/// Describes a message in a thread that links to the task.
+async fn describe_message(store: &Store, event: &Event, key: &str) -> agentcoord::Result<Option<Entry>> {
+    let thread = written_records::<ThreadRecord>(event).find(|thread| thread.link.as_deref() == Some(key));
+    let Some((thread, _)) = thread.zip(written_records::<MessageRecord>(event).next()) else {
+        return Ok(None);
+    };
+    let Some(message) = store.board().messages(&thread, thread.count - 1, 1).await?.pop() else {
+        return Ok(None);
+    };
+
+    let is_question = thread.tags.iter().any(|tag| tag == agentcoord_team::QUESTION_TAG);
+    let (by, kind, text) = match thread.count {
+        1 if is_question => ("", Kind::Question, "Its agent asked"),
+        1 => (&message.author[..], Kind::Routine, "wrote"),
+        _ => (&message.author[..], Kind::Routine, "replied"),
+    };
+    Ok(Some(
+        Entry::new(event.at, by, kind, text).quoting(Some(&message.content)),
+    ))
+}
+
+async fn describe_for_agent(
+    formatter: &mut EventFormatter<'_>,
+    event: &Event,
+    name: &str,
+) -> Result<Option<Entry>, CliError> {
+    let description = formatter.describe(event).await?;
+    if shorten_principal(&description.actor) != name && !affects_agent(event, name) {
+        return Ok(None);
+    }
+
+    let outcome =
+        Record::from_event(event).and_then(|record| Entry::from_outcome(event.at, &record.who, record.outcome));
+    let other = || {
+        Some(Entry::new(
+            event.at,
+            &description.actor,
+            Kind::Routine,
+            description.predicate()?,
+        ))
+    };
+    Ok(outcome.or_else(other).map(|entry| Entry {
+        task: find_task_key(event),
+        ..entry
+    }))
+}

@@ -1,0 +1,109 @@
+//! Shows the end of a history in a terminal.
+
+use std::path::PathBuf;
+
+use agentcoord::escape::quote_excerpt;
+use agentcoord_check::last_lines;
+
+use super::entry::{Entry, Kind};
+use super::logs::LogFile;
+use super::reader::{Story, Subject};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output::text::shorten_principal;
+use crate::output::{Format, Page, Tone, ago};
+
+const MAX_SHOWN_ENTRIES: usize = 20;
+/// How much of a failed check's output is shown.
+const MAX_OUTPUT_LINES: usize = 5;
+/// The width of a time, and the spaces around it.
+const DETAIL_INDENT: usize = 12;
+
+#[derive(Debug)]
+pub(crate) struct StoryView {
+    entries: Vec<(Entry, Option<LogFile>)>,
+    /// What to say about the entries before these, if there are any.
+    earlier: Option<String>,
+    agent_log: Option<PathBuf>,
+}
+
+impl StoryView {
+    /// Returns `None` for scripts and with `--quiet`, which shouldn't pay for reading the event log.
+    pub(crate) async fn read(context: &Context, subject: Subject) -> Result<Option<Self>, CliError> {
+        if context.options().format != Format::Table || context.options().quiet {
+            return Ok(None);
+        }
+
+        let (command, agent_log) = match &subject {
+            Subject::Task { key, .. } => (format!("log {key}"), LogFile::of_agents(context, key)),
+            Subject::Agent { name, .. } => (format!("log --agent {name}"), None),
+        };
+        let story = Story::read(context, subject).await?;
+        let hidden = story.entries.len().saturating_sub(MAX_SHOWN_ENTRIES);
+        let earlier = match hidden {
+            0 => story.is_partial.then(|| "earlier events have been pruned".to_owned()),
+            _ => Some(format!("for earlier events, run `agentcoord {command}`")),
+        };
+
+        let with_log = |entry: Entry| {
+            let log = entry.log.as_ref().and_then(|name| LogFile::of_check(context, name));
+            (entry, log)
+        };
+        Ok(Some(Self {
+            entries: story.entries.into_iter().skip(hidden).map(with_log).collect(),
+            agent_log: agent_log.map(|log| log.path().to_owned()),
+            earlier,
+        }))
+    }
+
+    pub(crate) fn print(&self, page: &mut Page) {
+        page.gap();
+        page.line("history");
+        if let Some(earlier) = &self.earlier {
+            page.toned(Tone::Faint, format!("  {earlier}"));
+        }
+
+        for (entry, log) in &self.entries {
+            print_entry(entry, log.as_ref(), page);
+        }
+        if let Some(path) = &self.agent_log {
+            page.gap();
+            page.line(format!("the agent's output is in {}", path.display()));
+        }
+    }
+}
+
+fn print_entry(entry: &Entry, log: Option<&LogFile>, page: &mut Page) {
+    let tone = match entry.kind {
+        Kind::Routine => Tone::Plain,
+        Kind::Question | Kind::Conflict => Tone::Warn,
+        Kind::Failure => Tone::Bad,
+        Kind::Success => Tone::Added,
+    };
+    let sentence = format!("{} {}", shorten_principal(&entry.by), entry.text);
+    page.toned(tone, format!("  {:<8}  {}", ago(entry.at), sentence.trim_start()));
+
+    if let Some(quote) = &entry.quote {
+        page.block(quote_excerpt(quote), DETAIL_INDENT);
+    }
+    if let Some(log) = log {
+        let lines = last_lines(log.path());
+        page.block(
+            lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..].join("\n"),
+            DETAIL_INDENT + 2,
+        );
+        page.block(
+            format!("the whole output is in {}", log.path().display()),
+            DETAIL_INDENT,
+        );
+    }
+    match entry
+        .commits
+        .as_ref()
+        .map(|commits| commits.split_once("..").ok_or(commits))
+    {
+        Some(Ok((base, tip))) => page.block(format!("git diff {base:.8} {tip:.8}"), DETAIL_INDENT),
+        Some(Err(tip)) => page.block(format!("git show {tip:.8}"), DETAIL_INDENT),
+        None => {}
+    }
+}

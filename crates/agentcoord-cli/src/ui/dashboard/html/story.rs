@@ -1,0 +1,105 @@
+//! Renders the history of a task or an agent, with the output of its checks and its agents.
+
+use agentcoord::escape::{escape_block, escape_line};
+use maud::{Markup, html};
+
+use super::prose::{render_code_spans, render_prose_block};
+use super::style::render_agent_link;
+use crate::context::Context;
+use crate::output::ago;
+use crate::story::{Entry, Kind, LogFile, Story, format_cost};
+use crate::ui::dashboard::view::{View, details_url};
+
+/// How much of a log a page has. It's sent again with every update.
+const MAX_LOG_BYTES: u64 = 32 * 1_024;
+/// How many failures, counting back from the latest, come with their output.
+const MAX_LOGS: usize = 8;
+const MAX_QUOTE_CHARS: usize = 2_000;
+
+/// Renders a task's history from its start, as a pull request would.
+pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Story, key: &str) -> Markup {
+    let with_logs = story.entries.iter().filter(|entry| entry.log.is_some());
+    let oldest_with_output = with_logs.rev().take(MAX_LOGS).map(|entry| entry.at).min();
+
+    html! {
+        h2 { "History" @if let Some(cost) = story.microdollars { " " b { (format_cost(cost)) } } }
+        @if story.is_partial { p.note { "Earlier events are no longer in the log." } }
+        ol.story {
+            @for entry in &story.entries {
+                (render_entry(entry, &html! {
+                    @if let Some(name) = entry.log.as_ref().filter(|_| Some(entry.at) >= oldest_with_output) {
+                        @match LogFile::of_check(context, name) {
+                            Some(log) => (render_log("Output", &log, true)),
+                            None => p.faint { "The output has been pruned, or is on another machine." },
+                        }
+                    }
+                }))
+            }
+        }
+        @if let Some(log) = LogFile::of_agents(context, key) {
+            section #agent-log { (render_log("The agent's log", &log, false)) }
+        }
+    }
+}
+
+/// Renders an agent's history with the latest first, since it has no end.
+pub(in crate::ui::dashboard) fn render_agent_story(story: &Story) -> Markup {
+    html! {
+        h2 { "History" }
+        ol.story {
+            @for entry in story.entries.iter().rev() { (render_entry(entry, &Markup::default())) }
+        }
+    }
+}
+
+fn render_entry(entry: &Entry, output: &Markup) -> Markup {
+    let class = match entry.kind {
+        Kind::Routine => "is-routine",
+        Kind::Question => "is-question",
+        Kind::Conflict => "is-conflict",
+        Kind::Failure => "is-failed",
+        Kind::Success => "is-landed",
+    };
+    let text = render_code_spans(&escape_line(&entry.text));
+    let quote = entry
+        .quote
+        .as_ref()
+        .map(|quote| String::from_iter(quote.chars().take(MAX_QUOTE_CHARS)));
+
+    html! {
+        li class=(class) {
+            div.event {
+                span {
+                    @if !entry.by.is_empty() { (render_agent_link(&entry.by)) " " }
+                    @match &entry.task {
+                        Some(key) => a href=(details_url("tasks show", key)) { (text) },
+                        None => (text),
+                    }
+                    @if let Some(commits) = &entry.commits {
+                        " " a.link href=(View::Commits(commits.clone()).url()) { "View the changes" }
+                    }
+                }
+                time datetime=(entry.at.rfc3339()) title=(entry.at.local()) { (ago(entry.at)) }
+            }
+            @if let Some(quote) = quote { blockquote { (render_prose_block(&quote)) } }
+            (output)
+        }
+    }
+}
+
+fn render_log(label: &str, log: &LogFile, is_open: bool) -> Markup {
+    let (text, is_cut) = log.read_end(MAX_LOG_BYTES);
+
+    html! {
+        details.output open[is_open] {
+            summary { (label) }
+            @if is_cut { p.faint { "This is the end of " code { (escape_line(&log.path().to_string_lossy())) } } }
+            @if text.trim().is_empty() {
+                p.faint { "There's no output." }
+            } @else {
+                // The wrapper makes the browser start at the end.
+                pre tabindex="0" { span { (escape_block(text.trim_end())) } }
+            }
+        }
+    }
+}

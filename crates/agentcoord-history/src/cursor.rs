@@ -1,0 +1,102 @@
+//! A position in the event log, for readers that come back for the new events.
+
+use agentcoord::core::ids::{Csn, Id, RequestNo};
+use agentcoord::core::record::Event;
+use agentcoord::core::time::WallMs;
+use agentcoord::{Result, Store};
+
+/// How many events are read at a time.
+const PAGE: usize = 1_000;
+/// How closely a time is located, in events.
+const SEARCH_STEP: u64 = 500;
+
+/// How far a reader has come.
+#[derive(Debug)]
+pub struct Cursor {
+    /// The number of the last event that was read or skipped.
+    position: Csn,
+    /// The request behind that event. It shows whether the backend has lost the event and reused its number.
+    last_request: Option<(Id, RequestNo)>,
+    events_read: usize,
+}
+
+/// Some consecutive events.
+#[derive(Debug)]
+pub struct EventPage {
+    /// The events, oldest first.
+    pub events: Vec<Event>,
+    /// Whether the log has dropped events before these that the reader hasn't seen.
+    pub follows_gap: bool,
+}
+
+impl Cursor {
+    /// Starts after an event.
+    #[must_use]
+    pub fn after(position: Csn) -> Self {
+        Self {
+            position,
+            last_request: None,
+            events_read: 0,
+        }
+    }
+
+    /// Starts at least `lead_in` events before a time, by bisecting the log.
+    pub async fn before(store: &Store, time: WallMs, lead_in: u64, last: Csn) -> Result<Self> {
+        let mut cursor = Self::after(Csn(0));
+        // Probing at fixed positions makes the result independent of how far the log has grown.
+        let mut before = 0;
+        let mut after = last.0.div_ceil(SEARCH_STEP);
+
+        while before + 1 < after {
+            let middle = before.midpoint(after);
+            let next = cursor.fetch(store, Csn(middle * SEARCH_STEP), 1).await?;
+
+            if next.first().is_some_and(|event| event.at < time) {
+                before = middle;
+            } else {
+                after = middle;
+            }
+        }
+        cursor.position = Csn((before * SEARCH_STEP).saturating_sub(lead_in));
+        Ok(cursor)
+    }
+
+    /// Returns whether the backend has lost events that were read, given its `last` one. The reader has to start over.
+    pub async fn is_lost(&mut self, store: &Store, last: Csn) -> Result<bool> {
+        if last < self.position || self.last_request.is_none() {
+            return Ok(last < self.position);
+        }
+
+        let last_read = self.fetch(store, Csn(self.position.0 - 1), 1).await?;
+        Ok(last_read.first().map(request_of) != self.last_request)
+    }
+
+    /// Reads the next events, or returns `None` once it has reached `last`.
+    pub async fn next_page(&mut self, store: &Store, last: Csn) -> Result<Option<EventPage>> {
+        if self.position >= last {
+            return Ok(None);
+        }
+
+        let events = self.fetch(store, self.position, PAGE).await?;
+        let follows_gap = events.first().is_none_or(|first| first.csn.0 > self.position.0 + 1);
+        self.position = events.last().map_or(last, |event| event.csn);
+        self.last_request = events.last().map(request_of);
+        Ok(Some(EventPage { events, follows_gap }))
+    }
+
+    /// Returns how many events have been fetched so far, which is what reading has cost.
+    #[must_use]
+    pub fn events_read(&self) -> usize {
+        self.events_read
+    }
+
+    async fn fetch(&mut self, store: &Store, after: Csn, limit: usize) -> Result<Vec<Event>> {
+        let events = store.events(after, limit).await?;
+        self.events_read += events.len();
+        Ok(events)
+    }
+}
+
+fn request_of(event: &Event) -> (Id, RequestNo) {
+    (event.client.clone(), event.request)
+}

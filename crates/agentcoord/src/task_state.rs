@@ -1,0 +1,105 @@
+//! The one word that people see for where a task stands. Programs see its [`TaskStatus`] instead.
+
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::task::TaskStatus;
+
+/// What stands between the branch and its target in the note of a task that the merge queue holds.
+pub const LANDING_NOTE: &str = " is in the merge queue for ";
+/// The note of a task that has been snoozed until a person answers a question.
+pub const WAITING_NOTE: &str = "waiting for an answer";
+
+/// Where a task stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TaskState {
+    /// An agent has claimed it.
+    Active,
+    /// Its branch is in the merge queue.
+    Landing,
+    /// Its agent has asked a question.
+    Waiting,
+    /// It can be claimed.
+    Ready,
+    /// It starts later, or is about to be retried.
+    Scheduled,
+    /// It depends on tasks that aren't done.
+    Blocked,
+    /// Its agent has given up on it.
+    Failed,
+    /// It has run out of attempts.
+    Dead,
+    /// It has been completed.
+    Done,
+    /// It has been cancelled.
+    Cancelled,
+}
+
+impl TaskState {
+    /// Every state, in the order in which lists show them.
+    pub const ALL: [Self; 10] = [
+        Self::Active,
+        Self::Landing,
+        Self::Waiting,
+        Self::Ready,
+        Self::Scheduled,
+        Self::Blocked,
+        Self::Failed,
+        Self::Dead,
+        Self::Done,
+        Self::Cancelled,
+    ];
+
+    /// Works out a task's state.
+    #[must_use]
+    pub fn of(task: &TaskRecord) -> Self {
+        match task.status.into() {
+            Self::Active if task.note.as_ref().is_some_and(|note| note.contains(LANDING_NOTE)) => Self::Landing,
+            Self::Scheduled if task.note.as_deref() == Some(WAITING_NOTE) => Self::Waiting,
+            state => state,
+        }
+    }
+
+    /// Returns the word for it.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Landing => "landing",
+            Self::Waiting => "waiting",
+            Self::Ready => "ready",
+            Self::Scheduled => "scheduled",
+            Self::Blocked => "blocked",
+            Self::Failed => "failed",
+            Self::Dead => "dead",
+            Self::Done => "done",
+            Self::Cancelled => "cancelled",
+        }
+    }
+
+    /// Lists the statuses that a task in this state can have.
+    #[must_use]
+    pub fn statuses(self) -> Vec<TaskStatus> {
+        let general = match self {
+            Self::Landing => Self::Active,
+            Self::Waiting => Self::Scheduled,
+            state => state,
+        };
+        let all = TaskStatus::ALL.into_iter();
+        all.filter(|status| Self::from(*status) == general).collect()
+    }
+}
+
+/// A status alone doesn't show whether a task is landing or waiting.
+impl From<TaskStatus> for TaskState {
+    fn from(status: TaskStatus) -> Self {
+        match status {
+            TaskStatus::Claimed | TaskStatus::InProgress => Self::Active,
+            TaskStatus::Pending => Self::Ready,
+            TaskStatus::Scheduled => Self::Scheduled,
+            TaskStatus::Blocked => Self::Blocked,
+            TaskStatus::Failed => Self::Failed,
+            TaskStatus::Dead => Self::Dead,
+            TaskStatus::Completed => Self::Done,
+            TaskStatus::Cancelled => Self::Cancelled,
+        }
+    }
+}
