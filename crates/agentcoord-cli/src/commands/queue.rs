@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::land::listing::{Landing, landings};
+use super::land::listing::{Landing, list_landings};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::task_label;
@@ -71,6 +71,6 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         landing,
     };
     Ok(View {
-        items: landings(context).into_iter().map(to_item).collect(),
+        items: list_landings(context).await?.into_iter().map(to_item).collect(),
     })
 }

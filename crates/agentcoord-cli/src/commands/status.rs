@@ -19,7 +19,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
-use super::land::listing::{Landing, landings};
+use super::land::listing::{Landing, list_landings};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
@@ -233,7 +233,7 @@ async fn look(context: &Context) -> Result<View, CliError> {
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
     let count = |n: i64| u64::try_from(n).unwrap_or(0);
-    let mut landing = landings(context);
+    let mut landing = list_landings(context).await?;
     let branches = describe_branches(context, &landing);
     landing.retain(|one| !one.is_reported);
     let locks = || agents.iter().flat_map(|agent| &agent.locks);

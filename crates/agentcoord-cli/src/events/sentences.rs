@@ -263,7 +263,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         "progress" => {
             let percent = task.percent.map(|percent| format!("{percent}%"));
             let facts: Vec<String> = [percent, task.note.clone()].into_iter().flatten().collect();
-            format!("{label}: {}", facts.join(", "))
+            format!("{who} reported on {label}: {}", facts.join(", "))
         }
         "extend" => format!("{who} extended the claim on {label}"),
         "complete" | "settle" => format!("{who} completed {label}"),

@@ -12,7 +12,7 @@ const COMMIT_CHARS: usize = 8;
 pub(crate) enum Kind {
     #[default]
     Routine,
-    Question,
+    Wait,
     Conflict,
     Failure,
     Success,

@@ -7,7 +7,8 @@ use agentcoord::core::record::{Event, MessageRecord, TaskRecord, ThreadRecord};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::Task;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::Record;
+use agentcoord::outcome::{Outcome, Record};
+use agentcoord::task_state::TaskState;
 use agentcoord_history::Cursor;
 use agentcoord_history::records::written_records;
 
@@ -131,6 +132,9 @@ impl Story {
         event: &Event,
         key: &str,
     ) -> Result<Option<Entry>, CliError> {
+        if let Some(entry) = self.describe_wait(formatter, event).await? {
+            return Ok(Some(entry));
+        }
         if let Some(Record { who, outcome }) = Record::from_event(event) {
             let is_own = find_task_key(event).as_deref() == Some(key);
             return Ok(Entry::from_outcome(event.at, &who, outcome).filter(|_| is_own));
@@ -154,6 +158,29 @@ impl Story {
         self.record = Some(task.record);
         Ok(entry)
     }
+
+    /// Describes what has held up the task's agent: another agent's work, or an approval.
+    async fn describe_wait(
+        &self,
+        formatter: &mut EventFormatter<'_>,
+        event: &Event,
+    ) -> Result<Option<Entry>, CliError> {
+        let active = self
+            .record
+            .as_ref()
+            .filter(|task| TaskState::of(task) == TaskState::Active);
+        let is_refusal =
+            || Record::from_event(event).is_some_and(|record| matches!(record.outcome, Outcome::Refused(_)));
+        let Some(task) = active.filter(|_| event.verb == "approval/request" || is_refusal()) else {
+            return Ok(None);
+        };
+
+        let description = formatter.describe(event).await?;
+        let is_own = task.name.as_deref() == Some(shorten_principal(&description.actor));
+        let is_new = |text: &&str| self.entries.back().is_none_or(|last| last.text != *text);
+        let text = description.predicate().filter(|text| is_own && is_new(text));
+        Ok(text.map(|text| Entry::new(event.at, &description.actor, Kind::Wait, text)))
+    }
 }
 
 /// Describes a message in a thread that links to the task.
@@ -168,7 +195,7 @@ async fn describe_message(store: &Store, event: &Event, key: &str) -> agentcoord
 
     let is_question = thread.tags.iter().any(|tag| tag == agentcoord_team::QUESTION_TAG);
     let (by, kind, text) = match thread.count {
-        1 if is_question => ("", Kind::Question, "Its agent asked"),
+        1 if is_question => ("", Kind::Wait, "Its agent asked"),
         1 => (&message.author[..], Kind::Routine, "wrote"),
         _ => (&message.author[..], Kind::Routine, "replied"),
     };

@@ -30,10 +30,10 @@ pub(super) fn describe_change(
         } else {
             "failed"
         };
-        let outlook = if task.status.is_final() {
-            "so the task has ended"
-        } else {
-            "so the task will be tried again"
+        let outlook = match task.status {
+            TaskStatus::Dead => "and the task is dead: it has run out of attempts",
+            TaskStatus::Failed => "and gave up",
+            _ => "so the task will be tried again",
         };
         let failed = entry(
             &agent(failure.name.as_deref()),
@@ -49,6 +49,10 @@ pub(super) fn describe_change(
     let (was, is) = (TaskState::of(before), TaskState::of(task));
 
     match is {
+        TaskState::Active if event.verb == "task/assign" => routine(
+            actor,
+            &format!("assigned it to {}", task.name.as_deref().unwrap_or_default()),
+        ),
         TaskState::Active if before.token != task.token => routine(&agent(task.name.as_deref()), "claimed it"),
         TaskState::Active if event.verb == "task/progress" => {
             let percent = task.percent.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
@@ -64,7 +68,7 @@ pub(super) fn describe_change(
             Some(entry(actor, Kind::Failure, "gave up").quoting(task.error.as_deref()))
         }
         _ if before.status.is_final() => routine(actor, "retried it"),
-        TaskState::Scheduled => Some(routine(actor, "put it off")?.quoting(task.note.as_deref())),
+        TaskState::Scheduled => Some(routine(actor, "snoozed it")?.quoting(task.note.as_deref())),
         TaskState::Blocked => routine("", "It waits for other tasks"),
         TaskState::Ready if was == TaskState::Blocked => routine("", "Its dependencies are done, so it's ready"),
         TaskState::Ready if before.status == TaskStatus::Scheduled => None,

@@ -76,7 +76,7 @@ impl StoryView {
 fn print_entry(entry: &Entry, log: Option<&LogFile>, page: &mut Page) {
     let tone = match entry.kind {
         Kind::Routine => Tone::Plain,
-        Kind::Question | Kind::Conflict => Tone::Warn,
+        Kind::Wait | Kind::Conflict => Tone::Warn,
         Kind::Failure => Tone::Bad,
         Kind::Success => Tone::Added,
     };

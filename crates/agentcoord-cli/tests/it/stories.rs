@@ -170,6 +170,11 @@ fn labels_work_wherever_ids_do_but_ids_come_first() {
         label=$(echo $id | cut -c 1-3); agentcoord tasks add \"$label Decoy\" > /dev/null
         agentcoord tasks show $label 2>&1 || true";
     assert!(project.sh("ann", script).contains("other"));
+
+    let script =
+        "agentcoord tasks cancel $(agentcoord tasks --text Decoy | grep -o '... Decoy' | cut -c 1-3 | tr a-f A-F)";
+    project.expect("ann", 2, script).assert_mentions(&["Decoy", "other"]);
+    project.expect("ann", 2, "agentcoord log T2");
 }
 
 #[test]
@@ -210,6 +215,9 @@ fn queued_task_is_landing_everywhere_and_its_files_are_named() {
 
     project.expect("bob", 12, "change a other; land");
     assert!(said("status").contains("bob (bob, conflict)"));
+
+    project.sh("bob", "agentcoord tasks cancel T3");
+    assert_eq!(said("queue"), "the merge queue is empty");
 }
 
 #[test]
@@ -228,6 +236,27 @@ fn claim_names_running_tasks_and_locks_on_its_files() {
     assert_in_order(
         &claimed,
         &["overlap on src/: ann is working on", "overlap on f: ann holds a lock"],
+    );
+}
+
+#[test]
+fn history_names_what_held_a_task_up_and_who_reassigned_it() {
+    let project = Project::new("branch ann; branch bob");
+    project.sh("bob", "agentcoord lock @db");
+    let script = "agentcoord tasks add 'T1 One'; agentcoord tasks claim; ! agentcoord lock @db
+        ! agentcoord approvals request deploy 'Ship it'
+        unset AGENTCOORD_AGENT; agentcoord tasks assign T1 bob; agentcoord tasks show T1";
+
+    let shown = project.sh("ann", script);
+
+    assert_in_order(
+        &shown,
+        &[
+            "ann claimed it",
+            "blocked on @db by bob",
+            "Ship it",
+            "assigned it to bob",
+        ],
     );
 }
 

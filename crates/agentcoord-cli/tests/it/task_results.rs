@@ -49,7 +49,7 @@ fn the_first_task_that_did_not_complete_determines_the_exit_code() {
     assert_eq!((first.exit, first.stdout.trim()), (0, &*done));
     assert_eq!(
         wait(&[&done, &failed]).stdout,
-        format!("{done}  completed  done\n  {{\"n\":1}}\n{failed}  failed  failed\n  no luck\n")
+        format!("{done}  done  done\n  {{\"n\":1}}\n{failed}  failed  failed\n  no luck\n")
     );
     let output: Value = serde_json::from_str(&wait(&[&done, &blocked, "--json"]).stdout).unwrap();
     assert_eq!(output["data"]["items"][0]["result"], json!({"n": 1}));
@@ -76,10 +76,7 @@ fn a_wait_needs_no_agent_and_survives_a_failover() {
     server.kill9();
     complete(&ann, &id, "at last");
     let said = patient.finish();
-    assert_eq!(
-        (said.exit, said.stdout),
-        (0, format!("{id}  completed  slow\n  at last\n"))
-    );
+    assert_eq!((said.exit, said.stdout), (0, format!("{id}  done  slow\n  at last\n")));
 }
 
 #[test]
@@ -103,7 +100,7 @@ fn a_join_task_comes_with_the_results_of_its_dependencies() {
     assert_eq!(results_in(&ann.data(&["tasks", "show", &join])["task"]), expected);
 
     let claimed = ann.run(&["tasks", "claim"]).stdout;
-    assert!(claimed.contains(&format!("  {short}  completed  short\n    [1]\n")));
+    assert!(claimed.contains(&format!("  {short}  done  short\n    [1]\n")));
     assert!(claimed.contains("[truncated to 19997 of 60000 characters"));
     ann.data(&["tasks", "release", &join]);
 

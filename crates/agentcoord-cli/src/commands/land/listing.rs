@@ -115,7 +115,7 @@ impl Landing {
 /// Lists the branches in the queue in order, followed by those that couldn't land.
 ///
 /// A problem with the queue is only a note, because the rest of the status is still useful.
-pub(crate) fn landings(context: &Context) -> Vec<Landing> {
+fn read_landings(context: &Context) -> Vec<Landing> {
     let read = || -> Result<Vec<Landing>, CliError> {
         let queue = Queue::open(&context.settings().root, context.settings())?;
         let submissions = queue.submissions()?.into_iter();
@@ -132,8 +132,22 @@ pub(crate) fn landings(context: &Context) -> Vec<Landing> {
     landings
 }
 
+/// Like [`read_landings`], without the failures that are settled because their task has ended.
+pub(crate) async fn list_landings(context: &Context) -> Result<Vec<Landing>, CliError> {
+    let mut landings = read_landings(context);
+    let task_of = |landing: &Landing| landing.submission.options.task.clone().filter(|_| landing.is_reported);
+
+    let keys: Vec<String> = landings.iter().filter_map(task_of).collect();
+    let records = context.store().await?.task_records(&keys).await?;
+    let tasks = keys.into_iter().zip(records);
+    let open = Vec::from_iter(tasks.filter_map(|(key, task)| (!task?.status.is_final()).then_some(key)));
+
+    landings.retain(|landing| task_of(landing).is_none_or(|key| open.contains(&key)));
+    Ok(landings)
+}
+
 /// Returns the first of an agent's branches that's in the queue or couldn't land.
 pub(crate) fn find_agents_landing(context: &Context, agent: &str) -> Option<Landing> {
-    let mut landings = landings(context).into_iter();
+    let mut landings = read_landings(context).into_iter();
     landings.find(|landing| !landing.is_reported && landing.agent.as_deref() == Some(agent))
 }

@@ -6,6 +6,7 @@ mod events;
 mod folding;
 mod query;
 
+use agentcoord::core::task::TaskDetail;
 use serde::Serialize;
 
 use self::entry::Entry;
@@ -104,7 +105,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     // A file with the same name comes first.
     if let ([], [word]) = (&items[..], &args.paths[..])
-        && let Ok(task) = find_task(context, word).await
+        && let Some(task) = find_named_task(context, word).await?
     {
         let story = Story::read(context, (&task.task).into()).await?;
         let entries = story.entries.into_iter().rev().map(Entry::from);
@@ -117,4 +118,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         warn_about_typos(context, &args.paths).await?;
     }
     Ok(View { items })
+}
+
+/// Returns `None` unless the word stands for a task. It may be the name of a file that nobody has touched.
+async fn find_named_task(context: &Context, word: &str) -> Result<Option<TaskDetail>, CliError> {
+    match find_task(context, word).await {
+        Err(error) if error.details["candidates"].is_array() && !context.settings().cwd.join(word).exists() => {
+            Err(error)
+        }
+        found => Ok(found.ok()),
+    }
 }

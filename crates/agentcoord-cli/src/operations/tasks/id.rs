@@ -23,13 +23,22 @@ pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &
     let Some(label) = TaskLabel::parse(typed).filter(|_| !is_certain) else {
         return parsed;
     };
-    if let Ok(id) = &parsed
-        && !matches!(store.tasks().find(id).await, Err(Error::NotFound { .. }))
-    {
+    let by_id = match &parsed {
+        Ok(id) => Some(store.tasks().find(id).await),
+        Err(_) => None,
+    };
+    let has_id = !matches!(by_id, None | Some(Err(Error::NotFound { .. })));
+    // IDs are shown in lowercase, so `E5` may well be meant as a label even though an ID starts with `e5`.
+    if has_id && !typed.contains(char::is_uppercase) {
         return parsed;
     }
 
     let mut candidates = find_labelled(store, &label).await?;
+    if let Some(Ok(task)) = by_id
+        && !candidates.contains(&task.key)
+    {
+        candidates.push(task.key);
+    }
     match &candidates[..] {
         [] => parsed
             .map_err(|_| Error::invalid(field, typed, "a task's ID, or the label that its title starts with").into()),

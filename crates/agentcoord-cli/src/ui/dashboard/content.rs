@@ -133,7 +133,19 @@ impl ContentLoader<'_> {
                 }
             });
         }
-        Ok(html! { @for section in sections { (section) } })
+        let events = self
+            .log
+            .iter()
+            .filter(|line| params.matches(std::slice::from_ref(&line.text)));
+        let events: Vec<&Line> = events.take(MAX_RESULTS_PER_LIST).collect();
+
+        Ok(html! {
+            @for section in sections { (section) }
+            @if !events.is_empty() && *view != View::Log {
+                h2 { a href=(View::Log.url_with(&params.collapsed())) { "Log" } }
+                (log::render_lines(&events))
+            }
+        })
     }
 
     async fn load_story(&self, show_command: &str, id: &str) -> Result<Markup, CliError> {
@@ -141,9 +153,9 @@ impl ContentLoader<'_> {
 
         match show_command {
             "tasks show" => {
-                let task = find_task(context, id).await?.task;
-                let render = |story: &Story| render_task_story(context, story, &task.key);
-                self.histories.with_story(context, (&task).into(), render).await
+                let detail = find_task(context, id).await?;
+                let render = |story: &Story| render_task_story(context, story, &detail);
+                self.histories.with_story(context, (&detail.task).into(), render).await
             }
             "agents show" => {
                 let agent = context.store().await?.agents().find(id).await?;

@@ -6,6 +6,7 @@ use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
+use agentcoord::escape::escape_line;
 use agentcoord::task_state::TaskState;
 use agentcoord_land::is_target_tag;
 use agentcoord_plan::shorten_title;
@@ -408,7 +409,7 @@ fn failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
                 "{}  {end} {} by {by}: {}",
                 failed.attempt,
                 ago(failed.at),
-                failed.reason
+                escape_line(&failed.reason)
             ),
             2,
         );

@@ -36,10 +36,12 @@ pub(in crate::ui::dashboard) fn render_log(lines: &[Line], params: &ViewParams) 
             }
         }
         @if lines.is_empty() { p.faint { "no events yet" } } @else if matching.is_empty() { p.faint { "nothing found" } }
-        ol.log {
-            @for line in matching { li { (render_line(line)) } }
-        }
+        (render_lines(&matching))
     }
+}
+
+pub(in crate::ui::dashboard) fn render_lines(lines: &[&Line]) -> Markup {
+    html! { ol.log { @for line in lines { li { (render_line(line)) } } } }
 }
 
 fn render_line(line: &Line) -> Markup {

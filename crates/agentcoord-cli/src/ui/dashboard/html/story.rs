@@ -1,7 +1,9 @@
 //! Renders the history of a task or an agent, with the output of its checks and its agents.
 
+use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::{escape_block, escape_line};
 use maud::{Markup, html};
+use serde_json::Value;
 
 use super::prose::{render_code_spans, render_prose_block};
 use super::style::render_agent_link;
@@ -17,7 +19,12 @@ const MAX_LOGS: usize = 8;
 const MAX_QUOTE_CHARS: usize = 2_000;
 
 /// Renders a task's history from its start, as a pull request would.
-pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Story, key: &str) -> Markup {
+pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Story, detail: &TaskDetail) -> Markup {
+    // A task can also be completed by `commit`, and its landing may have been pruned from the log.
+    let result: Value = serde_json::from_str(detail.result.as_deref().unwrap_or_default()).unwrap_or_default();
+    let has_landing = story.entries.iter().any(|entry| entry.commits.is_some());
+    let commit = result["commit"].as_str().filter(|_| !has_landing);
+
     let with_logs = story.entries.iter().filter(|entry| entry.log.is_some());
     let oldest_with_output = with_logs.rev().take(MAX_LOGS).map(|entry| entry.at).min();
 
@@ -36,7 +43,8 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
                 }))
             }
         }
-        @if let Some(log) = LogFile::of_agents(context, key) {
+        @if let Some(commit) = commit { p { (render_changes_link(commit)) } }
+        @if let Some(log) = LogFile::of_agents(context, &detail.task.key) {
             section #agent-log { (render_log("The agent's log", &log, false)) }
         }
     }
@@ -55,7 +63,7 @@ pub(in crate::ui::dashboard) fn render_agent_story(story: &Story) -> Markup {
 fn render_entry(entry: &Entry, output: &Markup) -> Markup {
     let class = match entry.kind {
         Kind::Routine => "is-routine",
-        Kind::Question => "is-question",
+        Kind::Wait => "is-question",
         Kind::Conflict => "is-conflict",
         Kind::Failure => "is-failed",
         Kind::Success => "is-landed",
@@ -75,9 +83,7 @@ fn render_entry(entry: &Entry, output: &Markup) -> Markup {
                         Some(key) => a href=(details_url("tasks show", key)) { (text) },
                         None => (text),
                     }
-                    @if let Some(commits) = &entry.commits {
-                        " " a.link href=(View::Commits(commits.clone()).url()) { "View the changes" }
-                    }
+                    @if let Some(commits) = &entry.commits { " " (render_changes_link(commits)) }
                 }
                 time datetime=(entry.at.rfc3339()) title=(entry.at.local()) { (ago(entry.at)) }
             }
@@ -85,6 +91,10 @@ fn render_entry(entry: &Entry, output: &Markup) -> Markup {
             (output)
         }
     }
+}
+
+fn render_changes_link(commits: &str) -> Markup {
+    html! { a.link href=(View::Commits(commits.to_owned()).url()) { "View the changes" } }
 }
 
 fn render_log(label: &str, log: &LogFile, is_open: bool) -> Markup {
