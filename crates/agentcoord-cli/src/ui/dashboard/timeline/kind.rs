@@ -109,9 +109,8 @@ impl Track {
     /// Returns `None` for idle time, which is left blank.
     pub(super) fn from_span(span: &SpanKind) -> Option<Self> {
         match span {
-            // The landing's own bar covers the same time.
-            SpanKind::Wait(Wait::Landing(_)) => return None,
-            SpanKind::Idle => None,
+            // A landing's own bar covers the wait for it.
+            SpanKind::Idle | SpanKind::Wait(Wait::Landing(_)) => None,
             SpanKind::Task { .. } => Some(Self::Tasks),
             SpanKind::Active | SpanKind::Lock(_) => Some(Self::Busy),
             SpanKind::Wait(_) | SpanKind::Blocked { .. } | SpanKind::Build(_) | SpanKind::Check { .. } => {
