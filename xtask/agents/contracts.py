@@ -1,4 +1,4 @@
-"""Checks that our hooks still match what each installed coding agent offers, and that they're harmless without AgentCoord.
+"""Checks that our hooks match what each installed coding agent offers, and are harmless without AgentCoord.
 
 Every hook event and every tool must either be handled by the files that `init` writes, or be listed here. When an
 agent's new version fails this, decide whether its new tool can change files, or its new event can end a turn.

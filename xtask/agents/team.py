@@ -84,7 +84,9 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     options = ["--yes", "--output=jsonl", "--limit-pause=1s", "--deadline=3m"]
     command = ["agentcoord", "team", "PLAN.md", "--with", " ".join(words), *options]
     events = []
-    with subprocess.Popen(command, cwd=scene.project, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as team:
+    with subprocess.Popen(
+        command, cwd=scene.project, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+    ) as team:
         for line in team.stdout or []:
             events.append(json.loads(line))
             if events[-1].get("event") == "paused":
@@ -100,7 +102,8 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
 
     # With hooks, an agent still only appears as its seat.
     names = {agent["name"] for agent in scene.agentcoord("agents", "--all")["items"]}
-    check({name for name in names if not name.startswith(("merge-queue", "team"))} == {f"{PROGRAMS[kind]}-1"}, f"{names}")
+    seats = {name for name in names if not name.startswith(("merge-queue", "team"))}
+    check(seats == {f"{PROGRAMS[kind]}-1"}, f"{names}")
 
 
 def review_with_claude(server: Any) -> None:

@@ -6,7 +6,11 @@ mod reader;
 mod task;
 mod view;
 
-pub(crate) use self::entry::{Entry, Kind, format_cost};
-pub(crate) use self::logs::LogFile;
+pub(crate) use self::entry::Entry;
 pub(crate) use self::reader::{Story, Subject};
 pub(crate) use self::view::StoryView;
+#[cfg(feature = "serve")]
+pub(crate) use self::{
+    entry::{Kind, format_cost},
+    logs::LogFile,
+};

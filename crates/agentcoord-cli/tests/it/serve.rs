@@ -348,7 +348,7 @@ fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere(
     assert!(files[1].contains("agent-000") && files[1].contains("180 more"));
     let size: usize = files.iter().map(String::len).sum();
     assert!(size <= 100_000, "{size} bytes");
-    let charts = ["/charts.css", "/charts.js"].map(|path| server.get(path).body);
+    let charts = ["/charts.css", "/charts.js", "/story.css"].map(|path| server.get(path).body);
     assert!(charts.concat().len() <= 25_000);
     assert!(
         files

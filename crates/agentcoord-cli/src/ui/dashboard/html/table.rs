@@ -5,8 +5,8 @@ use maud::{Markup, html};
 
 use super::prose::render_prose;
 use super::style::{label_class, render_agent, render_agent_link, tone_class};
-use crate::output::Grid;
 use crate::output::grid::Row;
+use crate::output::{Grid, Tone};
 use crate::ui::dashboard::view::details_url;
 
 /// The columns that contain the name of an agent.
@@ -107,8 +107,11 @@ fn render_group(group: &RowGroup<'_>, columns: &[Column]) -> Markup {
 }
 
 fn render_row(row: &Row, columns: &[Column]) -> Markup {
+    // Most rows are plain, and a table may have hundreds.
+    let class = (row.tone != Tone::Plain).then(|| tone_class(row.tone));
+
     html! {
-        tr class=(tone_class(row.tone)) {
+        tr class=[class] {
             @for (position, column) in columns.iter().enumerate() {
                 td class=(label_class(column.name)) {
                     @match &row.subject {

@@ -33,7 +33,14 @@ use crate::ui::dashboard::html::layout::render_sign_in_page;
 pub(in crate::ui::dashboard) const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
 
 /// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
-const PUBLIC_PATHS: [&str; 5] = ["/page.css", "/page.js", "/charts.css", "/charts.js", "/session"];
+const PUBLIC_PATHS: [&str; 6] = [
+    "/page.css",
+    "/page.js",
+    "/charts.css",
+    "/charts.js",
+    "/story.css",
+    "/session",
+];
 
 const SECURITY_HEADERS: [(HeaderName, &str); 4] = [
     (
