@@ -114,7 +114,8 @@ def review_with_claude(server: Any) -> None:
     server.scripts = {}
     scene.env |= agent.env | {"AGENTCOORD_CHECK": "true", "AGENTCOORD_LAND_REVIEW": REVIEW}
 
-    script = """git config user.name t; git config user.email t@example.invalid; git add -A; git commit -qm start
+    script = """git config user.name t; git config user.email t@example.invalid; git add -A
+        git commit -qm start --allow-empty
         git branch -M main; git switch -qc work
         for line in 'reject me' 'approve me'; do
             echo "$line" > a.rs; git commit -qam change; agentcoord --as ann land >&2; echo $?
