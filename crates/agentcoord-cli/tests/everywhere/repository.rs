@@ -106,7 +106,10 @@ pub(crate) fn answer(command: &mut Command, input: &str) -> String {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    // A hook whose command is missing exits without reading its input.
+    if let Err(error) = child.stdin.take().unwrap().write_all(input.as_bytes()) {
+        assert_eq!(error.kind(), std::io::ErrorKind::BrokenPipe);
+    }
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{:?}: {output:?}", command.get_args());
     String::from_utf8(output.stdout).unwrap()
