@@ -1,6 +1,6 @@
 //! Shows what some commits have changed, however much that is.
 
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::Path;
 use std::process::Stdio;
 
@@ -32,7 +32,14 @@ impl Git {
             if let Some(stdout) = child.stdout.take() {
                 stdout.take(max_bytes).read_to_end(&mut diff)?;
             }
-            child.wait().map(|_| diff)
+
+            let status = child.wait()?;
+            let is_cut = diff.len() as u64 == max_bytes;
+            if status.success() || is_cut {
+                Ok(diff)
+            } else {
+                Err(io::Error::other(format!("`git diff` failed ({status})")))
+            }
         };
         read().map_err(GitError::io("run", Path::new("git")))
     }

@@ -103,11 +103,11 @@ impl Entry {
         let (kind, text) = match result {
             LandingResult::Landed { commit } => {
                 let passed = if is_approved.is_some() {
-                    "the review and the check"
+                    "passed the review and the check, and "
                 } else {
-                    "the check"
+                    ""
                 };
-                let text = format!("passed {passed}, and landed on {target} as {commit:.COMMIT_CHARS$}");
+                let text = format!("{passed}landed on {target} as {commit:.COMMIT_CHARS$}");
                 commits = Some(base.map_or(commit.clone(), |base| format!("{base}..{commit}")));
                 (Kind::Success, text)
             }

@@ -30,7 +30,7 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
 
     html! {
         h2 { "History" @if let Some(cost) = story.microdollars { " " b { (format_cost(cost)) } } }
-        @if story.is_partial { p.note { "Earlier events are no longer in the log." } }
+        @if story.is_partial { p.note { "Earlier events aren't shown." } }
         ol.story {
             @for entry in &story.entries {
                 (render_entry(entry, &html! {
