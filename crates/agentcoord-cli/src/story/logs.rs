@@ -14,12 +14,12 @@ pub(crate) struct LogFile(PathBuf);
 
 impl LogFile {
     /// Finds the output of a check or a review, by the name that an event gives it.
-    pub(crate) fn of_check(context: &Context, name: &str) -> Option<Self> {
+    pub(crate) fn find_check_log(context: &Context, name: &str) -> Option<Self> {
         Self::inside(open_queue(context).ok()?.dir(), Path::new(name))
     }
 
     /// Finds the output of the agents that `team` has run on a task.
-    pub(crate) fn of_agents(context: &Context, key: &str) -> Option<Self> {
+    pub(crate) fn find_agent_log(context: &Context, key: &str) -> Option<Self> {
         let checkout = Checkout::open(&context.settings().root)?;
         let (runs, log) = agentcoord_team::find_log(&checkout.common_dir, key)?;
         Self::inside(&runs, &log)

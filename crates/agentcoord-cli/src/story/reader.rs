@@ -21,7 +21,7 @@ use crate::output::text::shorten_principal;
 
 const MAX_ENTRIES: usize = 200;
 /// How long after a task has ended its landing may still be recorded, in milliseconds.
-const AFTERMATH: u64 = 10_000;
+const LANDING_GRACE_MS: u64 = 10_000;
 
 /// What a history is about, and the time that it covers. Only that part of the log is read.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,7 +42,7 @@ impl From<&Task> for Subject {
         Self::Task {
             key: task.key.clone(),
             since: task.created_at,
-            until: task.completed_at.map(|at| at + AFTERMATH),
+            until: task.completed_at.map(|at| at + LANDING_GRACE_MS),
         }
     }
 }

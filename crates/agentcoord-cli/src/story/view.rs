@@ -35,7 +35,7 @@ impl StoryView {
         }
 
         let (command, agent_log) = match &subject {
-            Subject::Task { key, .. } => (format!("log {key}"), LogFile::of_agents(context, key)),
+            Subject::Task { key, .. } => (format!("log {key}"), LogFile::find_agent_log(context, key)),
             Subject::Agent { name, .. } => (format!("log --agent {name}"), None),
         };
         let story = Story::read(context, subject).await?;
@@ -46,7 +46,10 @@ impl StoryView {
         };
 
         let with_log = |entry: Entry| {
-            let log = entry.log.as_ref().and_then(|name| LogFile::of_check(context, name));
+            let log = entry
+                .log
+                .as_ref()
+                .and_then(|name| LogFile::find_check_log(context, name));
             (entry, log)
         };
         Ok(Some(Self {

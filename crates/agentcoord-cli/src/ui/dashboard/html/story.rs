@@ -35,7 +35,7 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
             @for entry in &story.entries {
                 (render_entry(entry, &html! {
                     @if let Some(name) = entry.log.as_ref().filter(|_| Some(entry.at) >= oldest_with_output) {
-                        @match LogFile::of_check(context, name) {
+                        @match LogFile::find_check_log(context, name) {
                             Some(log) => (render_log("Output", &log, true)),
                             None => p.faint { "The output has been pruned, or is on another machine." },
                         }
@@ -44,7 +44,7 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
             }
         }
         @if let Some(commit) = commit { p { (render_changes_link(commit)) } }
-        @if let Some(log) = LogFile::of_agents(context, &detail.task.key) {
+        @if let Some(log) = LogFile::find_agent_log(context, &detail.task.key) {
             section #agent-log { (render_log("The agent's log", &log, false)) }
         }
     }
