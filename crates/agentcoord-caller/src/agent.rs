@@ -211,7 +211,10 @@ impl Invocation {
     }
 
     async fn register_new_name(&self, name: &str) -> Result<Caller, CallerError> {
-        if let Some(existing) = find_other_spelling(&self.store().await?, name).await? {
+        // A generated name can't be a typo.
+        if self.settings().agent().is_some()
+            && let Some(existing) = find_similar_name(&self.store().await?, name).await?
+        {
             self.report(&Notice::SimilarName {
                 name: name.to_owned(),
                 existing,
@@ -232,25 +235,20 @@ impl Invocation {
     }
 }
 
-/// Finds an agent whose name differs from `name` only in case or punctuation.
-async fn find_other_spelling(store: &Store, name: &str) -> Result<Option<String>, Error> {
-    // Most names are plain lowercase, and the search takes several round trips.
-    if name.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-')) {
-        return Ok(None);
-    }
-
-    let normalize = |name: &str| {
-        name.to_lowercase()
-            .chars()
-            .filter(|c| c.is_alphanumeric())
-            .collect::<String>()
-    };
+/// Finds an agent whose name differs from `name` only in case, in punctuation or by a typo.
+async fn find_similar_name(store: &Store, name: &str) -> Result<Option<String>, Error> {
     let agents = store.agents().list(false).await?;
-    Ok(agents
-        .iter()
-        .map(|agent| &agent.name)
-        .find(|other| normalize(other) == normalize(name))
-        .cloned())
+    let mut names = agents.into_iter().map(|agent| agent.name.clone());
+    Ok(names.find(|other| is_similar(name, other)))
+}
+
+fn is_similar(name: &str, other: &str) -> bool {
+    let normalize = |name: &str| -> String { name.to_lowercase().matches(char::is_alphanumeric).collect() };
+    // Names such as `w1` and `w2`, or `agent-a` and `agent-b`, differ on purpose.
+    let is_word = |name: &str| name.len() >= 3 && name.chars().all(char::is_alphabetic);
+
+    let is_typo = is_word(name) && is_word(other) && suggest::closest(name, [other]).is_some();
+    is_typo || normalize(name) == normalize(other)
 }
 
 async fn find_free_name(store: &Store, name: &str) -> Result<String, Error> {

@@ -35,7 +35,7 @@ pub enum Notice {
     SharedNamespace { namespace: String, first_commit: String },
     /// The shell has been given this agent name.
     NameAssigned(String),
-    /// A new agent was registered, whose name differs from an existing one only in case or punctuation.
+    /// A new agent was registered, whose name may be a misspelling of an existing one.
     SimilarName { name: String, existing: String },
     /// Another shell uses the same agent name.
     NameShared { name: String, last_seen: u64 },

@@ -5,8 +5,9 @@ use agentcoord_core::task::TaskStatus;
 
 /// What stands between the branch and its target in the note of a task that the merge queue holds.
 pub const LANDING_NOTE: &str = " is in the merge queue for ";
-/// The note of a task that has been snoozed until a person answers a question.
-pub const WAITING_NOTE: &str = "waiting for an answer";
+/// The note of a task that has been snoozed until a person answers a question. `team` wakes such tasks, so it's not
+/// something that anyone would give as a reason of their own.
+pub const WAITING_NOTE: &str = "agentcoord team is waiting for an answer to its agent's question";
 
 /// Where a task stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

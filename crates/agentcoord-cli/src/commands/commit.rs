@@ -198,7 +198,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     // Find the task first, so that nothing is committed if there's none to complete.
     let task = if args.done {
-        Some(ClaimedTask::find_only(context).await?)
+        let found = ClaimedTask::find_only(context).await;
+        Some(found.map_err(|error| error.next("run the command again", "without --done"))?)
     } else {
         None
     };

@@ -19,7 +19,7 @@ use crate::output::Fact;
         all its worktrees. It only covers the exact values and files that you approved. If any of them change, you \
         have to approve them again. Versions that you approved earlier stay approved. Approvals are stored in your \
         user state directory, never in the repository. In CI, set AGENTCOORD_TRUST to the digest that this command \
-        prints."
+        prints once everything is approved."
 )]
 pub(crate) struct Args;
 
@@ -39,11 +39,13 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
         ));
     };
     let (file, digest) = (trust.file.display().to_string(), trust.digest());
-    let line = format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}");
-    let approved = Fact::new(line, digest, [("file", file.into()), ("digest", digest.into())]);
+    let approved = |line| Fact::new(line, digest, [("file", file.clone().into()), ("digest", digest.into())]);
     if trust.is_fully_approved() {
-        return Ok(approved);
+        return Ok(approved(format!(
+            "{file} is approved; for CI: AGENTCOORD_TRUST={digest}"
+        )));
     }
+
     let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(trust)?))? else {
         return Err(CliError::new(
             Exit::Refused,
@@ -58,8 +60,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
             "you declined, so nothing was changed",
         ));
     }
+
     trust.approve()?;
-    Ok(approved)
+    Ok(approved(format!("{file} is approved")))
 }
 
 /// Describes everything that the digest covers.

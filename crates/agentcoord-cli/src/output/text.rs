@@ -6,6 +6,14 @@ use agentcoord_plan::shorten_title;
 
 use crate::error::CliError;
 
+/// How much of an approval's digest is shown. No other action shares this many digits.
+const DIGEST_DIGITS: usize = 24;
+
+/// Shortens an approval's digest to a prefix that's safe to pass to `--digest`.
+pub(crate) fn shorten_digest(digest: &str) -> &str {
+    digest.get(..DIGEST_DIGITS).unwrap_or(digest)
+}
+
 /// Returns whether text is a unified diff, as `git diff` and `diff -u` write it.
 pub(crate) fn is_diff(text: &str) -> bool {
     let has = |head: &str| text.lines().any(|line| line.starts_with(head));

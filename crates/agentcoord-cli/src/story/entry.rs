@@ -103,7 +103,7 @@ impl Entry {
         let (kind, text) = match result {
             LandingResult::Landed { commit } => {
                 let passed = if is_approved.is_some() {
-                    "passed the review and the check, and "
+                    "passed the review and "
                 } else {
                     ""
                 };

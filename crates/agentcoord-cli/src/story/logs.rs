@@ -1,5 +1,6 @@
 //! Finds the output of checks and agents on this machine.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use agentcoord_check::read_log_end;
@@ -37,13 +38,13 @@ impl LogFile {
     }
 
     /// Reads the whole lines in the last `max_bytes`, and says whether that leaves anything out.
-    pub(crate) fn read_end(&self, max_bytes: u64) -> (String, bool) {
-        let text = read_log_end(&self.0, max_bytes).unwrap_or_default();
-        let is_cut = self.0.metadata().is_ok_and(|file| file.len() > max_bytes);
+    pub(crate) fn read_end(&self, max_bytes: u64) -> io::Result<(String, bool)> {
+        let text = read_log_end(&self.0, max_bytes)?;
+        let is_cut = self.0.metadata()?.len() > max_bytes;
 
-        match text.trim_end().split_once('\n').filter(|_| is_cut) {
+        Ok(match text.trim_end().split_once('\n').filter(|_| is_cut) {
             Some((_, whole_lines)) => (whole_lines.to_owned(), true),
             None => (text, is_cut),
-        }
+        })
     }
 }

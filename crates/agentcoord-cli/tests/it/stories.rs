@@ -51,7 +51,7 @@ fn task_tells_what_happened_to_it_in_the_terminal_and_the_dashboard() {
         "! test -e bad",
         "the paint is bad",
         "worked on a fix",
-        "passed the review and the check",
+        "passed the review and landed",
     ];
     let shown = project.sh("repo", "agentcoord tasks show T1");
     assert_in_order(&shown, &story);
@@ -321,4 +321,20 @@ fn inbox_counts_the_same_waiting_tasks_for_each_failure() {
     let inbox = project.sh("repo", "unset AGENTCOORD_AGENT; agentcoord inbox");
 
     assert_eq!(inbox.matches("2 tasks are waiting").count(), 2, "{inbox}");
+}
+
+#[test]
+fn done_without_an_id_completes_the_only_claim() {
+    let project = Project::new("branch ann");
+    project.expect(
+        "ann",
+        2,
+        "for t in One Two; do agentcoord tasks add $t; agentcoord tasks claim; done; agentcoord tasks done",
+    );
+
+    let script = "agentcoord tasks done $(agentcoord tasks --text One -o id); agentcoord tasks done";
+    project.expect("ann", 0, script).assert_mentions(&["Two"]);
+    project
+        .expect("ann", 3, "agentcoord tasks done")
+        .assert_mentions(&["no claimed task"]);
 }

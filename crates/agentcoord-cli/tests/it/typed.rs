@@ -215,7 +215,11 @@ fn name_that_is_spelled_like_another_is_noted() {
         "{}",
         said.stderr
     );
-    assert_eq!(terminal.run(&["--as", "heron", "lock", "c.rs"]).stderr, "");
+
+    for (name, is_noted) in [("heron", false), ("herom", true), ("w1", false), ("w2", false)] {
+        let said = terminal.run(&["--as", name, "lock", name]).stderr;
+        assert_eq!(said.contains("is a new agent"), is_noted, "{name}: {said}");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::shorten_principal;
+use crate::output::text::{shorten_digest, shorten_principal};
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -151,7 +151,7 @@ impl ApprovalView {
                 "asked by",
                 Some(format!("{}, {}", self.requested_by, ago(self.requested_at))),
             ),
-            ("digest", Some(self.digest.clone())),
+            ("digest", Some(shorten_digest(&self.digest).to_owned())),
         ]);
         let Some(long) = &self.long else { return };
         if long.changed {

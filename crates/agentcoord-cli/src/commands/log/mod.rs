@@ -16,6 +16,7 @@ use crate::context::Context;
 use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::events::Detail;
+use crate::exit::Exit;
 use crate::operations::locks::suggest::warn_about_typos;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{Grid, Page, Render, Stamp, Tone, json};
@@ -123,9 +124,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 /// Returns `None` unless the word stands for a task. It may be the name of a file that nobody has touched.
 async fn find_named_task(context: &Context, word: &str) -> Result<Option<TaskDetail>, CliError> {
     match find_task(context, word).await {
+        Ok(task) => Ok(Some(task)),
         Err(error) if error.details["candidates"].is_array() && !context.settings().cwd.join(word).exists() => {
             Err(error)
         }
-        found => Ok(found.ok()),
+        Err(error) if matches!(error.exit, Exit::NotFound | Exit::Invalid) => Ok(None),
+        Err(error) => Err(error),
     }
 }

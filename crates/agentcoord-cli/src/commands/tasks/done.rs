@@ -17,8 +17,11 @@ use crate::output::{Page, Render, Taken};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    #[command(flatten)]
-    claim: ClaimSelector,
+    /// Task ID, unique prefix or label [default: the only task that you've claimed]
+    id: Option<String>,
+    /// The claim's fencing token [default: your current claim's token]
+    #[arg(long, value_name = "N", requires = "id")]
+    token: Option<u64>,
     /// The task's result, as text or JSON; use @FILE to read a file, or - for stdin
     #[arg(long, value_name = "TEXT|JSON", allow_hyphen_values = true)]
     result: Option<String>,
@@ -60,12 +63,18 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let result = input::json(context, "result", args.result, args.result_text)?;
 
-    let task = match ClaimedTask::find(context, &args.claim).await {
+    let id = match args.id {
+        Some(id) => id,
+        None => ClaimedTask::find_only(context).await?.key,
+    };
+    let claim = ClaimSelector { id, token: args.token };
+
+    let task = match ClaimedTask::find(context, &claim).await {
         Ok(task) => task,
         // People don't hold claims, but they can complete a task that no agent has started.
         Err(FindClaimError::Caller(CallerError::NoAgent)) if result.is_none() && !args.next => {
             let actor = context.invocation().principal(IfUnknown::Fail).await?.actor;
-            let settled = change_task(context, &actor, &args.claim.id, |key| SettleTask { key, note: None }).await?;
+            let settled = change_task(context, &actor, &claim.id, |key| SettleTask { key, note: None }).await?;
             return Ok(View {
                 done: OneTask::brief(settled),
                 next: None,

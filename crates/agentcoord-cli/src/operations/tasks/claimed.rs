@@ -153,7 +153,7 @@ impl ClaimedTask {
         }
 
         let message = "you have no claimed task to complete";
-        Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next("run the command again", "without --done"))
+        Err(CliError::new(Exit::NotFound, "NOT_FOUND", message))
     }
 
     /// Sends a request under the claim, and returns the task's new state. If the claim has ended, it fails with

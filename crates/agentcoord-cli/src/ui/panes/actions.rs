@@ -5,10 +5,8 @@ use std::collections::HashMap;
 use agentcoord::core::json::JsonText;
 
 use crate::output::Answer;
+use crate::output::text::shorten_digest;
 use crate::ui::runner::CommandLine;
-
-/// How much of an approval's digest to pass to `--digest`. No other action shares this many digits.
-const DIGEST_DIGITS: usize = 24;
 
 /// Whether an interface may change the workspace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -274,7 +272,7 @@ pub(in crate::ui) fn approval_digest(details: &dyn Answer) -> Option<String> {
     let approval = field(&details.json().ok()?, "approval")?;
     let digest = field(approval.get(), "digest")?.to_text()?;
 
-    digest.get(..DIGEST_DIGITS).map(str::to_owned)
+    Some(shorten_digest(&digest).to_owned())
 }
 
 #[cfg(test)]

@@ -98,7 +98,10 @@ fn render_changes_link(commits: &str) -> Markup {
 }
 
 fn render_log(label: &str, log: &LogFile, is_open: bool) -> Markup {
-    let (text, is_cut) = log.read_end(MAX_LOG_BYTES);
+    let (text, is_cut) = match log.read_end(MAX_LOG_BYTES) {
+        Ok(end) => end,
+        Err(error) => return html! { p.faint { (label) " can't be read: " (error) } },
+    };
 
     html! {
         details.output open[is_open] {
