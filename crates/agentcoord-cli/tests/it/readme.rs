@@ -297,7 +297,7 @@ fn python_block_is_the_quick_start_example() {
 #[test]
 fn shell_blocks_are_known() {
     // Running these here would start cargo from a test. The demo has its own tests, `.ci/run` runs the test command,
-    // and the `packages` stage installs from source.
+    // and the `packages` stage installs from source. The tutorial and the guides run the `agentcoord` commands.
     let install = "cargo install --locked --path crates/agentcoord-cli";
     let script = blocks(README, "sh").join("\n");
     let commands: Vec<_> = script
@@ -306,7 +306,19 @@ fn shell_blocks_are_known() {
         .collect();
     assert_eq!(
         commands,
-        ["cargo demo", "cargo xtask test", install, "docker compose up -d --wait"]
+        [
+            "cargo demo",
+            "cargo xtask test",
+            install,
+            "agentcoord team PLAN.md --with claude-code:2 --with codex",
+            "agentcoord status",
+            "agentcoord locks",
+            "agentcoord tasks",
+            "agentcoord board",
+            "agentcoord hung",
+            "agentcoord approve ID",
+            "docker compose up -d --wait",
+        ]
     );
     assert_eq!(blocks(TUTORIAL, "sh"), [install]);
 

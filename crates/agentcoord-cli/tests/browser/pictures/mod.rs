@@ -13,12 +13,24 @@ use self::recording::Recording;
 use crate::charts::texts;
 use crate::chromium::Chromium;
 use crate::http::Server;
+use crate::project::Project;
 use crate::terminal::{Repository, Terminal};
 
 /// Every version of a picture stays in the repository's history.
 const MAX_PICTURE_BYTES: usize = 300_000;
 
 const MIGRATION: &str = "@@ -4 +4 @@\n-  api_key TEXT\n+  api_key_hash TEXT NOT NULL\n";
+
+/// Commits a plan, a check, and an agent whose first attempt at one task fails that check.
+const TEAM_PROJECT: &str = r#"
+put PLAN.md '- [ ] T1 Hash the API keys' '- [ ] T2 Add rate limiting' \
+    '- [ ] T3 Document the API (depends on T1 and T2)'
+put test.sh '! grep -qs broken ./*.txt'
+put agent.sh 'file=$AGENTCOORD_TASK_ID.txt' 'result=working' \
+    'case "$AGENTCOORD_TASK" in *"Add rate limiting"*) [ -e "$file" ] || result=broken ;; esac' \
+    'echo "$result" > "$file"'
+save plan
+"#;
 
 /// Returns the directory that `AGENTCOORD_PICTURES` names. Without it, the pictures are thrown away.
 fn output_directory() -> Option<PathBuf> {
@@ -138,23 +150,13 @@ fn timeline() {
 
 #[test]
 fn terminal() {
-    let repository = Repository::new();
-    let terminal = create_project(&repository, &["Hash the API keys", "Add rate limiting"]);
-    terminal.agent("heron").data(&["tasks", "claim"]);
-    let mut recording = Recording::new(terminal);
+    let project = Project::new(TEAM_PROJECT).with_check("sh test.sh");
+    let mut recording = Recording::new(project.person("repo"));
 
-    recording.run(
-        "agentcoord --as amber locks acquire src/auth.py -m 'Add rate limiting'",
-        0,
-    );
-    recording.run("agentcoord --as heron locks acquire src/auth.py", 4);
-    recording.run(
-        "agentcoord --as heron board post 'Can I drop the api_key column?' 'Nothing reads it.' --to @human",
-        0,
-    );
-    recording.run("agentcoord status", 0);
+    recording.run("cat PLAN.md");
+    recording.run("agentcoord team PLAN.md --onto main --yes -j 2 -- sh agent.sh");
 
     let svg = recording.to_svg();
-    assert!(svg.contains("is locked by amber"), "{svg}");
+    assert!(svg.contains("the check failed") && svg.contains("3 landed"), "{svg}");
     save("terminal.svg", svg.as_bytes());
 }

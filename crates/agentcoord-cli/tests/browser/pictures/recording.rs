@@ -17,6 +17,7 @@ const PADDING: f64 = 16.0;
 
 // In seconds.
 const KEYSTROKE: f64 = 0.025;
+const LINE_PAUSE: f64 = 0.4;
 const READING_PAUSE: f64 = 1.2;
 const FINAL_PAUSE: f64 = 6.0;
 
@@ -50,8 +51,8 @@ impl Recording {
         }
     }
 
-    /// Types a command, runs it, and asserts its exit code.
-    pub(super) fn run(&mut self, command: &str, exit: i32) {
+    /// Types a command, runs it, and asserts that it succeeds.
+    pub(super) fn run(&mut self, command: &str) {
         let output = self
             .terminal
             .program("sh")
@@ -59,7 +60,7 @@ impl Recording {
             .output()
             .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(output.status.code(), Some(exit), "{text}");
+        assert!(output.status.success(), "{text}");
 
         let keystrokes = f64::from(u16::try_from(command.len()).unwrap());
         self.print(
@@ -67,14 +68,19 @@ impl Recording {
             keystrokes * KEYSTROKE,
         );
         self.clock += 10.0 * KEYSTROKE;
-        self.print(&format!("{text}\n"), 0.0);
+        for line in text.lines().chain([""]) {
+            self.print(&format!("{line}\n"), 0.0);
+            self.clock += LINE_PAUSE;
+        }
         self.clock += READING_PAUSE;
     }
 
+    /// Prints one line. It has to fit in a row, because the emulator would wrap it in the middle of a word.
     fn print(&mut self, text: &str, seconds: f64) {
         self.emulator.process(text.replace('\n', "\r\n").as_bytes());
 
         let (row, _) = self.emulator.screen().cursor_position();
+        assert_eq!(usize::from(row), self.times.len() + 1, "too wide: {text}");
         self.times.resize(row.into(), [self.clock, self.clock + seconds]);
         self.clock += seconds;
     }
