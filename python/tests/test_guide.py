@@ -17,8 +17,6 @@ def test_blocks_of_the_guide_run(
     workspace: Path, agentcoord: Command, capsys: pytest.CaptureFixture[str]
 ) -> None:
     blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    # `cargo xtask python --frameworks` runs this one.
-    blocks.remove((ROOT / "examples/frameworks/openai_agent.py").read_text())
     assert len(blocks) > 5
     variables: dict[str, object] = {"__name__": "guide"}
     for block in blocks:

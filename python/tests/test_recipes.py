@@ -1,4 +1,4 @@
-"""The guide's programs print what their comments say, and the example survives failures."""
+"""The guide's programs print what their comments say, common recipes work, and the example survives failures."""
 
 import os
 import re
@@ -7,17 +7,51 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timezone
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient
+from agentcoord import CoordinationClient, Event, Snooze
 from conftest import start_redis
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/python.md").read_text(), re.DOTALL)
 PATIENCE = 60
+
+# The guide's first program, for asyncio. The worker runs in the background while the tasks are created.
+ASYNCIO_PROGRAM = """
+import asyncio
+
+from agentcoord import NewTask, aio
+
+
+async def count_words(task: aio.Task) -> int:
+    if "total" in task.tags:
+        return sum(outcome.result() for outcome in await task.dependency_results())
+    return len(task.payload.split())
+
+
+async def main() -> None:
+    texts = ["one fish", "two fish red fish", "blue fish"]
+
+    async with aio.CoordinationClient.session("planner") as coord:
+        stop = asyncio.Event()
+        worker = asyncio.create_task(coord.work(count_words, ["count", "total"], concurrency=8, until=stop))
+
+        counts = await coord.create_tasks(NewTask("Count words", tags="count", payload=text) for text in texts)
+        total = await coord.create_task("Add up the counts", tags="total", depends_on=counts)
+        outcome = await coord.wait_task(total, timeout=60)
+        print(outcome.result())  # 8
+
+        stop.set()
+        await worker
+
+
+asyncio.run(main())
+"""
 
 
 def block_with(text):
@@ -32,8 +66,6 @@ def promised_output(block):
 def test_the_guide_prints_what_its_comments_say(home, agentcoord, capsys):
     variables = {}
     for block in BLOCKS:
-        if "from agents import" in block:
-            continue
         exec(block, variables)
 
         output = capsys.readouterr().out.splitlines()
@@ -44,21 +76,72 @@ def test_the_guide_prints_what_its_comments_say(home, agentcoord, capsys):
     variables["coord"].close()
 
 
-@pytest.mark.parametrize("marker", ["def handle(", "async def main("])
-def test_the_complete_programs_run_on_their_own(home, marker):
-    done = subprocess.run([sys.executable, "-W", "error", "-c", block_with(marker)], capture_output=True, text=True)
+@pytest.mark.parametrize("program", [block_with("def handle("), ASYNCIO_PROGRAM], ids=["blocking", "asyncio"])
+def test_the_complete_programs_run_on_their_own(workspace, program):
+    done = subprocess.run([sys.executable, "-W", "error", "-c", program], capture_output=True, text=True)
 
     assert (done.stdout, done.stderr) == ("8\n", "")
 
 
+def test_a_claimed_task_completes_when_its_block_exits(coord):
+    created = coord.create_task("Update the changelog", tags="docs")
+
+    with coord.claim_task("docs", wait=PATIENCE) as task:
+        assert task.title == "Update the changelog"
+
+    assert coord.tasks.get(created).status == "completed"
+
+
+def test_a_rate_limited_task_keeps_its_attempts(coord):
+    responses = iter([429, 429, 429, 200])
+
+    def summarize(task):
+        with coord.semaphore("model", 4):
+            status = next(responses)
+        if status == 429:
+            raise Snooze(0.05, "the provider responded with 429")
+        return f"done on attempt {task.attempt}"
+
+    summary = coord.create_task("Summarize the report", tags="llm")
+    coord.work(summarize, "llm", until_empty=True)
+
+    assert coord.wait_task(summary).result() == "done on attempt 1"
+
+
+def test_views_show_what_happened(coord):
+    rotation = coord.create_task("Rotate signing keys", tags="backend")
+    coord.work(lambda task: {"rotated": 3}, "backend", until_empty=True)
+    coord.cancel_task(coord.create_task("Rewrite everything"), "out of scope")
+    coord.log_decision("deployment", "Backend v2.0", "All tests pass")
+
+    assert [task.title for task in coord.tasks.list(status="cancelled")] == ["Rewrite everything"]
+    assert coord.tasks.get(rotation).result == {"rotated": 3}
+    assert coord.agents.hung(threshold=300) == []
+    assert coord.audit.verify().is_valid
+
+
+def test_events_say_who_made_a_change(coord):
+    with coord.events() as events:
+        coord.create_task("Check the logs")
+        created = next(event for event in events if isinstance(event, Event) and event.verb == "task/create")
+
+    assert created.by == "agent:amber"
+
+
+def schedule(coord, name, period, stop):
+    """Creates one task per period. Every process computes the same key, so several can run this at once."""
+    while not stop.is_set():
+        due = datetime.fromtimestamp((time.time() // period + 1) * period, timezone.utc)
+        coord.create_task(name, tags=name, not_before=due, key=f"{name}/{due.isoformat()}")
+        stop.wait(due.timestamp() - time.time())
+
+
 def test_several_schedulers_create_one_task_per_period(workspace):
-    recipe = {"CoordinationClient": CoordinationClient, "threading": threading}
-    exec(block_with("def schedule("), recipe)
     stop = threading.Event()
 
     def run_scheduler():
         with CoordinationClient.session("scheduler") as coord:
-            recipe["schedule"](coord, "triage", 0.125, stop)
+            schedule(coord, "triage", 0.125, stop)
 
     with CoordinationClient.session("worker") as coord, ThreadPoolExecutor() as pool:
         schedulers = [pool.submit(run_scheduler) for _ in range(3)]
@@ -71,10 +154,10 @@ def test_several_schedulers_create_one_task_per_period(workspace):
 
         runs = sorted(coord.tasks.list(status="completed"), key=lambda run: run.created_at)
 
-    due = [recipe["datetime"].fromisoformat(run.key.removeprefix("triage/")) for run in runs]
+    due = [datetime.fromisoformat(run.key.removeprefix("triage/")) for run in runs]
     assert len(runs) == 3
     assert all(earlier != later for earlier, later in pairwise(sorted(due)))
-    assert all(run.finished_at >= time for run, time in zip(runs, due, strict=True))
+    assert all(run.finished_at >= start for run, start in zip(runs, due, strict=True))
 
 
 def kill_while_it_has_a_task(coord, name, pid):
