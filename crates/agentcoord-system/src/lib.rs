@@ -22,10 +22,13 @@ mod system;
 #[path = "windows/mod.rs"]
 mod system;
 
+pub mod files;
 pub mod fork;
 pub mod processes;
 pub mod quote;
+pub mod signals;
 pub mod supervisor;
+pub mod terminal;
 pub mod watch;
 
-pub use system::{files, locks, machine, programs, signals, sqlite, terminal};
+pub use system::{locks, machine, programs, sqlite};

@@ -11,12 +11,12 @@ use crate::signals::{Signal, send_to_group};
 use crate::system::groups::Groups;
 
 /// How often a group is checked while it's exiting. There's no way to wait for a process that isn't our child.
-const CHECKS_APART: Duration = Duration::from_millis(10);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Three pipes, and a handle to wait on.
 const FILES_PER_COMMAND: u64 = 4;
 /// What the rest of the process may need.
-const OWN_FILES: u64 = 128;
+const RESERVED_FILES: u64 = 128;
 
 /// Starts commands, each in a process group of its own. The groups are killed if this process dies.
 ///
@@ -29,7 +29,7 @@ impl Supervisor {
     /// Prepares to run this many commands at once, which may raise the limit on open files.
     #[must_use]
     pub fn for_commands(commands: u16) -> Self {
-        Groups::allow_open_files(OWN_FILES + FILES_PER_COMMAND * u64::from(commands));
+        Groups::allow_open_files(RESERVED_FILES + FILES_PER_COMMAND * u64::from(commands));
         Self(Arc::default())
     }
 
@@ -69,7 +69,7 @@ impl Supervised {
             // If this fails, so does the second wait.
             drop(self.child.wait().await);
             while Groups::is_running(self.group) {
-                tokio::time::sleep(CHECKS_APART).await;
+                tokio::time::sleep(EXIT_POLL_INTERVAL).await;
             }
         };
         tokio::select! {

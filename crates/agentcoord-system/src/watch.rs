@@ -5,7 +5,7 @@ use std::time::Duration;
 pub use crate::system::watch::{Changes, Listener, Waker};
 
 /// How often to check a file when the system doesn't send notifications for it.
-pub(crate) const POLLING: Duration = Duration::from_millis(50);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What a wait noticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,15 +20,17 @@ pub(super) struct FileWatch {
 }
 
 impl FileWatch {
-    pub(super) fn on(path: &Path) -> io::Result<Self> {
+    pub(super) fn new(path: &Path) -> io::Result<Self> {
         let inotify = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
         let file = id(path)?;
+
         // Processes keep the file open, so deleting it shows up as an attribute change.
         inotify::add_watch(
             &inotify,
             path,
             WatchFlags::MODIFY | WatchFlags::ATTRIB | WatchFlags::MOVE_SELF,
         )?;
+
         Ok(Self {
             inotify,
             path: path.to_owned(),
@@ -40,9 +42,10 @@ impl FileWatch {
     pub(super) fn drain(&self) -> Noticed {
         let mut buffer = [MaybeUninit::uninit(); 1024];
         let mut reader = inotify::Reader::new(&self.inotify, &mut buffer);
+
         loop {
             match reader.next() {
-                Ok(event) if self.is_end(event.events()) => return Noticed::Removed,
+                Ok(event) if self.is_removed(event.events()) => return Noticed::Removed,
                 Ok(_) | Err(Errno::INTR) => {}
                 Err(_) => return Noticed::Writes,
             }
@@ -51,9 +54,10 @@ impl FileWatch {
 
     /// Returns whether the file is no longer at its path. An attribute change isn't proof, since touching the file or
     /// hard-linking it for a backup causes one too. After a queue overflow, the notification may have been lost.
-    fn is_end(&self, events: ReadFlags) -> bool {
-        let may_be_end = ReadFlags::ATTRIB | ReadFlags::MOVE_SELF | ReadFlags::QUEUE_OVERFLOW;
-        events.contains(ReadFlags::IGNORED) || events.intersects(may_be_end) && id(&self.path).ok() != Some(self.file)
+    fn is_removed(&self, events: ReadFlags) -> bool {
+        let suspicious = ReadFlags::ATTRIB | ReadFlags::MOVE_SELF | ReadFlags::QUEUE_OVERFLOW;
+        let is_replaced = || id(&self.path).ok() != Some(self.file);
+        events.contains(ReadFlags::IGNORED) || (events.intersects(suspicious) && is_replaced())
     }
 }
 

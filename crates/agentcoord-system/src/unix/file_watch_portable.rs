@@ -23,11 +23,12 @@ pub(super) struct FileWatch {
 }
 
 impl FileWatch {
-    pub(super) fn on(path: &Path) -> io::Result<Self> {
+    pub(super) fn new(path: &Path) -> io::Result<Self> {
         let file = id(path)?;
         let (notifier, notified) = UnixStream::pair()?;
         notifier.set_nonblocking(true)?;
         notified.set_nonblocking(true)?;
+
         let notify = move |event: notify::Result<Event>| {
             // Every process opens the file at startup, so ignore accesses. The write only fails if notifications are
             // already pending.
@@ -35,10 +36,12 @@ impl FileWatch {
                 drop((&notifier).write(&[0]));
             }
         };
+
         let mut watcher = notify::recommended_watcher(notify).map_err(io::Error::other)?;
         watcher
             .watch(path, RecursiveMode::NonRecursive)
             .map_err(io::Error::other)?;
+
         Ok(Self {
             _watcher: watcher,
             notified,
@@ -50,6 +53,7 @@ impl FileWatch {
     /// Consumes all pending notifications.
     pub(super) fn drain(&self) -> Noticed {
         while matches!((&self.notified).read(&mut [0; 1024]), Ok(1..)) {}
+
         if id(&self.path).ok() == Some(self.file) {
             Noticed::Writes
         } else {

@@ -20,12 +20,12 @@ const OTHERS_WRITE: u32 = 0o022;
 /// Opens a file, failing if it's a symbolic link. A newly created file is only readable by the current user.
 ///
 /// Opening a pipe that has no writer doesn't block. Child processes don't inherit the file.
-pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
+pub fn open_no_follow(options: &mut OpenOptions, path: &Path) -> Result<File> {
     open(options, OFlags::NOFOLLOW, path)
 }
 
-/// Like [`open_itself`], but follows symbolic links.
-pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
+/// Like [`open_no_follow`], but follows symbolic links.
+pub fn open_following_links(options: &mut OpenOptions, path: &Path) -> Result<File> {
     open(options, OFlags::empty(), path)
 }
 
@@ -36,9 +36,9 @@ fn open(options: &mut OpenOptions, flags: OFlags, path: &Path) -> Result<File> {
         .open(path)
 }
 
-/// Returns whether [`open_itself`] failed because of a symbolic link.
+/// Returns whether [`open_no_follow`] failed because of a symbolic link.
 #[must_use]
-pub fn is_link_refused(error: &std::io::Error) -> bool {
+pub fn is_symlink_error(error: &std::io::Error) -> bool {
     Errno::from_io_error(error) == Some(Errno::LOOP)
 }
 
@@ -144,11 +144,10 @@ pub fn check_writable(directory: &Path) -> Result<()> {
 /// unlimited.
 pub fn free_space(path: &Path) -> Result<u64> {
     let disk = statvfs(path)?;
-    Ok(if disk.f_blocks == 0 {
-        u64::MAX
-    } else {
-        disk.f_bavail.saturating_mul(disk.f_frsize)
-    })
+    if disk.f_blocks == 0 {
+        return Ok(u64::MAX);
+    }
+    Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// Returns whether a file is executable.

@@ -105,14 +105,14 @@ pub(crate) fn depth() -> usize {
 /// notices what happens after the first call.
 #[must_use]
 pub fn has_closed_descriptors() -> bool {
-    static WITNESS: OnceLock<Option<(File, u64)>> = OnceLock::new();
-    let witness = WITNESS.get_or_init(|| {
+    static CANARY: OnceLock<Option<(File, u64)>> = OnceLock::new();
+    let canary = CANARY.get_or_init(|| {
         let pipe = File::from(OwnedFd::from(io::pipe().ok()?.0));
         let inode = pipe.metadata().ok()?.ino();
         Some((pipe, inode))
     });
 
-    witness
+    canary
         .as_ref()
         .is_some_and(|(pipe, inode)| !pipe.metadata().is_ok_and(|meta| meta.ino() == *inode))
 }

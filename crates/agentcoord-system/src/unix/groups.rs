@@ -11,11 +11,11 @@ use std::process::Stdio;
 use rustix::process::{Resource, getrlimit, setrlimit, setsid, test_kill_process_group};
 use tokio::process::{Child, Command};
 
-use super::signals::number;
+use super::signals::to_pid;
 
 /// Each line lists all the groups. The signals are ignored because a service manager sends them to every process, and
 /// may have to kill this one afterward.
-const WATCHDOG: &str = r#"trap '' HUP INT TERM
+const WATCHDOG_SCRIPT: &str = r#"trap '' HUP INT TERM
 while read -r line; do groups=$line; done
 for group in $groups; do kill -9 "-$group"; done"#;
 
@@ -44,7 +44,7 @@ impl Groups {
 
         let child = command.spawn()?;
         self.ids.extend(child.id());
-        self.tell_watchdog();
+        self.update_watchdog();
         Ok(child)
     }
 
@@ -61,15 +61,15 @@ impl Groups {
     /// Stops guarding a group, whose ID may now be reused.
     pub(crate) fn forget(&mut self, group: u32) {
         self.ids.remove(&group);
-        self.tell_watchdog();
+        self.update_watchdog();
     }
 
     /// Returns whether any process is left in a group.
     pub(crate) fn is_running(group: u32) -> bool {
-        number(group).is_some_and(|group| test_kill_process_group(group).is_ok())
+        to_pid(group).is_some_and(|group| test_kill_process_group(group).is_ok())
     }
 
-    fn tell_watchdog(&mut self) {
+    fn update_watchdog(&mut self) {
         let ids: Vec<String> = self.ids.iter().map(u32::to_string).collect();
         let line = ids.join(" ") + "\n";
 
@@ -81,7 +81,7 @@ impl Groups {
 fn start_watchdog() -> Result<PipeWriter> {
     let (reader, writer) = pipe()?;
     Command::new("/bin/sh")
-        .args(["-c", WATCHDOG])
+        .args(["-c", WATCHDOG_SCRIPT])
         .env_clear()
         .current_dir("/")
         .process_group(0)

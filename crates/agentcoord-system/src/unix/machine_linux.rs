@@ -27,12 +27,12 @@ pub fn boot_clock_id() -> String {
 
 /// Returns the kernel's ID for this boot, or an empty string if there's no /proc.
 pub fn boot_id() -> String {
-    line("/proc/sys/kernel/random/boot_id")
+    read_trimmed("/proc/sys/kernel/random/boot_id")
 }
 
 /// Returns this installation's ID, or an empty string if it has none.
 pub fn machine_id() -> String {
-    line("/etc/machine-id")
+    read_trimmed("/etc/machine-id")
 }
 
 /// Returns the ID of this process's PID namespace, or 0 if it's unknown.
@@ -52,7 +52,7 @@ pub fn file_clock() -> Duration {
     clock_gettime(ClockId::RealtimeCoarse).try_into().unwrap_or_default()
 }
 
-fn line(path: &str) -> String {
+fn read_trimmed(path: &str) -> String {
     std::fs::read_to_string(path)
         .map(|text| text.trim().to_owned())
         .unwrap_or_default()
@@ -63,7 +63,7 @@ fn inode(path: &str) -> u64 {
 }
 
 /// File systems that other machines can use at the same time.
-const SHARED: [&str; 5] = ["NFS", "SMB", "AFS", "Ceph", "Lustre"];
+const NETWORK_FILE_SYSTEMS: [&str; 5] = ["NFS", "SMB", "AFS", "Ceph", "Lustre"];
 
 /// Returns the name of the file system that holds `path`, or `None` if it's a local disk or in-memory file system.
 ///
@@ -71,12 +71,15 @@ const SHARED: [&str; 5] = ["NFS", "SMB", "AFS", "Ceph", "Lustre"];
 /// it's mounted only once, so all processes see the same locks and shared memory.
 pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
     // Magic numbers are 32 bits wide, but the field is wider and signed on some architectures.
-    let name = foreign_name(statfs(path)?.f_type as u32);
-    let is_whole_disk = || Ok::<_, io::Error>(path.metadata()?.dev() == Path::new("/").metadata()?.dev());
-    Ok(match name {
-        Some(name) if !SHARED.contains(&name.as_str()) && is_whole_disk()? => None,
-        name => name,
-    })
+    let Some(name) = foreign_name(statfs(path)?.f_type as u32) else {
+        return Ok(None);
+    };
+    if NETWORK_FILE_SYSTEMS.contains(&name.as_str()) {
+        return Ok(Some(name));
+    }
+
+    let is_whole_disk = path.metadata()?.dev() == Path::new("/").metadata()?.dev();
+    Ok(if is_whole_disk { None } else { Some(name) })
 }
 
 /// Returns a file system's name, or `None` if the kernel alone manages its files. Only then do file locks and shared
@@ -108,10 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_file_systems_of_this_machine_are_good_for_state() {
+    fn only_local_file_systems_are_accepted() {
         for local in [0xEF53, 0x5846_5342, 0x9123_683E, 0x794C_7630, 0x0102_1994] {
             assert_eq!(foreign_name(local), None, "{local:#x}");
         }
+
         for (magic, name) in [
             (0x6573_5546, "FUSE"),
             (0x0102_1997, "9p"),

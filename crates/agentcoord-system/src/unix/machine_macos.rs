@@ -57,6 +57,7 @@ pub fn file_clock() -> Duration {
 pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
     let name = statfs(path)?.f_fstypename.map(i8::cast_unsigned);
     let name = name.split(|byte| *byte == 0).next().unwrap_or_default();
+
     let is_local = matches!(
         name,
         b"apfs" | b"hfs" | b"ufs" | b"zfs" | b"tmpfs" | b"msdos" | b"exfat" | b"ntfs"

@@ -3,14 +3,14 @@
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 compile_error!("AgentCoord supports Linux, macOS and Windows; another Unix needs its own machine_*.rs");
 
-pub mod files;
+pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod groups;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;
 pub mod programs;
-pub mod signals;
+pub(crate) mod signals;
 pub mod sqlite;
-pub mod terminal;
+pub(crate) mod terminal;
 pub(crate) mod watch;

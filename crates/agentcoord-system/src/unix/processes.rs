@@ -20,17 +20,17 @@ pub use self::kernel::{command_line, cpu_times, end_of, list};
 /// one that has exited, so this uses a null signal to tell them apart.
 #[must_use]
 pub fn is_gone(pid: u32) -> bool {
-    super::signals::number(pid).is_none_or(|pid| test_kill_process(pid) == Err(Errno::SRCH))
+    super::signals::to_pid(pid).is_none_or(|pid| test_kill_process(pid) == Err(Errno::SRCH))
 }
 
 /// A descriptor that becomes readable when a process exits.
 pub type End = OwnedFd;
 
-/// Waits up to `most` for a process to exit. Returns whether it did.
+/// Waits up to `timeout` for a process to exit. Returns whether it did.
 #[must_use]
-pub fn ends_within(end: &End, most: Duration) -> bool {
-    let most = Timespec::try_from(most).ok();
-    poll(&mut [PollFd::new(end, PollFlags::IN)], most.as_ref()).is_ok_and(|ended| ended > 0)
+pub fn ends_within(end: &End, timeout: Duration) -> bool {
+    let timeout = Timespec::try_from(timeout).ok();
+    poll(&mut [PollFd::new(end, PollFlags::IN)], timeout.as_ref()).is_ok_and(|ended| ended > 0)
 }
 
 /// Returns a future that resolves when a process exits.

@@ -10,7 +10,7 @@ use rustix::process::{PidfdFlags, pidfd_open};
 
 use super::End;
 use crate::processes::{Listed, Stat};
-use crate::signals::number;
+use crate::signals::to_pid;
 
 /// The unit of the times in /proc. `USER_HZ` is 100 on every architecture that Rust supports.
 const CLOCK_TICK: Duration = Duration::from_millis(10);
@@ -19,7 +19,7 @@ impl Stat {
     /// Reads a process's state. Returns `None` if it's gone or hidden.
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
-        Self::parse(&String::from_utf8_lossy(&about(pid, "stat")?))
+        Self::parse(&String::from_utf8_lossy(&read_proc_file(pid, "stat")?))
     }
 
     /// Parses a line as described in proc_pid_stat(5). The second field, the command in parentheses, may itself contain
@@ -30,6 +30,7 @@ impl Stat {
         let state = fields.next()?;
         let parent = fields.next()?.parse().ok()?;
         let started = fields.nth(17)?.parse().ok()?;
+
         Some(Self {
             ended: matches!(state, "Z" | "X" | "x"),
             parent,
@@ -43,29 +44,30 @@ impl Stat {
 pub fn list() -> Vec<Listed> {
     let read = |entry: DirEntry| {
         let pid = entry.file_name().to_str()?.parse().ok()?;
-        let (command, stat) = (command_line(pid), Stat::read(pid)?);
+        let command = command_line(pid);
+        let stat = Stat::read(pid)?;
         Some(Listed { pid, stat, command })
     };
+
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(read).collect()
 }
 
 /// Reads one of a process's files in /proc. These report no size, so `std::fs::read` would take seven system calls, and
 /// every command reads them for all its ancestors.
-fn about(pid: u32, what: &str) -> Option<Vec<u8>> {
+fn read_proc_file(pid: u32, name: &str) -> Option<Vec<u8>> {
+    let file = File::open(format!("/proc/{pid}/{name}")).ok()?;
+
     let mut text = Vec::with_capacity(4096);
-    File::open(format!("/proc/{pid}/{what}"))
-        .ok()?
-        .take(u64::MAX)
-        .read_to_end(&mut text)
-        .ok()?;
+    file.take(u64::MAX).read_to_end(&mut text).ok()?;
     Some(text)
 }
 
 /// Returns a process's command-line arguments, unless they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
-    let command = about(pid, "cmdline").unwrap_or_default();
+    let command = read_proc_file(pid, "cmdline").unwrap_or_default();
+
     // Each argument is NUL-terminated.
     let words = command.strip_suffix(&[0]).unwrap_or(&command);
     words
@@ -77,7 +79,10 @@ pub fn command_line(pid: u32) -> Vec<String> {
 /// Returns the CPU time that each of these processes has used, including the time of the children it has waited for.
 #[must_use]
 pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
-    let read = |&pid: &u32| Some((pid, parse_cpu_time(&String::from_utf8_lossy(&about(pid, "stat")?))?));
+    let read = |&pid: &u32| {
+        let stat = read_proc_file(pid, "stat")?;
+        Some((pid, parse_cpu_time(&String::from_utf8_lossy(&stat))?))
+    };
     pids.iter().filter_map(read).collect()
 }
 
@@ -93,7 +98,7 @@ fn parse_cpu_time(stat: &str) -> Option<Duration> {
 /// # Errors
 /// `NotFound` if there's no such process, or another error if the system can't report its exit.
 pub fn end_of(pid: u32) -> Result<End> {
-    let pid = number(pid).ok_or(ErrorKind::NotFound)?;
+    let pid = to_pid(pid).ok_or(ErrorKind::NotFound)?;
     pidfd_open(pid, PidfdFlags::empty()).map_err(|error| match error {
         Errno::SRCH => ErrorKind::NotFound.into(),
         error => error.into(),

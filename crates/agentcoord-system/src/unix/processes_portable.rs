@@ -14,12 +14,17 @@ impl Stat {
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
         let pid = Pid::from_u32(pid);
-        Self::of(scan(ProcessesToUpdate::Some(&[pid]), ProcessRefreshKind::nothing()).process(pid)?)
+        let system = scan(ProcessesToUpdate::Some(&[pid]), ProcessRefreshKind::nothing());
+        Self::from_process(system.process(pid)?)
     }
 
-    fn of(process: &Process) -> Option<Self> {
+    fn from_process(process: &Process) -> Option<Self> {
         // For another user's process, macOS only reveals the name.
-        (process.start_time() > 0).then(|| Self {
+        if process.start_time() == 0 {
+            return None;
+        }
+
+        Some(Self {
             ended: matches!(process.status(), ProcessStatus::Zombie | ProcessStatus::Dead),
             parent: process.parent().map_or(0, Pid::as_u32),
             started: process.start_time(),
@@ -33,10 +38,11 @@ pub fn list() -> Vec<Listed> {
     let describe = |process: &Process| {
         Some(Listed {
             pid: process.pid().as_u32(),
-            stat: Stat::of(process)?,
+            stat: Stat::from_process(process)?,
             command: arguments(process),
         })
     };
+
     let system = scan(ProcessesToUpdate::All, with_arguments());
     system.processes().values().filter_map(describe).collect()
 }

@@ -32,9 +32,14 @@ impl Caught {
     /// # Errors
     /// Fails if the system doesn't allow one of them to be caught.
     pub fn of(signals: &[Signal]) -> Result<Self> {
-        let catch = |one: &Signal| Ok((*one, signal(SignalKind::from_raw(one.as_raw()))?));
-        let wanted = signals.iter().filter(|one| **one != Signal::HUP || !is_ignored(**one));
-        wanted.map(catch).collect::<Result<_>>().map(Self)
+        let mut streams = Vec::new();
+        for &wanted in signals {
+            if wanted == Signal::HUP && is_ignored(wanted) {
+                continue;
+            }
+            streams.push((wanted, signal(SignalKind::from_raw(wanted.as_raw()))?));
+        }
+        Ok(Self(streams))
     }
 
     /// Waits for the next signal.
@@ -62,21 +67,21 @@ fn is_ignored(signal: Signal) -> bool {
 }
 
 /// Converts a PID to the system's type. Returns `None` if no process could have it.
-pub(crate) fn number(pid: u32) -> Option<Pid> {
+pub(crate) fn to_pid(pid: u32) -> Option<Pid> {
     i32::try_from(pid).ok().and_then(Pid::from_raw)
 }
 
 /// Sends a signal to a process. Does nothing if it has already exited.
 pub fn send(pid: u32, signal: Signal) {
-    if let Some(pid) = number(pid) {
+    if let Some(pid) = to_pid(pid) {
         kill_process(pid, signal).unwrap_or_default();
     }
 }
 
-/// Sends a signal to a process group, given the PID of the process that was started with [`apart`]. Does nothing if
-/// they've all exited.
+/// Sends a signal to a process group, given the PID of the process that was started with [`in_new_group`]. Does nothing
+/// if they've all exited.
 pub fn send_to_group(pid: u32, signal: Signal) {
-    if let Some(pid) = number(pid) {
+    if let Some(pid) = to_pid(pid) {
         kill_process_group(pid, signal).unwrap_or_default();
     }
 }
@@ -87,12 +92,12 @@ pub fn suspend() {
 }
 
 /// Runs a command in its own process group, so that it doesn't get signals sent to this process's group.
-pub fn apart(command: &mut Command) -> &mut Command {
+pub fn in_new_group(command: &mut Command) -> &mut Command {
     std::os::unix::process::CommandExt::process_group(command, 0)
 }
 
 /// Does nothing on Unix, where a command's child processes stay in its group.
-pub fn hold_group(_: u32) {}
+pub fn track_group(_: u32) {}
 
 /// Prepares a command that will outlive this process. Does nothing on Unix, where it only inherits the streams it's
 /// given.
@@ -101,14 +106,14 @@ pub fn in_background(command: &mut Command) -> &mut Command {
 }
 
 /// Detaches from the parent's terminal and process group, so that their signals don't reach this process.
-pub fn leave_terminal() {
+pub fn detach_from_terminal() {
     // This fails if the process is already a session leader.
     setsid().map(drop).unwrap_or_default();
 }
 
 /// Returns the signal that killed a process, if any.
 #[must_use]
-pub fn that_ended(status: ExitStatus) -> Option<i32> {
+pub fn exit_signal(status: ExitStatus) -> Option<i32> {
     std::os::unix::process::ExitStatusExt::signal(&status)
 }
 
@@ -120,7 +125,7 @@ pub struct GroupGuard {
 }
 
 impl GroupGuard {
-    /// Guards the group of a command that was started with [`apart`].
+    /// Guards the group of a command that was started with [`in_new_group`].
     #[must_use]
     pub fn new(group: u32) -> Self {
         // The watchdog reads from a pipe that only this process holds, so the read ends when this process does.
@@ -128,7 +133,7 @@ impl GroupGuard {
         shell
             .args(["-c", r#"read -r line; kill -9 "-$0""#, &group.to_string()])
             .current_dir("/");
-        apart(&mut shell)
+        in_new_group(&mut shell)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null());

@@ -11,14 +11,14 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp
 /// Returns whether this process group is in the foreground, and so gets keyboard signals. Returns `None` if there's no
 /// terminal.
 #[must_use]
-pub fn has_keys() -> Option<bool> {
+pub fn is_foreground() -> Option<bool> {
     tcgetpgrp(stdin()).ok().map(|foreground| foreground == getpgrp())
 }
 
 /// Waits until whatever is reading stdout goes away. A command that only waits needs this, because it never writes.
 /// Returns false if that can't be detected, in which case the next write will report the error.
 #[must_use]
-pub fn reader_gone() -> bool {
+pub fn wait_for_stdout_close() -> bool {
     wait_for_hangup(&stdout())
 }
 
@@ -39,7 +39,7 @@ fn wait_for_hangup(output: &impl AsFd) -> bool {
 /// A terminal that delivers each key immediately, without echoing it. Dropping this restores the terminal.
 #[derive(Debug)]
 pub struct Keys {
-    before: Termios,
+    original: Termios,
 }
 
 impl Keys {
@@ -47,21 +47,22 @@ impl Keys {
     /// background, where reading would suspend it.
     #[must_use]
     pub fn read_singly() -> Option<Self> {
-        let before = tcgetattr(stdin()).ok()?;
-        if has_keys() == Some(false) {
+        let original = tcgetattr(stdin()).ok()?;
+        if is_foreground() == Some(false) {
             return None;
         }
-        let mut keys = before.clone();
+
+        let mut keys = original.clone();
         keys.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
         tcsetattr(stdin(), OptionalActions::Now, &keys).ok()?;
-        Some(Self { before })
+        Some(Self { original })
     }
 }
 
 impl Drop for Keys {
     fn drop(&mut self) {
         // If the terminal is gone, there's nothing to restore.
-        tcsetattr(stdin(), OptionalActions::Now, &self.before).unwrap_or_default();
+        tcsetattr(stdin(), OptionalActions::Now, &self.original).unwrap_or_default();
     }
 }
 

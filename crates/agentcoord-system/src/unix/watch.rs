@@ -10,7 +10,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::runtime::Handle;
 
 use self::file_watch::FileWatch;
-use crate::watch::{Noticed, POLLING};
+use crate::watch::{Noticed, POLL_INTERVAL};
 
 #[cfg_attr(not(any(target_os = "macos", feature = "portable")), path = "file_watch_linux.rs")]
 #[cfg_attr(any(target_os = "macos", feature = "portable"), path = "file_watch_portable.rs")]
@@ -19,7 +19,7 @@ mod file_watch;
 /// Waits for writes to a file, on a dedicated thread.
 #[derive(Debug)]
 pub struct Listener {
-    /// If `None`, the file is checked every [`POLLING`].
+    /// If `None`, the file is checked every [`POLL_INTERVAL`].
     watch: Option<FileWatch>,
     woken: UnixStream,
 }
@@ -45,30 +45,32 @@ impl Listener {
         let (waker, woken) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
         woken.set_nonblocking(true)?;
-        Ok((
-            Waker(waker),
-            Self {
-                watch: watch(path),
-                woken,
-            },
-        ))
+
+        let listener = Self {
+            watch: try_watch(path),
+            woken,
+        };
+        Ok((Waker(waker), listener))
     }
 
-    /// Waits for a write or the waker, for up to `longest`. Returns `None` if the waker was dropped.
-    pub fn wait(&mut self, longest: Option<Duration>) -> Option<Noticed> {
-        let longest = if self.watch.is_some() {
-            longest
+    /// Waits for a write or the waker, for up to `timeout`. Returns `None` if the waker was dropped.
+    pub fn wait(&mut self, timeout: Option<Duration>) -> Option<Noticed> {
+        let timeout = if self.watch.is_some() {
+            timeout
         } else {
-            longest.map(|longest| longest.min(POLLING))
+            timeout.map(|timeout| timeout.min(POLL_INTERVAL))
         };
-        let longest = longest.and_then(|longest| Timespec::try_from(longest).ok());
+        let timeout = timeout.and_then(|timeout| Timespec::try_from(timeout).ok());
+
         let mut fds = vec![PollFd::new(&self.woken, PollFlags::IN)];
         fds.extend(self.watch.iter().map(|watch| PollFd::new(watch, PollFlags::IN)));
         // If the wait is interrupted, it just returns early.
-        let _ = poll(&mut fds, longest.as_ref());
+        let _ = poll(&mut fds, timeout.as_ref());
+
         if matches!(self.woken.read(&mut [0; 64]), Ok(0)) {
             return None;
         }
+
         let noticed = self.watch.as_ref().map_or(Noticed::Writes, FileWatch::drain);
         if noticed == Noticed::Removed {
             self.watch = None;
@@ -78,9 +80,8 @@ impl Listener {
 }
 
 /// Watches a file. Returns `None` if that fails, as it does once the system's limit on watches is reached.
-fn watch(path: &Path) -> Option<FileWatch> {
-    let watch = FileWatch::on(path);
-    watch
+fn try_watch(path: &Path) -> Option<FileWatch> {
+    FileWatch::new(path)
         .inspect_err(|error| tracing::debug!(%error, "could not watch a file; polling it every 50 ms"))
         .ok()
 }
@@ -88,7 +89,7 @@ fn watch(path: &Path) -> Option<FileWatch> {
 /// Notifies an async task about writes to a file.
 #[derive(Debug)]
 pub struct Changes {
-    /// If `None`, the file is checked every [`POLLING`].
+    /// If `None`, the file is checked every [`POLL_INTERVAL`].
     watch: Option<AsyncFd<FileWatch>>,
 }
 
@@ -99,7 +100,7 @@ impl Changes {
     /// Fails if the runtime can't wait for notifications.
     pub fn of(path: &Path) -> Result<Self> {
         Ok(Self {
-            watch: watch(path).map(on_reactor).transpose()?,
+            watch: try_watch(path).map(register_with_runtime).transpose()?,
         })
     }
 
@@ -109,9 +110,10 @@ impl Changes {
     /// Fails if the runtime is shutting down.
     pub async fn next(&self) -> Result<Noticed> {
         let Some(watch) = &self.watch else {
-            tokio::time::sleep(POLLING).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             return Ok(Noticed::Writes);
         };
+
         let mut ready = watch.readable().await?;
         let noticed = watch.get_ref().drain();
         ready.clear_ready();
@@ -132,7 +134,7 @@ impl Drop for Changes {
     deprecated,
     reason = "the replacement is unsafe, and moving in the watch meets all of its requirements"
 )]
-fn on_reactor(watch: FileWatch) -> Result<AsyncFd<FileWatch>> {
+fn register_with_runtime(watch: FileWatch) -> Result<AsyncFd<FileWatch>> {
     AsyncFd::new(watch)
 }
 
@@ -141,31 +143,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn listener_notices_writes_and_its_waker_and_ends_with_the_waker() {
+    fn listener_wakes_on_writes_and_stops_when_its_waker_is_dropped() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("file");
         std::fs::write(&path, "").expect("writable");
         let (waker, mut listener) = Listener::on(&path).expect("a watch");
+
         std::fs::write(&path, "x").expect("writable");
         assert_eq!(listener.wait(None), Some(Noticed::Writes));
+
         waker.wake();
         assert_eq!(listener.wait(None), Some(Noticed::Writes));
+
         drop(waker);
         assert_eq!(listener.wait(None), None);
     }
 
     #[test]
-    fn a_file_is_removed_when_it_is_deleted_and_not_when_it_is_touched() {
+    fn touching_a_file_is_not_mistaken_for_removal() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("watched");
         std::fs::write(&path, "").expect("writable");
         let (_waker, mut listener) = Listener::on(&path).expect("a watch");
+
         let file = std::fs::File::open(&path).expect("created");
         file.set_modified(std::time::SystemTime::UNIX_EPOCH)
             .expect("its own file");
         assert_eq!(listener.wait(None), Some(Noticed::Writes));
+
         std::fs::hard_link(&path, dir.path().join("backup")).expect("another name");
         assert_eq!(listener.wait(None), Some(Noticed::Writes));
+
         std::fs::remove_file(&path).expect("it is there");
         while listener.wait(None) != Some(Noticed::Removed) {}
     }

@@ -33,11 +33,11 @@ use windows_sys::core::BOOL;
 
 /// The byte that locks cover. It's far beyond the end of any file, because other programs can't read or write a locked
 /// range.
-const LOCKED: u32 = 0x4000_0000;
+const LOCK_OFFSET_HIGH: u32 = 0x4000_0000;
 
 /// Returns the last OS error if the call failed.
-fn checked(done: BOOL) -> Result<()> {
-    if done == FALSE {
+fn check_success(result: BOOL) -> Result<()> {
+    if result == FALSE {
         Err(Error::last_os_error())
     } else {
         Ok(())
@@ -45,26 +45,26 @@ fn checked(done: BOOL) -> Result<()> {
 }
 
 fn overlapped() -> OVERLAPPED {
-    let mut place = OVERLAPPED::default();
-    place.Anonymous.Anonymous.OffsetHigh = LOCKED;
-    place
+    let mut overlapped = OVERLAPPED::default();
+    overlapped.Anonymous.Anonymous.OffsetHigh = LOCK_OFFSET_HIGH;
+    overlapped
 }
 
 pub(super) fn lock(file: &File, flags: u32) -> Result<()> {
     // SAFETY: the file is open and the call is synchronous, so nothing uses the `OVERLAPPED` afterwards.
-    checked(unsafe { LockFileEx(file.as_raw_handle(), flags, 0, 1, 0, &mut overlapped()) })
+    check_success(unsafe { LockFileEx(file.as_raw_handle(), flags, 0, 1, 0, &mut overlapped()) })
 }
 
 pub(super) fn unlock(file: &File) -> Result<()> {
     // SAFETY: as for `lock`.
-    checked(unsafe { UnlockFileEx(file.as_raw_handle(), 0, 1, 0, &mut overlapped()) })
+    check_success(unsafe { UnlockFileEx(file.as_raw_handle(), 0, 1, 0, &mut overlapped()) })
 }
 
 /// Returns the information that identifies a file.
-pub(super) fn information(file: &File) -> Result<BY_HANDLE_FILE_INFORMATION> {
+pub(super) fn file_information(file: &File) -> Result<BY_HANDLE_FILE_INFORMATION> {
     let mut found = BY_HANDLE_FILE_INFORMATION::default();
     // SAFETY: the file is open, and the call writes into `found`.
-    checked(unsafe { GetFileInformationByHandle(file.as_raw_handle(), &mut found) })?;
+    check_success(unsafe { GetFileInformationByHandle(file.as_raw_handle(), &mut found) })?;
     Ok(found)
 }
 
@@ -73,7 +73,7 @@ pub(super) fn is_deleted(file: &File) -> Result<bool> {
     let mut found = FILE_STANDARD_INFO::default();
     let size = u32::try_from(size_of_val(&found)).unwrap_or_default();
     // SAFETY: the file is open, and the call writes no more than the size of `found`.
-    checked(unsafe {
+    check_success(unsafe {
         GetFileInformationByHandleEx(file.as_raw_handle(), FileStandardInfo, (&raw mut found).cast(), size)
     })?;
     Ok(found.DeletePending || found.NumberOfLinks == 0)
@@ -86,28 +86,28 @@ pub(super) fn uptime() -> Duration {
 }
 
 /// Encodes a path as NUL-terminated UTF-16.
-fn wide(path: &Path) -> Vec<u16> {
+fn to_wide(path: &Path) -> Vec<u16> {
     path.as_os_str().encode_wide().chain([0]).collect()
 }
 
 pub(super) fn free_space(directory: &Path) -> Result<u64> {
     let mut free = 0;
     // SAFETY: the path is NUL-terminated, and the call writes into `free`.
-    checked(unsafe { GetDiskFreeSpaceExW(wide(directory).as_ptr(), &mut free, null_mut(), null_mut()) })?;
+    check_success(unsafe { GetDiskFreeSpaceExW(to_wide(directory).as_ptr(), &mut free, null_mut(), null_mut()) })?;
     Ok(free)
 }
 
 /// Returns the type of the drive with this root directory.
 pub(super) fn drive_type(root: &Path) -> u32 {
     // SAFETY: the path is NUL-terminated.
-    unsafe { GetDriveTypeW(wide(root).as_ptr()) }
+    unsafe { GetDriveTypeW(to_wide(root).as_ptr()) }
 }
 
 /// Takes ownership of a handle that a call has just returned.
 ///
 /// # Safety
 /// Nothing else may close it.
-unsafe fn owned(handle: HANDLE) -> Result<OwnedHandle> {
+unsafe fn own_handle(handle: HANDLE) -> Result<OwnedHandle> {
     // SAFETY: the caller guarantees that nothing else closes the handle.
     if handle.is_null() {
         Err(Error::last_os_error())
@@ -118,51 +118,60 @@ unsafe fn owned(handle: HANDLE) -> Result<OwnedHandle> {
 
 pub(super) fn open_process(pid: u32, rights: u32) -> Result<OwnedHandle> {
     // SAFETY: the call takes no pointers, and its handle is new.
-    unsafe { owned(OpenProcess(rights, FALSE, pid)) }
+    unsafe { own_handle(OpenProcess(rights, FALSE, pid)) }
 }
 
 /// Returns a process's start time, in units of 100 ns since 1601.
-pub(super) fn started(process: &OwnedHandle) -> Result<u64> {
+pub(super) fn start_time(process: &OwnedHandle) -> Result<u64> {
     let [mut start, mut end, mut kernel, mut user] = [FILETIME::default(); 4];
     // SAFETY: the process is open, and the call writes into the four times.
-    checked(unsafe { GetProcessTimes(process.as_raw_handle(), &mut start, &mut end, &mut kernel, &mut user) })?;
+    check_success(unsafe { GetProcessTimes(process.as_raw_handle(), &mut start, &mut end, &mut kernel, &mut user) })?;
     Ok(u64::from(start.dwHighDateTime) << 32 | u64::from(start.dwLowDateTime))
 }
 
 /// Returns the PID that a process's creator had.
-pub(super) fn creator(process: &OwnedHandle) -> Option<u32> {
+pub(super) fn parent_pid(process: &OwnedHandle) -> Option<u32> {
     let mut found = PROCESS_BASIC_INFORMATION::default();
-    let (size, into) = (u32::try_from(size_of_val(&found)).ok()?, (&raw mut found).cast());
+    let size = u32::try_from(size_of_val(&found)).ok()?;
+    let buffer = (&raw mut found).cast();
+
     // SAFETY: the process is open, and the call writes no more than the size of `found`.
-    let status =
-        unsafe { NtQueryInformationProcess(process.as_raw_handle(), ProcessBasicInformation, into, size, null_mut()) };
+    let status = unsafe {
+        NtQueryInformationProcess(
+            process.as_raw_handle(),
+            ProcessBasicInformation,
+            buffer,
+            size,
+            null_mut(),
+        )
+    };
     u32::try_from(found.InheritedFromUniqueProcessId)
         .ok()
         .filter(|_| status >= 0)
 }
 
-/// Waits up to `most` for a process to exit. Returns whether it did.
+/// Waits up to `timeout` for a process to exit. Returns whether it did.
 #[must_use]
-pub fn ends_within(process: &OwnedHandle, most: Duration) -> bool {
-    let most = u32::try_from(most.as_millis()).unwrap_or(INFINITE);
+pub fn ends_within(process: &OwnedHandle, timeout: Duration) -> bool {
+    let timeout = u32::try_from(timeout.as_millis()).unwrap_or(INFINITE);
     // SAFETY: the process is open.
-    unsafe { WaitForSingleObject(process.as_raw_handle(), most) == WAIT_OBJECT_0 }
+    unsafe { WaitForSingleObject(process.as_raw_handle(), timeout) == WAIT_OBJECT_0 }
 }
 
 /// Kills a process immediately.
 pub(super) fn terminate(pid: u32, code: u32) -> Result<()> {
     let process = open_process(pid, PROCESS_TERMINATE)?;
     // SAFETY: the process is open.
-    checked(unsafe { TerminateProcess(process.as_raw_handle(), code) })
+    check_success(unsafe { TerminateProcess(process.as_raw_handle(), code) })
 }
 
 /// Puts a process into a new job, which will also include every process it starts.
-pub(super) fn job_of(pid: u32) -> Result<OwnedHandle> {
+pub(super) fn create_job(pid: u32) -> Result<OwnedHandle> {
     let process = open_process(pid, PROCESS_SET_QUOTA | PROCESS_TERMINATE)?;
     // SAFETY: a job needs neither attributes nor a name, and its handle is new.
-    let job = unsafe { owned(CreateJobObjectW(null(), null())) }?;
+    let job = unsafe { own_handle(CreateJobObjectW(null(), null())) }?;
     // SAFETY: both are open.
-    checked(unsafe { AssignProcessToJobObject(job.as_raw_handle(), process.as_raw_handle()) })?;
+    check_success(unsafe { AssignProcessToJobObject(job.as_raw_handle(), process.as_raw_handle()) })?;
     Ok(job)
 }
 
@@ -170,26 +179,27 @@ pub(super) fn job_of(pid: u32) -> Result<OwnedHandle> {
 pub(super) fn kill_on_close(job: OwnedHandle) -> Result<OwnedHandle> {
     let mut limits = JOBOBJECT_EXTENDED_LIMIT_INFORMATION::default();
     limits.BasicLimitInformation.LimitFlags = JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE;
-    let (class, size) = (JobObjectExtendedLimitInformation, size_of_val(&limits) as u32);
+    let class = JobObjectExtendedLimitInformation;
+    let size = size_of_val(&limits) as u32;
 
     // SAFETY: the job is open, and `limits` is the structure for this class.
-    checked(unsafe { SetInformationJobObject(job.as_raw_handle(), class, (&raw const limits).cast(), size) })?;
+    check_success(unsafe { SetInformationJobObject(job.as_raw_handle(), class, (&raw const limits).cast(), size) })?;
     Ok(job)
 }
 
 pub(super) fn terminate_job(job: &OwnedHandle, code: u32) -> Result<()> {
     // SAFETY: the job is open.
-    checked(unsafe { TerminateJobObject(job.as_raw_handle(), code) })
+    check_success(unsafe { TerminateJobObject(job.as_raw_handle(), code) })
 }
 
 /// Prevents child processes from inheriting the handle with this value.
-pub(super) fn keep_from_children(handle: usize) {
+pub(super) fn disable_inheritance(handle: usize) {
     // SAFETY: the call only changes this flag, and fails if the value isn't a handle.
     let _ = unsafe { SetHandleInformation(without_provenance_mut(handle), HANDLE_FLAG_INHERIT, 0) };
 }
 
 /// Sends Ctrl-Break to a process group on the same console.
-pub(super) fn press_break(group: u32) -> Result<()> {
+pub(super) fn send_ctrl_break(group: u32) -> Result<()> {
     // SAFETY: the call takes no pointers.
-    checked(unsafe { GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, group) })
+    check_success(unsafe { GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, group) })
 }

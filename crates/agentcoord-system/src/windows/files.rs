@@ -19,9 +19,9 @@ use super::calls;
 /// Whether a directory can be renamed while a file in it is open.
 pub const MOVES_WHILE_OPEN: bool = false;
 
-/// How long to keep trying when another program has a file open, and the delay between attempts.
-const PATIENCE: Duration = Duration::from_secs(2);
-const PAUSE: Duration = Duration::from_millis(10);
+/// How long to keep trying when another program has a file open.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// Reads and writes at a given offset in a file.
 pub trait FileExt {
@@ -34,10 +34,12 @@ pub trait FileExt {
 impl FileExt for File {
     fn read_exact_at(&self, mut buffer: &mut [u8], mut at: u64) -> Result<()> {
         while !buffer.is_empty() {
-            match std::os::windows::fs::FileExt::seek_read(self, buffer, at)? {
-                0 => return Err(ErrorKind::UnexpectedEof.into()),
-                count => (buffer, at) = (&mut buffer[count..], at + count as u64),
+            let count = std::os::windows::fs::FileExt::seek_read(self, buffer, at)?;
+            if count == 0 {
+                return Err(ErrorKind::UnexpectedEof.into());
             }
+            buffer = &mut buffer[count..];
+            at += count as u64;
         }
         Ok(())
     }
@@ -45,7 +47,8 @@ impl FileExt for File {
     fn write_all_at(&self, mut bytes: &[u8], mut at: u64) -> Result<()> {
         while !bytes.is_empty() {
             let count = std::os::windows::fs::FileExt::seek_write(self, bytes, at)?;
-            (bytes, at) = (&bytes[count..], at + count as u64);
+            bytes = &bytes[count..];
+            at += count as u64;
         }
         Ok(())
     }
@@ -64,7 +67,7 @@ impl std::fmt::Display for IsLink {
 }
 
 /// Opens a file, failing if it's a symbolic link.
-pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
+pub fn open_no_follow(options: &mut OpenOptions, path: &Path) -> Result<File> {
     let file = options.custom_flags(FILE_FLAG_OPEN_REPARSE_POINT).open(path)?;
     if file.metadata()?.is_symlink() {
         Err(Error::other(IsLink))
@@ -73,20 +76,20 @@ pub fn open_itself(options: &mut OpenOptions, path: &Path) -> Result<File> {
     }
 }
 
-/// Returns whether [`open_itself`] failed because of a symbolic link.
+/// Returns whether [`open_no_follow`] failed because of a symbolic link.
 #[must_use]
-pub fn is_link_refused(error: &Error) -> bool {
+pub fn is_symlink_error(error: &Error) -> bool {
     error.get_ref().is_some_and(|cause| cause.is::<IsLink>())
 }
 
 /// Opens a file, following symbolic links.
-pub fn open_followed(options: &mut OpenOptions, path: &Path) -> Result<File> {
+pub fn open_following_links(options: &mut OpenOptions, path: &Path) -> Result<File> {
     options.open(path)
 }
 
 /// Opens the file that's used to lock a directory. It's a file inside it, because Windows can't lock directories.
 pub fn open_directory_lock(path: &Path) -> Result<File> {
-    open_itself(
+    open_no_follow(
         OpenOptions::new().write(true).create(true).truncate(false),
         &path.join(".lock"),
     )
@@ -115,15 +118,18 @@ pub fn create_private_directories(path: &Path) -> Result<()> {
 pub fn link(original: &Path, link: &Path) -> Result<()> {
     // There's no point in creating a dangling link.
     let Ok(wanted) = original.metadata() else { return Ok(()) };
+
     let version = |file: &Metadata| (changed(file), file.len());
     match link.symlink_metadata() {
         Ok(found) if found.is_file() && version(&found) != version(&wanted) => std::fs::remove_file(link)?,
         Ok(_) => return Err(ErrorKind::AlreadyExists.into()),
         Err(_) => {}
     }
+
     if !wanted.is_dir() {
         return std::fs::hard_link(original, link).or_else(|_| std::fs::copy(original, link).map(drop));
     }
+
     // A junction can't point to a network drive, and the attempt leaves an empty directory behind.
     junction::create(original, link).or_else(|_| {
         drop(std::fs::remove_dir(link));
@@ -151,7 +157,8 @@ pub fn id(path: &Path) -> Result<FileId> {
         .access_mode(0)
         .custom_flags(FILE_FLAG_BACKUP_SEMANTICS)
         .open(path)?;
-    let found = calls::information(&file)?;
+
+    let found = calls::file_information(&file)?;
     let number = u64::from(found.nFileIndexHigh) << 32 | u64::from(found.nFileIndexLow);
     Ok((found.dwVolumeSerialNumber.into(), number))
 }
@@ -164,7 +171,7 @@ pub fn id(path: &Path) -> Result<FileId> {
 /// it.
 pub fn real(path: &Path) -> Result<PathBuf> {
     let found = path.canonicalize()?;
-    let usual = match found.components().next() {
+    let root = match found.components().next() {
         Some(Component::Prefix(prefix)) => match prefix.kind() {
             Prefix::VerbatimDisk(letter) => PathBuf::from(format!("{}:", char::from(letter))),
             Prefix::VerbatimUNC(server, share) => format!(r"\\{}\{}", server.display(), share.display()).into(),
@@ -172,7 +179,8 @@ pub fn real(path: &Path) -> Result<PathBuf> {
         },
         _ => return Ok(found),
     };
-    Ok(found.components().skip(1).fold(usual, |above, part| above.join(part)))
+
+    Ok(found.components().skip(1).fold(root, |above, part| above.join(part)))
 }
 
 /// Atomically replaces one file with another.
@@ -190,11 +198,11 @@ pub fn remove(path: &Path) -> Result<()> {
 }
 
 fn retry_while_busy(mut operation: impl FnMut() -> Result<()>) -> Result<()> {
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         match operation() {
-            Err(error) if is_busy(&error) && Instant::now() < until => std::thread::sleep(PAUSE),
-            done => return done,
+            Err(error) if is_busy(&error) && Instant::now() < deadline => std::thread::sleep(RETRY_DELAY),
+            result => return result,
         }
     }
 }

@@ -17,13 +17,13 @@ pub(crate) struct Groups {
 impl Groups {
     /// Starts a command in a new group.
     pub(crate) fn spawn(&mut self, mut command: Command) -> Result<Child> {
-        signals::apart(command.as_std_mut());
+        signals::in_new_group(command.as_std_mut());
         let child = command.spawn()?;
 
         if let Some(group) = child.id() {
-            signals::hold_group(group);
+            signals::track_group(group);
             // If Windows refuses to create the job, the group is still killed unless this process dies first.
-            if let Ok(job) = calls::job_of(group).and_then(calls::kill_on_close) {
+            if let Ok(job) = calls::create_job(group).and_then(calls::kill_on_close) {
                 self.jobs.insert(group, job);
             }
         }

@@ -41,15 +41,15 @@ pub fn lock_shared(file: &LockFile) -> Result<()> {
 
 /// Takes an exclusive lock, unless the file is already locked.
 pub fn try_lock(file: &LockFile) -> std::result::Result<(), TryLockError> {
-    attempt(file, LOCKFILE_EXCLUSIVE_LOCK)
+    try_lock_with(file, LOCKFILE_EXCLUSIVE_LOCK)
 }
 
 /// Takes a shared lock, unless the file is locked exclusively.
 pub fn try_lock_shared(file: &LockFile) -> std::result::Result<(), TryLockError> {
-    attempt(file, 0)
+    try_lock_with(file, 0)
 }
 
-fn attempt(file: &LockFile, flags: u32) -> std::result::Result<(), TryLockError> {
+fn try_lock_with(file: &LockFile, flags: u32) -> std::result::Result<(), TryLockError> {
     calls::lock(file, flags | LOCKFILE_FAIL_IMMEDIATELY).map_err(|error| {
         let code = error.raw_os_error().map(i32::cast_unsigned);
         match code {

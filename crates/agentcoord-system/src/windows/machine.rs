@@ -39,10 +39,11 @@ pub fn boot_clock_id() -> String {
 pub fn boot_id() -> String {
     let user = RegKey::predef(HKEY_CURRENT_USER);
     let key = user.create_subkey_with_options_flags(r"Software\AgentCoord\Boot", REG_OPTION_VOLATILE, KEY_READ);
-    let made = key
+
+    let created_at = key
         .and_then(|(key, _)| key.query_info())
         .map(|info| info.last_write_time);
-    made.map_or(String::new(), |time| {
+    created_at.map_or(String::new(), |time| {
         format!("{:08x}{:08x}", time.dwHighDateTime, time.dwLowDateTime)
     })
 }
@@ -94,6 +95,7 @@ pub fn foreign_file_system(path: &Path) -> Result<Option<String>> {
     let Some(Component::Prefix(prefix)) = path.components().next() else {
         return Ok(None);
     };
+
     Ok(match prefix.kind() {
         Prefix::UNC(server, _) | Prefix::VerbatimUNC(server, _) => Some(match server.to_string_lossy().as_ref() {
             "wsl.localhost" | "wsl$" => "a WSL disk".to_owned(),

@@ -11,11 +11,11 @@ use windows_sys::Win32::System::Threading::{PROCESS_QUERY_LIMITED_INFORMATION, P
 use super::calls;
 pub use super::calls::ends_within;
 use crate::processes::{Listed, Stat};
-use crate::watch::POLLING;
+use crate::watch::POLL_INTERVAL;
 
-/// The number of Windows time units in a second, and the number of seconds from the Windows epoch to 1970.
-const UNITS: u64 = 10_000_000;
-const BEFORE_1970: u64 = 11_644_473_600;
+/// Windows counts time in units of 100 ns since 1601.
+const TICKS_PER_SECOND: u64 = 10_000_000;
+const SECONDS_BEFORE_1970: u64 = 11_644_473_600;
 
 /// A handle that's signaled when a process exits.
 pub type End = OwnedHandle;
@@ -25,17 +25,19 @@ impl Stat {
     #[must_use]
     pub fn read(pid: u32) -> Option<Self> {
         let process = end_of(pid).ok()?;
-        let started = calls::started(&process).ok()?;
+        let started = calls::start_time(&process).ok()?;
+
         // An orphan keeps its parent's PID, and Windows soon reuses that PID for an unrelated process.
         let is_older = |pid: &u32| {
             end_of(*pid)
-                .and_then(|it| calls::started(&it))
+                .and_then(|parent| calls::start_time(&parent))
                 .is_ok_and(|at| at <= started)
         };
+
         Some(Self {
             ended: ends_within(&process, Duration::ZERO),
-            parent: calls::creator(&process).filter(is_older).unwrap_or(0),
-            started: (started / UNITS).saturating_sub(BEFORE_1970),
+            parent: calls::parent_pid(&process).filter(is_older).unwrap_or(0),
+            started: (started / TICKS_PER_SECOND).saturating_sub(SECONDS_BEFORE_1970),
         })
     }
 }
@@ -43,23 +45,25 @@ impl Stat {
 /// Returns a process's command-line arguments, or just its name if they're hidden.
 #[must_use]
 pub fn command_line(pid: u32) -> Vec<String> {
-    read(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]))
-        .pop()
-        .unwrap_or_default()
-        .1
+    let mut found = read_command_lines(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]));
+    found.pop().map(|(_, command)| command).unwrap_or_default()
 }
 
 /// Returns every process that's visible to this one.
 #[must_use]
 pub fn list() -> Vec<Listed> {
     let describe = |(pid, command)| Stat::read(pid).map(|stat| Listed { pid, stat, command });
-    read(ProcessesToUpdate::All).into_iter().filter_map(describe).collect()
+    read_command_lines(ProcessesToUpdate::All)
+        .into_iter()
+        .filter_map(describe)
+        .collect()
 }
 
 /// Each call lists every process on the machine, however few are wanted.
-fn read(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
+fn read_command_lines(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
     let mut system = System::new();
     system.refresh_processes_specifics(wanted, true, ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always));
+
     let words = |process: &Process| match process.cmd() {
         [] => vec![process.name().to_string_lossy().into_owned()],
         words => words.iter().map(|word| word.to_string_lossy().into_owned()).collect(),
@@ -114,7 +118,7 @@ pub fn end_of(pid: u32) -> Result<End> {
 pub fn ended(end: End) -> Result<impl Future<Output = ()> + Send + 'static> {
     Ok(async move {
         while !ends_within(&end, Duration::ZERO) {
-            tokio::time::sleep(POLLING).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     })
 }

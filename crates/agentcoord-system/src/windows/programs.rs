@@ -46,16 +46,18 @@ pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
 #[must_use]
 pub fn startable(name: &str, path: &[PathBuf]) -> PathBuf {
     let find = |name: &str| path.iter().find_map(|directory| within(directory, name));
+
     // Git for Windows includes `sh`, but only puts its `cmd` folder on the `PATH`.
-    let of_git = || {
+    let find_git_sh = || {
         let git = find("git")?;
         git.ancestors()
             .skip(2)
             .take(2)
             .find_map(|root| within(root, r"bin\sh").or_else(|| within(root, r"usr\bin\sh")))
     };
+
     let found = match name {
-        "sh" => find(name).or_else(of_git),
+        "sh" => find(name).or_else(find_git_sh),
         _ if name.contains(is_separator) => within(Path::new(""), name),
         _ => find(name),
     };

@@ -15,11 +15,11 @@ use windows_sys::Win32::System::Threading::{CREATE_NEW_PROCESS_GROUP, CREATE_NO_
 use super::calls;
 
 /// A process killed by [`send`] exits with this code plus the signal number.
-const ENDED: u32 = 0xE0AC_0000;
+const KILLED_EXIT_CODE: u32 = 0xE0AC_0000;
 
 /// Handles are multiples of 4, and Windows reuses small ones first. A shell's or coding agent's handles stay below
 /// this.
-const HANDLES: usize = 1 << 14;
+const MAX_HANDLE: usize = 1 << 14;
 
 /// The jobs for the groups that this process has started and not yet killed. `None` means that Windows refused to
 /// create one.
@@ -88,6 +88,7 @@ impl Caught {
             };
             caught.push((*signal, source));
         }
+
         Ok(Self(caught))
     }
 
@@ -105,30 +106,36 @@ impl Caught {
     }
 }
 
-/// Kills a process. If it was registered with [`hold_group`], everything it started is killed too, since it gets no
+/// Kills a process. If it was registered with [`track_group`], everything it started is killed too, since it gets no
 /// chance to clean up. On Windows, only a group can be asked to exit, and no process can be suspended.
 pub fn send(pid: u32, signal: Signal) {
-    if [Signal::TERM, Signal::KILL].contains(&signal) {
-        let code = ENDED | signal.as_raw().cast_unsigned();
-        let job = JOBS.lock().remove(&pid).flatten();
-        job.map_or_else(|| calls::terminate(pid, code), |job| calls::terminate_job(&job, code))
-            .unwrap_or_default();
+    if ![Signal::TERM, Signal::KILL].contains(&signal) {
+        return;
     }
+
+    let code = KILLED_EXIT_CODE | signal.as_raw().cast_unsigned();
+    let job = JOBS.lock().remove(&pid).flatten();
+    let killed = match job {
+        Some(job) => calls::terminate_job(&job, code),
+        None => calls::terminate(pid, code),
+    };
+    // The process may have exited already.
+    killed.unwrap_or_default();
 }
 
-/// Asks a group that was registered with [`hold_group`] to exit, or kills it. Other PIDs are ignored, since they may
+/// Asks a group that was registered with [`track_group`] to exit, or kills it. Other PIDs are ignored, since they may
 /// belong to unrelated processes.
 pub fn send_to_group(pid: u32, signal: Signal) {
     let is_ours = JOBS.lock().contains_key(&pid);
-    if is_ours && (signal == Signal::KILL || calls::press_break(pid).is_err()) {
+    if is_ours && (signal == Signal::KILL || calls::send_ctrl_break(pid).is_err()) {
         send(pid, Signal::KILL);
     }
 }
 
 /// Keeps a command's child processes in its group, even after the command exits. Call this right after spawning,
 /// because any children that it has already started stay outside the group.
-pub fn hold_group(pid: u32) {
-    JOBS.lock().insert(pid, calls::job_of(pid).ok());
+pub fn track_group(pid: u32) {
+    JOBS.lock().insert(pid, calls::create_job(pid).ok());
 }
 
 /// Prepares a command that will outlive this process.
@@ -137,7 +144,7 @@ pub fn hold_group(pid: u32) {
 /// hook's output to the end would then be left waiting for that child too.
 pub fn in_background(command: &mut Command) -> &mut Command {
     // Windows has no documented way to list handles, and a shell passes on more than the three standard streams.
-    (4..HANDLES).step_by(4).for_each(calls::keep_from_children);
+    (4..MAX_HANDLE).step_by(4).for_each(calls::disable_inheritance);
     // Give it its own hidden console, so that the programs it starts don't open windows.
     command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW)
 }
@@ -146,21 +153,21 @@ pub fn in_background(command: &mut Command) -> &mut Command {
 pub fn suspend() {}
 
 /// Runs a command in its own process group, so that it doesn't get Ctrl-C.
-pub fn apart(command: &mut Command) -> &mut Command {
+pub fn in_new_group(command: &mut Command) -> &mut Command {
     command.creation_flags(CREATE_NEW_PROCESS_GROUP)
 }
 
 /// Does nothing, because [`in_background`] has already given this process its own console.
-pub fn leave_terminal() {}
+pub fn detach_from_terminal() {}
 
 /// Returns the signal that killed a process, if any.
 #[must_use]
-pub fn that_ended(status: ExitStatus) -> Option<i32> {
+pub fn exit_signal(status: ExitStatus) -> Option<i32> {
     let code = status.code()?;
     if code == STATUS_CONTROL_C_EXIT {
         return Some(Signal::INT.as_raw());
     }
-    (code.cast_unsigned() & 0xFFFF_0000 == ENDED).then_some(code & 0xFFFF)
+    (code.cast_unsigned() & 0xFFFF_0000 == KILLED_EXIT_CODE).then_some(code & 0xFFFF)
 }
 
 /// Kills a process group when it's dropped. Unlike on Unix, the group keeps running if this process is killed.
@@ -168,10 +175,10 @@ pub fn that_ended(status: ExitStatus) -> Option<i32> {
 pub struct GroupGuard(u32);
 
 impl GroupGuard {
-    /// Guards the group of a command that was just started with [`apart`].
+    /// Guards the group of a command that was just started with [`in_new_group`].
     #[must_use]
     pub fn new(group: u32) -> Self {
-        hold_group(group);
+        track_group(group);
         Self(group)
     }
 

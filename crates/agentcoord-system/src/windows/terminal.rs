@@ -2,13 +2,13 @@
 
 /// Returns whether this process gets the console's keyboard input.
 #[must_use]
-pub fn has_keys() -> Option<bool> {
+pub fn is_foreground() -> Option<bool> {
     Some(true)
 }
 
 /// Always returns false, because Windows doesn't report when stdout's reader goes away. The next write will.
 #[must_use]
-pub fn reader_gone() -> bool {
+pub fn wait_for_stdout_close() -> bool {
     false
 }
 

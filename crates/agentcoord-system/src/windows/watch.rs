@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use super::files::is_named;
-use crate::watch::{Noticed, POLLING};
+use crate::watch::{Noticed, POLL_INTERVAL};
 
 /// Waits for writes to a file, on a dedicated thread.
 #[derive(Debug)]
@@ -38,20 +38,16 @@ impl Listener {
     /// Fails if the file can't be opened.
     pub fn on(path: &Path) -> Result<(Waker, Self)> {
         let (waker, woken) = channel();
-        Ok((
-            Waker(waker),
-            Self {
-                file: Some(File::open(path)?),
-                woken,
-            },
-        ))
+        let file = Some(File::open(path)?);
+        Ok((Waker(waker), Self { file, woken }))
     }
 
     /// Waits until there may have been a write, or for the waker. Returns `None` if the waker was dropped.
     pub fn wait(&mut self, _: Option<Duration>) -> Option<Noticed> {
-        if self.woken.recv_timeout(POLLING) == Err(RecvTimeoutError::Disconnected) {
+        if self.woken.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Disconnected) {
             return None;
         }
+
         let is_removed = self.file.as_ref().is_some_and(|file| !is_named(file));
         self.file.take_if(|_| is_removed);
         Some(if is_removed { Noticed::Removed } else { Noticed::Writes })
@@ -70,7 +66,7 @@ impl Changes {
 
     /// Waits until there may have been a write. Cancel-safe.
     pub async fn next(&self) -> Result<Noticed> {
-        tokio::time::sleep(POLLING).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         Ok(Noticed::Writes)
     }
 }

@@ -56,6 +56,7 @@ fn fcntl(file: &LockFile, command: c_int, bytes: Bytes, lock: Lock) -> io::Resul
         l_len: (bytes.end - bytes.start).into(),
         l_pid: 0,
     };
+
     // SAFETY: the descriptor is open, and both commands take a pointer to a `flock`.
     match unsafe { libc::fcntl(file.lockable()?.as_raw_fd(), command, &raw mut request) } {
         -1 => Err(io::Error::last_os_error()),

@@ -35,7 +35,7 @@ pub(super) struct DatabaseFile {
 impl DatabaseFile {
     /// Opens a database that SQLite has just opened or created.
     pub(super) fn open(path: PathBuf, may_write_index: bool) -> Result<Self> {
-        let open = |write| files::open_itself(OpenOptions::new().read(true).write(write), &path);
+        let open = |write| files::open_no_follow(OpenOptions::new().read(true).write(write), &path);
         let file = LockFile::open(|| open(true).or_else(|_| open(false))).map_err(|_| SQLITE_CANTOPEN)?;
         Ok(Self {
             path,
@@ -78,6 +78,7 @@ impl DatabaseFile {
                 self.set(SHARED, Lock::Exclusive)?;
             }
         }
+
         self.level = level;
         Ok(())
     }
@@ -92,6 +93,7 @@ impl DatabaseFile {
             }
             _ => self.set(PENDING.start..SHARED.end, Lock::Unlocked)?,
         }
+
         self.level = level;
         Ok(())
     }

@@ -34,7 +34,7 @@ impl IndexDescriptors {
             return Ok(known);
         }
 
-        let file = files::open_itself(OpenOptions::new().read(true).write(true).create(true), path)?;
+        let file = files::open_no_follow(OpenOptions::new().read(true).write(true).create(true), path)?;
         // These fail on file systems without permissions, where the file is as accessible as the database anyway.
         let index = file.metadata()?;
         if index.len() == 0 {
@@ -50,7 +50,7 @@ impl IndexDescriptors {
     }
 
     pub(super) fn read_only(path: &Path) -> io::Result<Arc<Self>> {
-        let file = files::open_itself(OpenOptions::new().read(true), path)?;
+        let file = files::open_no_follow(OpenOptions::new().read(true), path)?;
         Ok(Self::new(path, file, false))
     }
 
@@ -69,8 +69,9 @@ impl IndexDescriptors {
             return Ok(file);
         }
 
-        let file =
-            LockFile::open(|| files::open_itself(OpenOptions::new().read(true).write(self.is_writable), &self.path))?;
+        let file = LockFile::open(|| {
+            files::open_no_follow(OpenOptions::new().read(true).write(self.is_writable), &self.path)
+        })?;
         if files::is_at(&self.mappable, &self.path) {
             Ok(Arc::new(file))
         } else {
@@ -79,7 +80,7 @@ impl IndexDescriptors {
     }
 
     /// Keeps a descriptor for the next connection. It must hold no locks.
-    pub(super) fn give_back(&self, file: Arc<LockFile>) {
+    pub(super) fn return_lock_file(&self, file: Arc<LockFile>) {
         lock(&self.unused).push(file);
     }
 }

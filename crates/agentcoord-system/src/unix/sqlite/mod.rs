@@ -26,7 +26,7 @@ use self::byte_locks::Result;
 use self::database_file::DatabaseFile;
 use super::{files, fork};
 
-const NAME: &CStr = c"agentcoord";
+const VFS_NAME: &CStr = c"agentcoord";
 
 /// SQLite's global mutexes, in the order in which it nests them.
 const GLOBAL_MUTEXES: [c_int; 6] = [
@@ -47,7 +47,7 @@ pub fn vfs() -> &'static CStr {
         // never freed.
         unsafe {
             let vfs = sqlite3_vfs {
-                zName: NAME.as_ptr(),
+                zName: VFS_NAME.as_ptr(),
                 xOpen: Some(open),
                 ..*ffi::sqlite3_vfs_find(c"unix-none".as_ptr())
             };
@@ -55,7 +55,7 @@ pub fn vfs() -> &'static CStr {
         }
         fork::install_handlers(enter_global_mutexes, leave_global_mutexes, leave_global_mutexes);
     });
-    NAME
+    VFS_NAME
 }
 
 /// Waits for other threads to leave SQLite's global mutexes. A child would never see them unlocked otherwise.
@@ -158,14 +158,14 @@ unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
 unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, argument: *mut c_void) -> c_int {
     unsafe {
         let shim = &*shim(file);
-        let answer = match operation {
+        let value = match operation {
             ffi::SQLITE_FCNTL_HAS_MOVED => shim.database.has_moved(),
             // The last connection empties the log instead of deleting it. A program that has lost its POSIX locks may
             // still have it open, and would delete the next log by mistake when it closes the database.
             ffi::SQLITE_FCNTL_PERSIST_WAL => true,
             _ => return shim.base.xFileControl.expect("a file method")(file, operation, argument),
         };
-        *argument.cast() = c_int::from(answer);
+        *argument.cast() = c_int::from(value);
         SQLITE_OK
     }
 }
@@ -194,7 +194,9 @@ unsafe extern "C" fn shm_map(
     extend: c_int,
     memory: *mut *mut c_void,
 ) -> c_int {
-    let (region, size) = (region.unsigned_abs() as usize, size.unsigned_abs() as usize);
+    let region = region.unsigned_abs() as usize;
+    let size = size.unsigned_abs() as usize;
+
     unsafe {
         *memory = null_mut();
         with_database(file, |database| {

@@ -36,10 +36,14 @@ pub(super) struct WalIndex {
 impl WalIndex {
     /// Opens the index, for writing if possible.
     pub(super) fn open(path: &Path, database: &Metadata, may_write: bool) -> Result<Self> {
-        let descriptors = match may_write.then(|| IndexDescriptors::writable(path, database)) {
-            Some(Ok(writable)) => writable,
-            Some(Err(_)) | None => IndexDescriptors::read_only(path).map_err(|_| SQLITE_CANTOPEN)?,
+        let open_read_only = || IndexDescriptors::read_only(path);
+        let descriptors = if may_write {
+            IndexDescriptors::writable(path, database).or_else(|_| open_read_only())
+        } else {
+            open_read_only()
         };
+        let descriptors = descriptors.map_err(|_| SQLITE_CANTOPEN)?;
+
         Ok(Self {
             file: descriptors.take_lock_file().map_err(|_| SQLITE_CANTOPEN)?,
             descriptors,
@@ -92,6 +96,7 @@ impl WalIndex {
         if length < needed && !extend {
             return Ok(null_mut());
         }
+
         // Allocate every block now. On a full disk, writing to a hole through the mapping would raise SIGBUS.
         for block in length / BLOCK_BYTES..needed / BLOCK_BYTES {
             let last_byte = (block + 1) * BLOCK_BYTES - 1;
@@ -129,7 +134,7 @@ impl WalIndex {
 impl Drop for WalIndex {
     fn drop(&mut self) {
         if byte_locks::set(&self.file, FIRST_LOCK..IN_USE.end, Lock::Unlocked).is_ok() {
-            self.descriptors.give_back(Arc::clone(&self.file));
+            self.descriptors.return_lock_file(Arc::clone(&self.file));
         }
     }
 }
