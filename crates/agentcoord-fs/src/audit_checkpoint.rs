@@ -24,6 +24,7 @@ pub struct AuditCheckpoint {
 impl AuditCheckpoint {
     /// Returns a namespace's checkpoint, without opening its file.
     #[must_use]
+    // RENAME: new
     pub fn of(namespace: &Namespace) -> Self {
         Self {
             path: namespace.files().audit_head.clone(),
@@ -41,29 +42,33 @@ impl AuditCheckpoint {
     /// # Errors
     /// `Corrupt` if the file contains anything other than heads.
     pub fn read(&self) -> Result<Vec<Head>> {
-        file_lock::share_existing(&self.path)?.map_or_else(|| Ok(Vec::new()), |file| self.heads(&file))
+        let Some(file) = file_lock::lock_existing_shared(&self.path)? else {
+            return Ok(Vec::new());
+        };
+        self.read_heads(&file)
     }
 
-    /// Replaces the stored heads if they still match `seen`. Returns `false` if they've changed.
+    /// Replaces the stored heads if they still match `expected`. Returns `false` if they've changed.
     ///
     /// # Errors
     /// The same as [`AuditCheckpoint::read`].
-    pub fn replace(&self, seen: &[Head], heads: Vec<Head>) -> Result<bool> {
+    pub fn replace(&self, expected: &[Head], heads: Vec<Head>) -> Result<bool> {
         let file = file_lock::lock(&self.path)?;
-        if self.heads(&file)? != seen {
+        if self.read_heads(&file)? != expected {
             return Ok(false);
         }
-        let lines: String = thinned(heads).iter().map(|head| format!("{head}\n")).collect();
-        let written = file
-            .write_all_at(lines.as_bytes(), 0)
-            .and_then(|()| file.set_len(lines.len() as u64));
-        written.map_err(Fault::io("write", &self.path))?;
+
+        let lines: String = thin_out(heads).iter().map(|head| format!("{head}\n")).collect();
+        file.write_all_at(lines.as_bytes(), 0)
+            .and_then(|()| file.set_len(lines.len() as u64))
+            .map_err(Fault::io("write", &self.path))?;
         Ok(true)
     }
 
-    fn heads(&self, mut file: &File) -> Result<Vec<Head>> {
+    fn read_heads(&self, mut file: &File) -> Result<Vec<Head>> {
         let mut text = String::new();
         file.read_to_string(&mut text).map_err(Fault::io("read", &self.path))?;
+
         let heads: Result<_> = text.lines().map(str::parse).collect();
         heads.map_err(|e: Error| Error::corrupt(self.path.to_string_lossy().into_owned(), e))
     }
@@ -71,17 +76,19 @@ impl AuditCheckpoint {
 
 /// Drops each head whose neighbors are closer to each other than to the newest head, so the gaps grow with age. That
 /// way a few dozen heads cover a log of any length, and still show almost exactly where data was lost.
-fn thinned(heads: Vec<Head>) -> Vec<Head> {
+fn thin_out(heads: Vec<Head>) -> Vec<Head> {
     let newest = heads.first().map_or(0, |head| head.seq);
     let mut kept: Vec<Head> = Vec::new();
     let mut rest = heads.into_iter().peekable();
+
     while let Some(head) = rest.next() {
-        let neighbours = kept.last().zip(rest.peek());
+        let neighbors = kept.last().zip(rest.peek());
         let is_close = |(newer, older): (&Head, &Head)| newer.seq - older.seq <= newest - newer.seq;
-        if !neighbours.is_some_and(is_close) {
+        if !neighbors.is_some_and(is_close) {
             kept.push(head);
         }
     }
+
     kept
 }
 
@@ -95,34 +102,36 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let namespace = Namespace::open(&StateDir::open(dir.path()).expect("a state directory"), "n").expect("a name");
         let checkpoint = AuditCheckpoint::of(&namespace);
-        let (one, two) = (Head::START.then(1, "a"), Head::START.then(1, "a").then(2, "b"));
+        let one = Head::START.then(1, "a");
+        let two = one.then(2, "b");
         assert_eq!(checkpoint.read().expect("readable"), []);
+
         assert!(checkpoint.replace(&[], vec![two]).expect("writable"));
         assert!(!checkpoint.replace(&[], vec![one]).expect("writable"));
         assert_eq!(checkpoint.read().expect("readable"), [two]);
+
         assert!(checkpoint.replace(&[two], vec![one]).expect("writable"));
         assert_eq!(checkpoint.read().expect("readable"), [one]);
+
         std::fs::write(checkpoint.path(), "nonsense\n").expect("writable");
         assert!(matches!(checkpoint.read(), Err(Error::Corrupt { .. })));
     }
 
     #[test]
-    fn few_heads_tell_where_any_lost_part_began() {
+    fn thinning_keeps_few_heads_with_gaps_that_grow_with_age() {
         let mut heads: Vec<Head> = Vec::new();
         for seq in 1..=5_000 {
-            heads.insert(
-                0,
-                Head {
-                    seq,
-                    hash: Head::START.hash,
-                },
-            );
-            heads = thinned(heads);
+            let hash = Head::START.hash;
+            heads.insert(0, Head { seq, hash });
+            heads = thin_out(heads);
         }
+
         assert!(heads.len() < 30, "{}", heads.len());
         assert_eq!((heads[0].seq, heads[heads.len() - 1].seq), (5_000, 1));
+
         for pair in heads.windows(2) {
-            let (gap, distance) = (pair[0].seq - pair[1].seq, 5_000 - pair[0].seq);
+            let gap = pair[0].seq - pair[1].seq;
+            let distance = 5_000 - pair[0].seq;
             assert!(gap <= distance.max(1), "{gap} {distance}");
         }
     }

@@ -16,7 +16,7 @@ use crate::ipc::signals;
 use crate::namespace::Namespace;
 
 /// How long to wait for a notification before reading the log anyway.
-const SAFETY: Duration = Duration::from_secs(5);
+const FALLBACK_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The event log of one namespace.
 #[derive(Debug)]
@@ -40,13 +40,15 @@ impl FsFeed {
 impl Feed for FsFeed {
     async fn follow(&self) -> Result<Box<dyn Follower>> {
         let files = self.namespace.files();
+
         // This must come first, because commits only write to the feed while it has a follower.
-        let followed = signals::follow(files)?;
+        let follower_lock = signals::follow(files)?;
         let changes = Changes::of(&files.feed).map_err(Fault::io("watch", &files.feed))?;
+
         Ok(Box::new(FsFollower {
             engine: Arc::clone(&self.engine),
             changes,
-            _followed: followed,
+            _follower_lock: follower_lock,
         }))
     }
 }
@@ -56,11 +58,11 @@ struct FsFollower {
     engine: Arc<dyn Engine>,
     changes: Changes,
     /// Holds the lock that commits test to find out whether anyone is following.
-    _followed: LockFile,
+    _follower_lock: LockFile,
 }
 
 impl FsFollower {
-    async fn notified(&self) -> Result<()> {
+    async fn wait_for_commit(&self) -> Result<()> {
         let noticed = self.changes.next().await;
         match noticed.map_err(|e| Error::backend("could not watch the event log for changes", e))? {
             Noticed::Writes => Ok(()),
@@ -72,15 +74,16 @@ impl FsFollower {
 #[async_trait]
 impl Follower for FsFollower {
     async fn next(&mut self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        let until = tokio::time::Instant::now() + SAFETY;
+        let deadline = tokio::time::Instant::now() + FALLBACK_POLL_INTERVAL;
         loop {
             let events = self.engine.events(after, limit).await?;
             if !events.is_empty() {
                 return Ok(events);
             }
+
             tokio::select! {
-                notified = self.notified() => notified?,
-                () = tokio::time::sleep_until(until) => return self.engine.events(after, limit).await,
+                notified = self.wait_for_commit() => notified?,
+                () = tokio::time::sleep_until(deadline) => return self.engine.events(after, limit).await,
             }
         }
     }

@@ -12,7 +12,7 @@ use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::{Clock, Reading};
 use async_trait::async_trait;
 
-use crate::error::on_disk_of;
+use crate::error::add_disk_hint;
 use crate::ipc::signals::Signals;
 use crate::namespace::Namespace;
 use crate::sqlite::commit::Committer;
@@ -58,7 +58,7 @@ impl FsEngine {
 
     /// Reads on the calling thread. A read never waits for another process, only for this process's quick commits.
     fn read<T>(&self, read: impl FnOnce(&Reader) -> Result<T>) -> Result<T> {
-        self.namespace.database().still_there()?;
+        self.namespace.database().check_not_replaced()?;
         read(&*self.namespace.database().reader()?)
     }
 
@@ -66,10 +66,14 @@ impl FsEngine {
         if let Some(writer) = self.writer.get() {
             return Ok(writer);
         }
-        let (database, clock) = (Arc::clone(self.namespace.database()), Arc::clone(&self.clock));
+
+        let database = Arc::clone(self.namespace.database());
         database.restore_log()?;
-        let signals = Signals::open(self.namespace.files(), database.file())?;
+
+        let clock = Arc::clone(&self.clock);
+        let signals = Signals::open(self.namespace.files(), database.file_id())?;
         let writer = Writer::new(Committer::new(database, clock, self.durability), signals);
+
         // If another thread has opened a writer in the meantime, ours is dropped before it has committed anything.
         Ok(self.writer.get_or_init(|| writer))
     }
@@ -86,11 +90,11 @@ impl Engine for FsEngine {
     }
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
-        let answer = match self.writer() {
+        let response = match self.writer() {
             Ok(writer) => writer.submit(call).await,
             Err(error) => Err(error),
         };
-        answer.map_err(on_disk_of(self.namespace.directory()))
+        response.map_err(add_disk_hint(self.namespace.directory()))
     }
 
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {

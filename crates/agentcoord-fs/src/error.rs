@@ -12,24 +12,24 @@ use rusqlite::ffi::{self, SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_VNODE};
 /// An internal error. It's cheap to clone, because a failed commit is reported to every request in its batch.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Fault {
-    #[error("could not {doing}")]
+    #[error("could not {action}")]
     Sqlite {
-        doing: &'static str,
+        action: &'static str,
         source: Arc<rusqlite::Error>,
     },
-    #[error("could not {doing} {}", path.display())]
+    #[error("could not {action} {}", path.display())]
     Io {
-        doing: &'static str,
+        action: &'static str,
         path: PathBuf,
         source: Arc<io::Error>,
     },
     #[error(
-        "{what} has been busy for {}s{}; if the process is stuck, kill it and try again",
+        "{resource} has been busy for {}s{}; if the process is stuck, kill it and try again",
         waited.as_secs(),
         pid.map(|p| format!(": process {p} is using it")).unwrap_or_default()
     )]
     Stuck {
-        what: &'static str,
+        resource: &'static str,
         pid: Option<u32>,
         waited: std::time::Duration,
     },
@@ -73,7 +73,7 @@ pub fn is_disk_full(error: &Error) -> bool {
 }
 
 /// Returns a function that adds the affected directory to a "disk is full" error.
-pub(crate) fn on_disk_of(directory: &Path) -> impl Fn(Error) -> Error {
+pub(crate) fn add_disk_hint(directory: &Path) -> impl Fn(Error) -> Error {
     move |error| match error {
         Error::Unavailable { reason, source } if source.as_ref().is_some_and(|cause| cause.is::<DiskFull>()) => {
             Error::Unavailable {
@@ -86,17 +86,17 @@ pub(crate) fn on_disk_of(directory: &Path) -> impl Fn(Error) -> Error {
 }
 
 impl Fault {
-    pub(crate) fn sqlite(doing: &'static str) -> impl FnOnce(rusqlite::Error) -> Self {
+    pub(crate) fn sqlite(action: &'static str) -> impl FnOnce(rusqlite::Error) -> Self {
         move |e| Self::Sqlite {
-            doing,
+            action,
             source: Arc::new(e),
         }
     }
 
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |e| Self::Io {
-            doing,
+            action,
             path,
             source: Arc::new(e),
         }
@@ -105,12 +105,9 @@ impl Fault {
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
             // If the disk fills up while SQLite creates the write-ahead log's index, it reports an I/O error.
-            Self::Sqlite { source, .. } => {
-                source.sqlite_error_code() == Some(ErrorCode::DiskFull)
-                    || source
-                        .sqlite_error()
-                        .is_some_and(|error| error.extended_code == SQLITE_IOERR_SHMSIZE)
-            }
+            Self::Sqlite { source, .. } => source
+                .sqlite_error()
+                .is_some_and(|error| error.code == ErrorCode::DiskFull || error.extended_code == SQLITE_IOERR_SHMSIZE),
             Self::Io { source, .. } => matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded),
             _ => false,
         }
@@ -118,7 +115,7 @@ impl Fault {
 
     /// Returns the error for a request whose commit failed. After an I/O error the outcome is unknown, because the data
     /// may or may not have reached the disk.
-    pub(crate) fn at_commit(self, request: RequestNo) -> Error {
+    pub(crate) fn into_commit_error(self, request: RequestNo) -> Error {
         match &self {
             Self::Sqlite { source, .. } if source.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) => {
                 Error::OutcomeUnknown {
@@ -134,16 +131,17 @@ impl Fault {
 impl From<Fault> for Error {
     fn from(fault: Fault) -> Self {
         let reason = fault.to_string();
-        let unavailable = |reason: String, fault: Fault| Error::Unavailable {
-            reason,
-            source: Some(Box::new(fault)),
-        };
         if fault.is_disk_full() {
             return Error::Unavailable {
                 reason: format!("{reason}: {DiskFull}"),
                 source: Some(Box::new(DiskFull)),
             };
         }
+
+        let unavailable = |reason: String, fault: Fault| Error::Unavailable {
+            reason,
+            source: Some(Box::new(fault)),
+        };
         match &fault {
             Fault::Sqlite { source, .. } => match source.sqlite_error_code() {
                 Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => Error::corrupt("database", fault),

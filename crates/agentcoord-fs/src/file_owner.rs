@@ -10,7 +10,7 @@ use agentcoord_system::machine::user;
 use agentcoord_system::programs::read_stdout;
 
 /// The user who ran this process with `sudo`.
-static CALLER: OnceLock<u32> = OnceLock::new();
+static SUDO_UID: OnceLock<u32> = OnceLock::new();
 
 /// Returns the owner's UID if a path belongs to another user. Symlinks aren't followed.
 ///
@@ -25,7 +25,7 @@ pub fn foreign_owner(path: &Path) -> std::io::Result<Option<u32>> {
 /// since root is already running what that user typed. This has no effect unless the process is running as root.
 pub fn accept_caller(uid: u32) {
     // A process's caller never changes, so a second call can be ignored.
-    let _ = CALLER.set(uid);
+    let _ = SUDO_UID.set(uid);
 }
 
 /// Returns whether a UID belongs to this process's user, or to the user who ran it with `sudo`.
@@ -34,13 +34,14 @@ fn is_own(uid: u32) -> bool {
 }
 
 fn sudo_caller() -> Option<u32> {
-    CALLER.get().copied().filter(|_| user() == 0)
+    SUDO_UID.get().copied().filter(|_| user() == 0)
 }
 
 /// Under `sudo`, transfers a new file to its directory's owner, as SQLite does with its log. Otherwise the user who ran
 /// `sudo` couldn't open it later.
-pub(crate) fn hand_over(path: &Path) -> std::io::Result<()> {
+pub(crate) fn transfer_to_sudo_caller(path: &Path) -> std::io::Result<()> {
     let Some(caller) = sudo_caller() else { return Ok(()) };
+
     let directory = path.parent().unwrap_or(path).metadata()?;
     let is_new = owner(&path.symlink_metadata()?) == user();
     if is_new && owner(&directory) == caller {
@@ -52,9 +53,10 @@ pub(crate) fn hand_over(path: &Path) -> std::io::Result<()> {
 
 /// Returns whether a directory is listed in git's `safe.directory`.
 #[must_use]
+// RENAME: is_safe_directory
 pub fn is_safe(dir: &Path) -> bool {
-    static SAFE: OnceLock<Vec<String>> = OnceLock::new();
-    names(SAFE.get_or_init(safe_directories), dir)
+    static SAFE_DIRECTORIES: OnceLock<Vec<String>> = OnceLock::new();
+    is_listed(SAFE_DIRECTORIES.get_or_init(read_safe_directories), dir)
 }
 
 /// Returns whether other users own or can write to a directory, unless git trusts it or one of its ancestors.
@@ -64,14 +66,16 @@ pub(crate) fn is_shared(dir: &Path, meta: &Metadata) -> bool {
 
 /// Reads `safe.directory` the way git does: from the system, global and command scopes, but never from a repository's
 /// config. Running in `/` keeps git from finding a repository.
-fn safe_directories() -> Vec<String> {
+fn read_safe_directories() -> Vec<String> {
     let mut git = Command::new("git");
     git.args(["config", "--type=path", "--get-all", "safe.directory"])
         .current_dir("/");
+
     // In a git hook, these variables point to a repository.
     for name in ["GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_CONFIG"] {
         git.env_remove(name);
     }
+
     let output = read_stdout(&mut git).unwrap_or_default();
     String::from_utf8_lossy(&output)
         .lines()
@@ -81,12 +85,13 @@ fn safe_directories() -> Vec<String> {
 
 /// Returns whether a list matches a directory under git's rules: an empty value resets the list, `*` matches every
 /// directory, and `dir/*` matches every directory under `dir`.
-fn names(safe: &[String], dir: &Path) -> bool {
-    let from = safe.iter().rposition(String::is_empty).map_or(0, |at| at + 1);
+fn is_listed(safe: &[String], dir: &Path) -> bool {
+    let start = safe.iter().rposition(String::is_empty).map_or(0, |reset| reset + 1);
     let real = |path: &Path| real(path).unwrap_or_else(|_| path.to_owned());
     let dir = real(dir);
-    safe[from..].iter().any(|name| match name.strip_suffix("/*") {
-        Some(above) => dir.starts_with(real(Path::new(above))),
+
+    safe[start..].iter().any(|name| match name.strip_suffix("/*") {
+        Some(ancestor) => dir.starts_with(real(Path::new(ancestor))),
         None => name == "*" || dir == real(Path::new(name)),
     })
 }
@@ -96,24 +101,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn safe_directories_are_those_that_git_accepts() {
-        let names = |safe: &[&str], dir: &str| {
-            names(
-                &safe.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(),
-                Path::new(dir),
-            )
+    fn safe_directory_matching_follows_git() {
+        let is_listed = |safe: &[&str], dir: &str| {
+            let safe: Vec<String> = safe.iter().map(ToString::to_string).collect();
+            is_listed(&safe, Path::new(dir))
         };
-        assert!(names(&["/nowhere/repo"], "/nowhere/repo"));
-        assert!(names(&["/nowhere/*"], "/nowhere/repo"));
-        assert!(names(&["*"], "/nowhere"));
+
+        assert!(is_listed(&["/nowhere/repo"], "/nowhere/repo"));
+        assert!(is_listed(&["/nowhere/*"], "/nowhere/repo"));
+        assert!(is_listed(&["*"], "/nowhere"));
         assert!(
-            !names(&["/nowhere"], "/nowhere/repo"),
+            !is_listed(&["/nowhere"], "/nowhere/repo"),
             "another user may have planted a repository below"
         );
-        assert!(
-            !names(&["*", ""], "/nowhere"),
-            "an empty value takes back those before it"
-        );
-        assert!(!names(&[], "/nowhere"));
+        assert!(!is_listed(&["*", ""], "/nowhere"), "an empty value resets the list");
+        assert!(!is_listed(&[], "/nowhere"));
     }
 }

@@ -6,72 +6,73 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::{Error, Result};
 
 /// The maximum length of a namespace's name, in bytes.
-const NAMESPACE_BYTES: usize = 64;
+const MAX_NAMESPACE_BYTES: usize = 64;
 
 /// The prefix for directories that are being deleted.
-const PURGED: &str = ".purged-";
+const PURGED_PREFIX: &str = ".purged-";
 
 /// Returns the file that names the state directory's default namespace.
-pub(crate) fn own_namespace(state_dir: &Path) -> PathBuf {
+pub(crate) fn default_namespace_file(state_dir: &Path) -> PathBuf {
     state_dir.join("namespace")
 }
 
 /// Returns the file that holds a state directory's host ID.
-pub(crate) fn host(state_dir: &Path) -> PathBuf {
+pub(crate) fn host_id_file(state_dir: &Path) -> PathBuf {
     state_dir.join("host")
 }
 
 /// Returns the link back to the git directory that this state belongs to. It only exists if that directory isn't on a
 /// local disk.
-pub(crate) fn repository(state_dir: &Path) -> PathBuf {
+pub(crate) fn repository_link(state_dir: &Path) -> PathBuf {
     state_dir.join("repository")
 }
 
 /// Returns the directory in a repository that lists its state directories, with an empty file named after each.
-pub(crate) fn elsewhere(beside: &Path) -> PathBuf {
-    beside.join("elsewhere")
+pub(crate) fn relocation_index(default_dir: &Path) -> PathBuf {
+    default_dir.join("elsewhere")
 }
 
 /// Returns the directory in which a copied state directory sets aside the namespaces that came with it.
-pub(crate) fn copied(state_dir: &Path, id: &Id) -> PathBuf {
+pub(crate) fn set_aside_dir(state_dir: &Path, id: &Id) -> PathBuf {
     state_dir.join(format!("copied-{}", &id.as_str()[..8]))
 }
 
 /// Returns the temporary file that new contents are written to before it's renamed over `path`.
-pub(crate) fn draft(path: &Path) -> PathBuf {
+pub(crate) fn temp_file(path: &Path) -> PathBuf {
     path.with_extension(format!("draft-{}", std::process::id()))
 }
 
-pub(crate) fn namespaces(state_dir: &Path) -> PathBuf {
+pub(crate) fn namespaces_dir(state_dir: &Path) -> PathBuf {
     state_dir.join("namespaces")
 }
 
-pub(crate) fn namespace(state_dir: &Path, name: &str) -> Result<PathBuf> {
-    let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-    if name.is_empty() || name.len() > NAMESPACE_BYTES || name.starts_with('.') || !name.bytes().all(legal) {
+pub(crate) fn namespace_dir(state_dir: &Path, name: &str) -> Result<PathBuf> {
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
+    if name.is_empty() || name.len() > MAX_NAMESPACE_BYTES || name.starts_with('.') || !name.bytes().all(is_allowed) {
         return Err(Error::invalid(
             "namespace",
             name,
             "1 to 64 letters, digits, `.`, `_` or `-`, not starting with `.`",
         ));
     }
-    Ok(namespaces(state_dir).join(name))
+
+    Ok(namespaces_dir(state_dir).join(name))
 }
 
 /// Returns the name to give a namespace's directory while it's being deleted. It's never a valid namespace name.
-pub(crate) fn purged(namespace: &Path, id: &Id) -> PathBuf {
-    namespace.with_file_name(format!("{PURGED}{id}"))
+pub(crate) fn purged_dir(namespace: &Path, id: &Id) -> PathBuf {
+    namespace.with_file_name(format!("{PURGED_PREFIX}{id}"))
 }
 
-/// Returns whether a path came from [`purged`].
+/// Returns whether a path came from [`purged_dir`].
 pub(crate) fn is_purged(path: &Path) -> bool {
     path.file_name()
-        .is_some_and(|name| name.to_string_lossy().starts_with(PURGED))
+        .is_some_and(|name| name.to_string_lossy().starts_with(PURGED_PREFIX))
 }
 
 /// Returns the file that's written to after a commit that affects a client's tickets. All clients share 256 files, so a
 /// killed process leaves nothing to clean up.
-pub(crate) fn wakes_of(waiters: &Path, client: &Id) -> PathBuf {
+pub(crate) fn client_wake_file(waiters: &Path, client: &Id) -> PathBuf {
     waiters.join(&client.as_str()[..2])
 }
 
@@ -92,9 +93,9 @@ pub(crate) struct Files {
     pub(crate) mode: PathBuf,
     /// Locked while the mode changes.
     pub(crate) mode_lock: PathBuf,
-    /// The turnstile's first lock, where processes queue to write.
+    /// The first half of the write lock, where processes queue to write.
     pub(crate) queue_lock: PathBuf,
-    /// The turnstile's second lock, held by the process that's writing.
+    /// The second half of the write lock, held by the process that's writing.
     pub(crate) writer_lock: PathBuf,
     /// Locked by the leader.
     pub(crate) leader_lock: PathBuf,
@@ -102,7 +103,7 @@ pub(crate) struct Files {
     pub(crate) sessions: PathBuf,
     /// Written to after a commit that affects waiters.
     pub(crate) wakes: PathBuf,
-    /// The directory for the files that [`wakes_of`] returns.
+    /// The directory for the files that [`client_wake_file`] returns.
     pub(crate) waiters: PathBuf,
     /// The audit log heads that this host has sealed.
     pub(crate) audit_head: PathBuf,
@@ -123,7 +124,7 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    pub(crate) fn of(directory: PathBuf) -> Self {
+    pub(crate) fn new(directory: PathBuf) -> Self {
         let file = |name: &str| directory.join(name);
         Self {
             database: file("agentcoord.db"),
@@ -152,7 +153,7 @@ impl Files {
 
     /// Returns the two files of a journal slot.
     pub(crate) fn journal(&self, slot: usize) -> [PathBuf; 2] {
-        ["a", "b"].map(|half| self.journals.join(format!("{slot}.{half}")))
+        ["a", "b"].map(|suffix| self.journals.join(format!("{slot}.{suffix}")))
     }
 }
 
@@ -164,10 +165,10 @@ mod tests {
     fn namespace_names_cannot_leave_the_state_directory() {
         let dir = Path::new("/s");
         for bad in ["", ".", "..", ".hidden", "a/b", "a\0b", "ä", "a b", &"x".repeat(65)] {
-            assert!(namespace(dir, bad).is_err(), "{bad:?}");
+            assert!(namespace_dir(dir, bad).is_err(), "{bad:?}");
         }
         for good in ["a", "my-project_2.x", &"x".repeat(64)] {
-            assert!(namespace(dir, good).is_ok(), "{good:?}");
+            assert!(namespace_dir(dir, good).is_ok(), "{good:?}");
         }
     }
 }

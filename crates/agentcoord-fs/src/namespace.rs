@@ -42,14 +42,17 @@ impl Namespace {
     /// `Invalid` unless the name is 1 to 64 characters from `[A-Za-z0-9._-]` and doesn't start with `.`. `Refused` if a
     /// newer version wrote the namespace, and `Corrupt` if its database file isn't a database.
     pub fn open(state_dir: &StateDir, name: &str) -> Result<Self> {
-        let files = Files::of(layout::namespace(state_dir.path(), name)?);
+        let files = Files::new(layout::namespace_dir(state_dir.path(), name)?);
+
         // A symbolic link in place of one of these directories would redirect all files below it.
-        [&files.directory, &files.sessions, &files.journals]
-            .into_iter()
-            .try_for_each(|dir| open::directory(dir))?;
+        for dir in [&files.directory, &files.sessions, &files.journals] {
+            open::ensure_private_directory(dir)?;
+        }
+
         let mode = ModeFile::open(&files.mode)?;
         let mode_lock = FairFileLock::new("the mode lock", vec![files.mode_lock.clone()]);
         let database = Arc::new(Database::open(&files)?);
+
         let inner = Inner {
             name: name.to_owned(),
             files,
@@ -64,7 +67,7 @@ impl Namespace {
     /// deleted or replaced since.
     #[must_use]
     pub fn is_same_as(&self, fresh: &Self) -> bool {
-        self.directory() == fresh.directory() && self.database().still_there().is_ok()
+        self.directory() == fresh.directory() && self.database().check_not_replaced().is_ok()
     }
 
     /// Returns the namespace's name, which is also the name of its directory.
@@ -80,18 +83,20 @@ impl Namespace {
     }
 
     /// Returns the mode word, or `None` if it's unreadable or hasn't been written yet. In that case, use
-    /// [`Namespace::row`].
+    /// [`Namespace::mode_row`].
     #[must_use]
+    // RENAME: mode_word
     pub fn word(&self) -> Option<ModeWord> {
         self.inner.mode.read()
     }
 
     /// Returns the URL of the Redis server that the namespace has used, for processes that weren't given one.
     pub fn redis_url(&self) -> Result<Option<String>> {
-        Ok(open::text(&self.inner.files.redis_url)?)
+        Ok(open::read_text(&self.inner.files.redis_url)?)
     }
 
     /// Stores the URL for [`Namespace::redis_url`]. It must not contain a password.
+    // RENAME: save_redis_url
     pub fn keep_redis_url(&self, url: &str) -> Result<()> {
         if self.redis_url()?.as_deref() != Some(url) {
             open::replace(&self.inner.files.redis_url, url)?;
@@ -99,12 +104,13 @@ impl Namespace {
         Ok(())
     }
 
-    /// Reads the text that [`Namespace::keep_retention`] last stored.
+    /// Reads the text that [`Namespace::save_retention`] last stored.
     pub fn retention(&self) -> Result<Option<String>> {
-        Ok(open::text(&self.inner.files.retention)?)
+        Ok(open::read_text(&self.inner.files.retention)?)
     }
 
     /// Stores how much history to keep, for processes that don't have the same settings.
+    // RENAME: save_retention
     pub fn keep_retention(&self, retention: &str) -> Result<()> {
         if self.retention()?.as_deref() != Some(retention) {
             open::replace(&self.inner.files.retention, retention)?;
@@ -119,13 +125,13 @@ impl Namespace {
     }
 
     /// Returns the mode row, or `None` if no backend has been chosen yet.
+    // RENAME: mode_row
     pub fn row(&self) -> Result<Option<ModeRow>> {
-        self.database().still_there()?;
-        if self.database().exists()? {
-            self.database().reader()?.mode()
-        } else {
-            Ok(None)
+        self.database().check_not_replaced()?;
+        if !self.database().exists()? {
+            return Ok(None);
         }
+        self.database().reader()?.mode()
     }
 
     /// Returns the last event in the database, whether SQLite is the active backend or a replica of Redis.
@@ -139,6 +145,7 @@ impl Namespace {
     }
 
     /// Returns the number of stored records.
+    // RENAME: count_records
     pub fn records(&self) -> Result<usize> {
         self.database().reader()?.count()
     }
@@ -170,6 +177,7 @@ impl Namespace {
 
     /// Empties the database, because the newer state that it was following has been lost. A copy of the old contents is
     /// kept. The caller must hold the mode lock, and no backend may be active.
+    // RENAME: reset
     pub fn begin_anew(&self) -> Result<()> {
         if self.database().exists()? && self.csn()? > Csn(0) {
             let copy = &self.files().lost_database;
@@ -180,6 +188,7 @@ impl Namespace {
                 "Redis has lost the workspace, so it's starting out empty; a copy of the SQLite data has been kept"
             );
         }
+
         self.write_snapshot(Snapshot::default())
     }
 

@@ -14,9 +14,9 @@ use crate::ipc::file_lock;
 use crate::open;
 
 /// The maximum size of a state file, in bytes.
-const MOST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Most state files are smaller than this.
-const USUAL: usize = 4 << 10;
+const INITIAL_CAPACITY: usize = 4 << 10;
 
 /// An open state file. Other processes that open it wait until this is dropped.
 #[derive(Debug)]
@@ -32,8 +32,9 @@ impl Note {
     /// `Unavailable` on I/O errors. `Refused` if the file is a symlink, or another user can write to the directory.
     pub fn open(path: &Path) -> Result<Self> {
         if let Some(dir) = path.parent() {
-            open::directory(dir)?;
+            open::ensure_private_directory(dir)?;
         }
+
         Ok(Self {
             file: file_lock::lock(path)?,
             path: path.to_owned(),
@@ -46,10 +47,12 @@ impl Note {
     /// `Unavailable` on I/O errors.
     pub fn read(&mut self) -> Result<String> {
         // With an empty vector, the first reads would only fetch 32 bytes each.
-        let mut bytes = Vec::with_capacity(USUAL);
+        let mut bytes = Vec::with_capacity(INITIAL_CAPACITY);
         let mut file = &*self.file;
-        let read = file.rewind().and_then(|()| file.take(MOST).read_to_end(&mut bytes));
-        read.map_err(Fault::io("read", &self.path))?;
+        file.rewind()
+            .and_then(|()| file.take(MAX_FILE_BYTES).read_to_end(&mut bytes))
+            .map_err(Fault::io("read", &self.path))?;
+
         Ok(String::from_utf8(bytes).unwrap_or_default())
     }
 
@@ -60,9 +63,11 @@ impl Note {
     pub fn write(&mut self, text: &str) -> Result<()> {
         // Truncate last, because ext4 waits for the disk when an emptied file is rewritten. A process that's killed in
         // between leaves invalid contents, which readers treat as empty.
-        let written = self.file.write_all_at(text.as_bytes(), 0);
-        let written = written.and_then(|()| self.file.set_len(text.len() as u64));
-        Ok(written.map_err(Fault::io("write", &self.path))?)
+        self.file
+            .write_all_at(text.as_bytes(), 0)
+            .and_then(|()| self.file.set_len(text.len() as u64))
+            .map_err(Fault::io("write", &self.path))?;
+        Ok(())
     }
 
     /// Deletes the file.
@@ -92,14 +97,16 @@ pub fn all(dir: &Path) -> Vec<PathBuf> {
 /// # Errors
 /// The same as [`Note::open`].
 pub fn id(path: &Path) -> Result<Id> {
-    if let Some(id) = open::text(path)?.and_then(|text| text.trim().parse().ok()) {
+    if let Some(id) = open::read_text(path)?.and_then(|text| text.trim().parse().ok()) {
         return Ok(id);
     }
+
     // Take the lock, so that two concurrent first calls don't generate different IDs.
     let mut note = Note::open(path)?;
     if let Ok(id) = note.read()?.trim().parse() {
         return Ok(id);
     }
+
     let id = Id::random();
     note.write(&format!("{id}\n"))?;
     Ok(id)
@@ -110,20 +117,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_of_many_threads_are_all_kept() -> Result<()> {
+    fn concurrent_updates_are_not_lost() -> Result<()> {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("notes/count");
+
         std::thread::scope(|scope| {
             let add = || {
                 let mut note = Note::open(&path).expect("a note");
                 let count: u32 = note.read().expect("readable").parse().unwrap_or(0);
                 note.write(&(count + 1).to_string()).expect("writable");
             };
-            (0..8).for_each(|_| drop(scope.spawn(add)));
+            for _ in 0..8 {
+                scope.spawn(add);
+            }
         });
+
         assert_eq!(all(&dir.path().join("notes")), vec![path.clone()]);
         let mut note = Note::open(&path)?;
         assert_eq!(note.read()?, "8");
+
         note.remove();
         assert!(all(&dir.path().join("notes")).is_empty());
         Ok(())
@@ -133,6 +145,7 @@ mod tests {
     fn id_is_written_once() -> Result<()> {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("new/id");
+
         let first = id(&path)?;
         assert_eq!(id(&path)?, first);
         assert_ne!(id(&dir.path().join("new/other"))?, first);

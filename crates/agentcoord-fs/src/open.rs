@@ -14,43 +14,46 @@ use crate::error::Fault;
 use crate::{file_owner, layout};
 
 /// The maximum size of a small text file in a state directory, in bytes.
-const TEXT: u64 = 64 * 1024;
+const MAX_TEXT_BYTES: u64 = 64 * 1024;
 
 /// Opens a file for reading and writing, creating it if necessary.
 pub(crate) fn file(path: &Path) -> Result<File, Fault> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
+
     open_regular(&mut options, path)
-        .and_then(|file| file_owner::hand_over(path).map(|()| file))
-        .map_err(|e| fault(path, e))
+        .and_then(|file| file_owner::transfer_to_sudo_caller(path).map(|()| file))
+        .map_err(|e| open_fault(path, e))
 }
 
 /// Opens a file for reading, or returns `None` if it doesn't exist.
-pub(crate) fn existing(path: &Path) -> Result<Option<File>, Fault> {
-    unless_missing(open_regular(OpenOptions::new().read(true), path), path)
+pub(crate) fn existing_file(path: &Path) -> Result<Option<File>, Fault> {
+    none_if_missing(open_regular(OpenOptions::new().read(true), path), path)
 }
 
 /// Opens a file for writing, or returns `None` if it doesn't exist.
-pub(crate) fn existing_for_writes(path: &Path) -> Result<Option<File>, Fault> {
-    unless_missing(open_regular(OpenOptions::new().write(true), path), path)
+pub(crate) fn existing_writable_file(path: &Path) -> Result<Option<File>, Fault> {
+    none_if_missing(open_regular(OpenOptions::new().write(true), path), path)
 }
 
 fn open_regular(options: &mut OpenOptions, path: &Path) -> IoResult<File> {
-    files::open_itself(options, path).and_then(regular)
+    files::open_no_follow(options, path).and_then(require_regular)
 }
 
-fn unless_missing<T>(opened: IoResult<T>, path: &Path) -> Result<Option<T>, Fault> {
+fn none_if_missing<T>(opened: IoResult<T>, path: &Path) -> Result<Option<T>, Fault> {
     match opened {
         Ok(file) => Ok(Some(file)),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
-        Err(e) => Err(fault(path, e)),
+        Err(e) => Err(open_fault(path, e)),
     }
 }
 
 /// Reads a small text file, or returns `None` if it doesn't exist.
-pub(crate) fn text(path: &Path) -> Result<Option<String>, Fault> {
-    let Some(file) = existing(path)? else { return Ok(None) };
-    let bytes = limited(file, TEXT).map_err(Fault::io("read", path))?;
+pub(crate) fn read_text(path: &Path) -> Result<Option<String>, Fault> {
+    let Some(file) = existing_file(path)? else {
+        return Ok(None);
+    };
+    let bytes = read_limited(file, MAX_TEXT_BYTES).map_err(Fault::io("read", path))?;
     Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
@@ -61,16 +64,17 @@ pub(crate) fn replace(path: &Path, text: &str) -> Result<(), Fault> {
 
 /// Like [`replace`], but reads the new contents from `content`.
 pub(crate) fn replace_from(path: &Path, mut content: impl Read) -> Result<(), Fault> {
-    let draft = layout::draft(path);
-    let mut out = file(&draft)?;
-    let written = (|| {
+    let temp_file = layout::temp_file(path);
+    let mut out = file(&temp_file)?;
+
+    let mut write = || {
         out.set_len(0)?;
         std::io::copy(&mut content, &mut out)?;
         // Without this, a power failure could leave an empty file under the new name.
         out.sync_data()?;
-        files::replace(&draft, path)
-    })();
-    written.map_err(Fault::io("write", path))
+        files::replace(&temp_file, path)
+    };
+    write().map_err(Fault::io("write", path))
 }
 
 /// Like [`file`], for a file that will be locked.
@@ -78,17 +82,15 @@ pub(crate) fn lock_file(path: &Path) -> Result<LockFile, Fault> {
     LockFile::open(|| file(path))
 }
 
-/// Like [`existing`], for a file that will be locked.
+/// Like [`existing_file`], for a file that will be locked.
 pub(crate) fn existing_lock_file(path: &Path) -> Result<Option<LockFile>, Fault> {
-    unless_missing(
-        LockFile::open(|| open_regular(OpenOptions::new().read(true), path)),
-        path,
-    )
+    let opened = LockFile::open(|| open_regular(OpenOptions::new().read(true), path));
+    none_if_missing(opened, path)
 }
 
 /// Opens the handle that's used to lock a directory.
 pub(crate) fn directory_lock(path: &Path) -> Result<LockFile, Fault> {
-    LockFile::open(|| files::open_directory_lock(path)).map_err(|e| fault(path, e))
+    LockFile::open(|| files::open_directory_lock(path)).map_err(|e| open_fault(path, e))
 }
 
 /// Creates a directory that only the user can read, along with its parents, unless it already exists.
@@ -98,20 +100,22 @@ pub(crate) fn create_directory(path: &Path) -> IoResult<()> {
         (Err(e), Some(parent)) if e.kind() == ErrorKind::NotFound => create_directory(parent).and_then(|()| create()),
         (created, _) => created,
     };
+
     match created {
         Err(e) if e.kind() == ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
-        created => created.and_then(|()| file_owner::hand_over(path)),
+        created => created.and_then(|()| file_owner::transfer_to_sudo_caller(path)),
     }
 }
 
 /// Creates a directory that only the user can write to. If it already exists, checks that nobody else can.
-pub(crate) fn directory(path: &Path) -> Result<(), Fault> {
+pub(crate) fn ensure_private_directory(path: &Path) -> Result<(), Fault> {
     let meta = match path.symlink_metadata() {
         Ok(meta) if meta.is_dir() => meta,
         _ => create_directory(path)
             .and_then(|()| path.symlink_metadata())
             .map_err(Fault::io("create", path))?,
     };
+
     if !meta.is_dir() {
         return Err(Fault::Link { path: path.to_owned() });
     }
@@ -121,7 +125,7 @@ pub(crate) fn directory(path: &Path) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(crate) fn entries(dir: &Path) -> Result<Vec<PathBuf>, Fault> {
+pub(crate) fn list_directory(dir: &Path) -> Result<Vec<PathBuf>, Fault> {
     let list = || -> IoResult<_> { std::fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect() };
     list().map_err(Fault::io("list", dir))
 }
@@ -142,10 +146,11 @@ pub(crate) fn is_foreign(path: &Path) -> bool {
 
 /// Returns whether two paths lead to the same directory, possibly through different mounts. The test is whether a file
 /// created in one shows up in the other.
-pub(crate) fn is_one_directory(one: &Path, other: &Path) -> bool {
+pub(crate) fn is_same_directory(one: &Path, other: &Path) -> bool {
     if files::id(one).is_ok_and(|found| files::id(other).ok() == Some(found)) {
         return true;
     }
+
     let name = format!(".seen-{}", Id::random());
     let is_seen = File::create_new(one.join(&name)).is_ok() && other.join(&name).exists();
     drop(std::fs::remove_file(one.join(&name)));
@@ -155,15 +160,14 @@ pub(crate) fn is_one_directory(one: &Path, other: &Path) -> bool {
 /// Reads a file that the settings point to. Symlinks are followed, because the user chose the path.
 ///
 /// # Errors
-/// Fails if the file is larger than `most` bytes, or isn't a regular file, since a pipe or device could block.
-pub fn read_named(path: &Path, most: u64) -> IoResult<Vec<u8>> {
-    limited(
-        regular(files::open_followed(OpenOptions::new().read(true), path)?)?,
-        most,
-    )
+/// Fails if the file is larger than `max_bytes` bytes, or isn't a regular file, since a pipe or device could block.
+// RENAME: read_user_file
+pub fn read_named(path: &Path, max_bytes: u64) -> IoResult<Vec<u8>> {
+    let file = files::open_following_links(OpenOptions::new().read(true), path)?;
+    read_limited(require_regular(file)?, max_bytes)
 }
 
-fn regular(file: File) -> IoResult<File> {
+fn require_regular(file: File) -> IoResult<File> {
     if file.metadata()?.is_file() {
         Ok(file)
     } else {
@@ -171,17 +175,17 @@ fn regular(file: File) -> IoResult<File> {
     }
 }
 
-fn limited(file: File, most: u64) -> IoResult<Vec<u8>> {
+fn read_limited(file: File, max_bytes: u64) -> IoResult<Vec<u8>> {
     let mut bytes = Vec::new();
-    file.take(most + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > most {
-        return Err(Error::other(format!("the file is larger than {most} bytes")));
+    file.take(max_bytes + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > max_bytes {
+        return Err(Error::other(format!("the file is larger than {max_bytes} bytes")));
     }
     Ok(bytes)
 }
 
-fn fault(path: &Path, error: Error) -> Fault {
-    if files::is_link_refused(&error) {
+fn open_fault(path: &Path, error: Error) -> Fault {
+    if files::is_symlink_error(&error) {
         Fault::Link { path: path.to_owned() }
     } else {
         Fault::io("open", path)(error)
@@ -193,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn named_files_are_regular_and_limited() {
+    fn file_over_the_size_limit_is_rejected() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("file");
         std::fs::write(&file, "12345").expect("writable");

@@ -14,16 +14,19 @@ use crate::layout;
 use crate::open;
 
 /// Deletes the namespace that `lock` belongs to, and everything in it. Processes that have it open will get errors from
-/// then on. `serves` says whether SQLite is the active backend, in which case a live session prevents the deletion.
+/// then on. `is_sqlite_active` says whether SQLite is the active backend, in which case a live session prevents the
+/// deletion.
 ///
 /// # Errors
 /// `Refused` if the namespace has a live session. `Unavailable` on I/O errors, which may leave files behind under
 /// another name for the next purge to delete.
-pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
+pub fn purge(lock: &ModeLock, is_sqlite_active: bool) -> Result<()> {
     let namespace = lock.namespace();
+
     // Block writers until the directory has been renamed. The next writer will then find that it's gone.
-    let turn = namespace.database().turn()?;
-    let sessions = if serves {
+    let write_guard = namespace.database().lock_writes()?;
+
+    let sessions = if is_sqlite_active {
         namespace.database().reader()?.state()?.counts.sessions
     } else {
         0
@@ -38,7 +41,8 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
             reason,
         });
     }
-    remove(namespace.directory(), turn)
+
+    rename_and_delete(namespace.directory(), write_guard)
 }
 
 /// Deletes the directory of a namespace that this process has closed. This is for Windows, which refuses to move a
@@ -47,23 +51,27 @@ pub fn purge(lock: &ModeLock, serves: bool) -> Result<()> {
 /// # Errors
 /// `Unavailable` if another process has the namespace open, and otherwise the same as [`purge`].
 pub fn purge_closed(dir: &Path) -> Result<()> {
-    remove(dir, ())
+    rename_and_delete(dir, ())
 }
 
 /// `guard` keeps writers out until the directory has been renamed.
-fn remove(dir: &Path, guard: impl Sized) -> Result<()> {
-    let all = dir.parent().unwrap_or(dir);
-    let purged = layout::purged(dir, &Id::random());
+fn rename_and_delete(dir: &Path, guard: impl Sized) -> Result<()> {
+    let parent = dir.parent().unwrap_or(dir);
+    let purged = layout::purged_dir(dir, &Id::random());
     replace(dir, &purged).map_err(Fault::io("move", dir))?;
     drop(guard);
+
     // Sync before deleting anything, so that a power failure can't leave a half-deleted directory under the old name.
-    sync_directory(all).map_err(Fault::io("write", all))?;
+    sync_directory(parent).map_err(Fault::io("write", parent))?;
     delete(&purged)?;
+
     // Clean up after interrupted purges.
-    open::entries(all)?
-        .iter()
-        .filter(|path| layout::is_purged(path))
-        .try_for_each(|left| delete(left))
+    for path in open::list_directory(parent)? {
+        if layout::is_purged(&path) {
+            delete(&path)?;
+        }
+    }
+    Ok(())
 }
 
 fn delete(dir: &Path) -> Result<()> {

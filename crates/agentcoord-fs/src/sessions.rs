@@ -37,10 +37,10 @@ impl LeaderLock {
 
     /// Takes the lock if it's free, without waiting.
     #[must_use]
+    // RENAME: try_take
     pub fn take_if_free(namespace: &Namespace) -> Option<Self> {
-        Some(Self {
-            _file: file_lock::lock_if_free(Self::path(namespace)).ok()??,
-        })
+        let file = file_lock::try_lock(Self::path(namespace)).ok()??;
+        Some(Self { _file: file })
     }
 }
 
@@ -62,8 +62,9 @@ impl SessionLock {
     /// Takes a session's lock for the current process.
     pub fn take(namespace: &Namespace, session: &Id) -> Result<Self> {
         // The directory may have been removed since the namespace was opened.
-        open::directory(&namespace.files().sessions)?;
-        let path = path(namespace, session);
+        open::ensure_private_directory(&namespace.files().sessions)?;
+        let path = session_lock_path(namespace, session);
+
         // Other processes only hold this lock briefly, to test it.
         Ok(Self {
             _file: file_lock::lock(&path)?,
@@ -75,7 +76,7 @@ impl SessionLock {
 /// Returns the sessions that have a lock file here, whether or not it's still locked.
 #[must_use]
 pub fn locked_sessions(namespace: &Namespace) -> Vec<Id> {
-    let files = open::entries(&namespace.files().sessions).unwrap_or_default();
+    let files = open::list_directory(&namespace.files().sessions).unwrap_or_default();
     files
         .iter()
         .filter_map(|path| path.file_name()?.to_str()?.parse().ok())
@@ -85,7 +86,7 @@ pub fn locked_sessions(namespace: &Namespace) -> Vec<Id> {
 /// Checks a session's lock to see whether its process is alive. Returns `Unknown` if there's no lock file here.
 #[must_use]
 pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
-    match file_lock::is_locked(&path(namespace, session)) {
+    match file_lock::is_locked(&session_lock_path(namespace, session)) {
         Some(true) => Liveness::Alive,
         Some(false) => Liveness::Dead,
         None => Liveness::Unknown,
@@ -93,11 +94,12 @@ pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
 }
 
 /// Removes the lock file of a session that has ended.
+// RENAME: remove_lock_file
 pub fn forget(namespace: &Namespace, session: &Id) {
     // The file may not exist.
-    drop(remove_file(path(namespace, session)));
+    drop(remove_file(session_lock_path(namespace, session)));
 }
 
-fn path(namespace: &Namespace, session: &Id) -> PathBuf {
+fn session_lock_path(namespace: &Namespace, session: &Id) -> PathBuf {
     namespace.files().sessions.join(session.as_str())
 }

@@ -16,7 +16,7 @@ use crate::ipc::file_lock;
 use crate::{layout, open};
 
 /// The free space that a small change may need, in bytes.
-const SPACE: u64 = 64 << 10;
+const MIN_FREE_BYTES: u64 = 64 << 10;
 
 /// A directory that holds namespaces. Only its owner can read it.
 #[derive(Clone, Debug)]
@@ -33,9 +33,10 @@ impl StateDir {
     /// directory or can write to it. `Unavailable` on I/O errors.
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
         let path = path.as_ref();
-        open::create_directory(path).map_err(|e| refusal(path, e, "create"))?;
-        let path = real(path).map_err(|e| refusal(path, e, "open"))?;
-        let foreign = foreign_file_system(&path).map_err(|e| refusal(&path, e, "read the metadata of"))?;
+        open::create_directory(path).map_err(|e| explain_error(path, e, "create"))?;
+        let path = real(path).map_err(|e| explain_error(path, e, "open"))?;
+
+        let foreign = foreign_file_system(&path).map_err(|e| explain_error(&path, e, "read the metadata of"))?;
         if let Some(name) = foreign {
             let allowed = format!(
                 "a directory on a local disk; this one is on {name}, where two agents could acquire the same lock, so \
@@ -43,18 +44,21 @@ impl StateDir {
             );
             return Err(Error::invalid("state-dir", path.to_string_lossy(), allowed));
         }
-        open::directory(&path)?;
-        let namespaces = layout::namespaces(&path);
-        open::create_directory(&namespaces).map_err(|e| refusal(&path, e, "write to"))?;
-        check_writable(&namespaces).map_err(|e| refusal(&path, e, "write to"))?;
-        let host = host_id::settle(&path)?;
-        open::directory(&namespaces)?;
+        open::ensure_private_directory(&path)?;
+
+        let namespaces = layout::namespaces_dir(&path);
+        open::create_directory(&namespaces).map_err(|e| explain_error(&path, e, "write to"))?;
+        check_writable(&namespaces).map_err(|e| explain_error(&path, e, "write to"))?;
+
+        let host = host_id::load_or_create(&path)?;
+        open::ensure_private_directory(&namespaces)?;
         Ok(Self { path, host })
     }
 
     /// Returns whether this path could hold a state directory, which means that it's writable and on a local disk.
     /// Nothing is changed on disk.
     #[must_use]
+    // RENAME: is_usable_path
     pub fn can_be_at(path: &Path) -> bool {
         let nearest = path.ancestors().find(|path| path.exists());
         nearest.is_some_and(|path| check_writable(path).is_ok() && !open::is_foreign(path))
@@ -63,7 +67,7 @@ impl StateDir {
     /// Returns whether the disk has enough free space for changes.
     #[must_use]
     pub fn has_space(&self) -> bool {
-        free_space(&self.path).map_or(true, |free| free >= SPACE)
+        free_space(&self.path).map_or(true, |free| free >= MIN_FREE_BYTES)
     }
 
     /// Returns the canonical path.
@@ -85,36 +89,38 @@ impl StateDir {
         self.host.copied_from.as_deref()
     }
 
-    /// Returns the name of the default namespace. The first call stores it, using `first` if it's given and a random
-    /// name otherwise.
-    pub fn own_namespace(&self, first: Option<&str>) -> Result<String> {
-        let file = layout::own_namespace(&self.path);
-        let read = || {
-            Ok::<_, Fault>(
-                open::text(&file)?
-                    .map(|text| text.trim().to_owned())
-                    .filter(|name| !name.is_empty()),
-            )
+    /// Returns the name of the default namespace. The first call stores it, using `initial_name` if it's given and a
+    /// random name otherwise.
+    // RENAME: default_namespace
+    pub fn own_namespace(&self, initial_name: Option<&str>) -> Result<String> {
+        let file = layout::default_namespace_file(&self.path);
+        let read = || -> Result<_, Fault> {
+            let name = open::read_text(&file)?.map(|text| text.trim().to_owned());
+            Ok(name.filter(|name| !name.is_empty()))
         };
+
         if let Some(name) = read()? {
             return Ok(name);
         }
+
         // Two processes that start at the same time must not choose different names.
         let _lock = file_lock::lock_directory(&self.path)?;
         if let Some(name) = read()? {
             return Ok(name);
         }
-        let name = first.map_or_else(|| Id::random().to_string()[..16].to_owned(), ToOwned::to_owned);
-        layout::namespace(&self.path, &name)?;
+
+        let name = initial_name.map_or_else(|| Id::random().to_string()[..16].to_owned(), ToOwned::to_owned);
+        layout::namespace_dir(&self.path, &name)?;
         open::replace(&file, &name)?;
         Ok(name)
     }
 
     /// Changes the default namespace.
+    // RENAME: set_default_namespace
     pub fn use_namespace(&self, name: &str) -> Result<()> {
-        layout::namespace(&self.path, name)?;
+        layout::namespace_dir(&self.path, name)?;
         let _lock = file_lock::lock_directory(&self.path)?;
-        Ok(open::replace(&layout::own_namespace(&self.path), name)?)
+        Ok(open::replace(&layout::default_namespace_file(&self.path), name)?)
     }
 
     /// Returns the names of the namespaces in this directory, sorted.
@@ -122,21 +128,23 @@ impl StateDir {
     /// # Errors
     /// `Unavailable` if they can't be listed.
     pub fn namespaces(&self) -> Result<Vec<String>> {
-        let paths = open::entries(&layout::namespaces(&self.path))?;
-        let names = paths
+        let paths = open::list_directory(&layout::namespaces_dir(&self.path))?;
+        let mut names: Vec<String> = paths
             .iter()
-            .filter_map(|path| path.file_name()?.to_str().map(ToOwned::to_owned));
-        let mut names: Vec<String> = names
-            .filter(|name| layout::namespace(&self.path, name).is_ok())
+            .filter_map(|path| path.file_name()?.to_str())
+            .filter(|name| layout::namespace_dir(&self.path, name).is_ok())
+            .map(ToOwned::to_owned)
             .collect();
+
         names.sort();
         Ok(names)
     }
 }
 
-fn refusal(path: &Path, error: std::io::Error, doing: &'static str) -> Error {
+fn explain_error(path: &Path, error: std::io::Error, action: &'static str) -> Error {
     let given = path.to_string_lossy();
     let invalid = |allowed: &str| Error::invalid("state-dir", &given, allowed);
+
     match error.kind() {
         ErrorKind::AlreadyExists | ErrorKind::NotADirectory => {
             invalid("a directory; this path is a file, or one of its parents is")
@@ -151,6 +159,6 @@ fn refusal(path: &Path, error: std::io::Error, doing: &'static str) -> Error {
         ),
         ErrorKind::InvalidFilename => invalid("a shorter path"),
         _ if path.as_os_str().is_empty() => invalid("a directory"),
-        _ => Fault::io(doing, path)(error).into(),
+        _ => Fault::io(action, path)(error).into(),
     }
 }

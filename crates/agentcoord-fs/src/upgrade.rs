@@ -18,19 +18,18 @@ use rusqlite::{OptionalExtension, Transaction, TransactionBehavior};
 use crate::error::Fault;
 use crate::failover::journal;
 use crate::ipc::clock::SystemClock;
-use crate::layout::Files;
 use crate::namespace::Namespace;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::rows::SqliteRows;
 use crate::sqlite::{copies, mode_row, schema, snapshot, statements};
 
 /// The first release's default Redis URL.
-const FIRST_URL: &str = "redis://127.0.0.1:6379";
+const FIRST_RELEASE_REDIS_URL: &str = "redis://127.0.0.1:6379";
 
 /// The reason that's recorded when SQLite takes over because the state in Redis is in an earlier release's format.
-const REASON: &str = "an earlier version of agentcoord has used this workspace";
+const FAILOVER_REASON: &str = "an earlier version of agentcoord has used this workspace";
 
-const CONVERT: &str = "convert the database from an earlier version's format";
+const CONVERT_ACTION: &str = "convert the database from an earlier version's format";
 
 /// Converts a namespace to the current format, if it was written by an earlier release. A copy of the old database is
 /// kept next to the new one.
@@ -39,19 +38,22 @@ const CONVERT: &str = "convert the database from an earlier version's format";
 /// `Unavailable` if the disk is full or another process is busy with the namespace, and `Corrupt` if a record can't be
 /// read. Nothing is changed on error.
 pub fn upgrade(namespace: &Namespace) -> Result<()> {
-    if !namespace.database().exists()? || !namespace.database().reader()?.is_earlier()? {
+    if !namespace.database().exists()? || !namespace.database().reader()?.is_first_release()? {
         return Ok(());
     }
-    let _mode = namespace.mode_lock().lock()?;
-    let _turn = namespace.database().turn()?;
+
+    let _mode_guard = namespace.mode_lock().lock()?;
+    let _write_guard = namespace.database().lock_writes()?;
     // Another process may have converted it while we waited.
-    if !namespace.database().reader()?.is_earlier()? {
+    if !namespace.database().reader()?.is_first_release()? {
         return Ok(());
     }
+
     tracing::warn!(
         namespace = namespace.name(),
         "converting the workspace from an earlier version's format"
     );
+
     let mut conn = namespace.database().connect(Durability::Power)?;
     copies::write(
         &conn,
@@ -59,12 +61,13 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
         "copy the database before converting it",
     )?;
     failpoint::reached("upgrade/copied");
+
     let txn = conn
         .transaction_with_behavior(TransactionBehavior::Immediate)
-        .map_err(Fault::sqlite(CONVERT))?;
+        .map_err(Fault::sqlite(CONVERT_ACTION))?;
     convert(namespace, &txn)?;
     failpoint::reached("upgrade/converted");
-    txn.commit().map_err(Fault::sqlite(CONVERT))?;
+    txn.commit().map_err(Fault::sqlite(CONVERT_ACTION))?;
     failpoint::reached("upgrade/committed");
     Ok(())
 }
@@ -73,56 +76,68 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
 ///
 /// # Errors
 /// `Unavailable` if a copy can't be deleted.
+// RENAME: delete_backups
 pub fn forget_earlier(namespace: &Namespace) -> Result<bool> {
-    let Files {
-        earlier_database,
-        lost_database,
-        ..
-    } = namespace.files();
-    Ok(copies::delete(earlier_database)? | copies::delete(lost_database)?)
+    let files = namespace.files();
+    let had_earlier = copies::delete(&files.earlier_database)?;
+    let had_lost = copies::delete(&files.lost_database)?;
+    Ok(had_earlier || had_lost)
 }
 
 /// Replaces the tables, in the caller's transaction.
 fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
-    let run = |sql: &str| txn.execute_batch(sql).map_err(Fault::sqlite(CONVERT));
-    run(statements::EARLIER_MODE)?;
+    let run = |sql: &str| txn.execute_batch(sql).map_err(Fault::sqlite(CONVERT_ACTION));
+
+    run(statements::RENAME_FIRST_RELEASE_COLUMN)?;
     let row = mode_row::read(txn)?;
-    let (mut earlier, tables) = read(txn)?;
-    let next = row.map(|row| next(namespace, row, &mut earlier)).transpose()?;
+    let (mut earlier, tables) = read_old_tables(txn)?;
+    let next = row.map(|row| next_mode(namespace, row, &mut earlier)).transpose()?;
     let snapshot = earlier.upgrade()?;
-    let kept = statements::KEPT_TABLES.map(statements::kept_table);
-    kept.iter().try_for_each(|(aside, _)| run(aside))?;
-    tables
-        .iter()
-        .try_for_each(|name| run(&statements::earlier_table(name).1))?;
-    schema::create_tables(txn).map_err(Fault::sqlite(CONVERT))?;
-    run(statements::ADVISE)?;
+
+    for table in statements::KEPT_TABLES {
+        run(&statements::set_table_aside(table))?;
+    }
+    for table in &tables {
+        run(&statements::drop_table(table))?;
+    }
+
+    schema::create_tables(txn).map_err(Fault::sqlite(CONVERT_ACTION))?;
+    run(statements::ADD_UPGRADE_NOTICE)?;
     txn.pragma_update(None, "user_version", SCHEMA_AFTER_FIRST)
-        .map_err(Fault::sqlite(CONVERT))?;
+        .map_err(Fault::sqlite(CONVERT_ACTION))?;
     snapshot::write(txn, snapshot)?;
-    kept.iter().try_for_each(|(_, back)| run(back))?;
+    for table in statements::KEPT_TABLES {
+        run(&statements::restore_table(table))?;
+    }
+
     let Some((row, texts)) = next else { return Ok(()) };
     let mut rows = SqliteRows::new(txn);
-    texts.stored.iter().try_for_each(|blob| rows.put_blob(blob))?;
-    texts.gone.iter().try_for_each(|name| rows.delete_blob(name))?;
+    for blob in &texts.stored {
+        rows.put_blob(blob)?;
+    }
+    for name in &texts.gone {
+        rows.delete_blob(name)?;
+    }
     mode_row::write(txn, &row)
 }
 
 /// Reads the records to convert, and the names of all the tables to replace.
-fn read(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
+fn read_old_tables(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
     let query = || {
-        let mut names = txn.prepare(statements::EARLIER_TABLES)?;
+        let mut names = txn.prepare(statements::LIST_FIRST_RELEASE_TABLES)?;
         let names: Vec<String> = names
             .query_map([], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
+
         let mut records = BTreeMap::new();
-        for table in names.iter().filter(|name| !statements::is_beside_records(name)) {
-            let mut pairs = txn.prepare(&statements::earlier_table(table).0)?;
+        for table in names.iter().filter(|name| statements::holds_records(name)) {
+            let mut pairs = txn.prepare(&statements::select_records(table))?;
             for pair in pairs.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))? {
                 let (key, record): (String, Vec<u8>) = pair?;
                 records.insert((table.clone(), key), record);
             }
         }
+
         let state = txn.query_row(statements::STATE_GET, [], |row| row.get(0)).optional()?;
         Ok((Earlier { state, records }, names))
     };
@@ -131,21 +146,21 @@ fn read(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
 
 /// Returns the mode to use after the conversion. The state in Redis is in the earlier format too, so SQLite takes over
 /// if this host has everything that Redis acknowledged. It later fails back to Redis, as it would after an outage.
-fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(ModeRow, Texts)> {
+fn next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(ModeRow, Texts)> {
     if row.instance.is_some() && namespace.redis_url()?.is_none() {
-        namespace.keep_redis_url(FIRST_URL)?;
+        namespace.keep_redis_url(FIRST_RELEASE_REDIS_URL)?;
     }
-    let epoch = epoch_at(
-        (SystemClock::new().read().wall / 1000).saturating_sub(FIRST_EPOCH),
-        Some(row.epoch),
-    );
-    let files = |row: ModeRow| ModeRow {
+
+    let now_secs = SystemClock::new().read().wall / 1000;
+    let epoch = epoch_at(now_secs.saturating_sub(FIRST_EPOCH), Some(row.epoch));
+    let activate_sqlite = |row: ModeRow| ModeRow {
         epoch,
         engine: ModeEngine::Files,
         phase: Phase::Serving,
         ..row
     };
-    let journaled = match row.begin_failover("", REASON) {
+
+    let journaled_epoch = match row.begin_failover("", FAILOVER_REASON) {
         // The earlier release's processes stop acknowledging writes once they see this word.
         Some(preparing) => {
             namespace.mode_file().write(preparing.word())?;
@@ -153,38 +168,37 @@ fn next(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(M
         }
         None => row.epoch_taken_over(),
     };
-    if let Some(of) = journaled {
-        let found = journal::read_all(namespace, of)?;
-        return match replica::continuation(earlier.csn()?, found.events) {
-            Ok(events) => {
-                let texts = earlier.apply(&events, &found.blobs)?;
-                let row = ModeRow {
-                    reported_by: None,
-                    reason: Some(REASON.to_owned()),
-                    ..row
-                };
-                Ok((files(row), texts))
-            }
-            // Redis may still have the missing events.
-            Err(gap) => {
-                tracing::warn!(%gap, "SQLite is missing some changes, so the workspace will be copied from Redis");
-                Ok((
-                    ModeRow {
-                        replica_complete: false,
-                        run_id: None,
-                        ..row
-                    },
-                    Texts::default(),
-                ))
-            }
+    let Some(journaled_epoch) = journaled_epoch else {
+        let row = match (row.engine, row.phase) {
+            // Clearing the run ID forces a check of the state in Redis.
+            (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
+            // The state is still in Redis, and whoever started this switch can complete it.
+            (ModeEngine::Files, Phase::Preparing) => row,
+            (ModeEngine::Files, _) => activate_sqlite(row),
         };
-    }
-    let row = match (row.engine, row.phase) {
-        // Clearing the run ID forces a check of the state in Redis.
-        (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
-        // The state is still in Redis, and whoever started this switch can complete it.
-        (ModeEngine::Files, Phase::Preparing) => row,
-        (ModeEngine::Files, _) => files(row),
+        return Ok((row, Texts::default()));
     };
-    Ok((row, Texts::default()))
+
+    let journaled = journal::read_all(namespace, journaled_epoch)?;
+    match replica::continuation(earlier.csn()?, journaled.events) {
+        Ok(events) => {
+            let texts = earlier.apply(&events, &journaled.blobs)?;
+            let row = ModeRow {
+                reported_by: None,
+                reason: Some(FAILOVER_REASON.to_owned()),
+                ..row
+            };
+            Ok((activate_sqlite(row), texts))
+        }
+        // Redis may still have the missing events.
+        Err(gap) => {
+            tracing::warn!(%gap, "SQLite is missing some changes, so the workspace will be copied from Redis");
+            let row = ModeRow {
+                replica_complete: false,
+                run_id: None,
+                ..row
+            };
+            Ok((row, Texts::default()))
+        }
+    }
 }

@@ -20,12 +20,12 @@ use parking_lot::Mutex;
 use crate::error::Fault;
 use crate::ipc::signals;
 use crate::ipc::subscriber::Subscriber;
-use crate::layout::wakes_of;
+use crate::layout::client_wake_file;
 use crate::namespace::Namespace;
 use crate::sqlite::reads::{Notifications, Reader};
 
 /// How long to wait for a notification before reading the log anyway.
-const SAFETY: Duration = Duration::from_secs(1);
+const FALLBACK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delivers a namespace's wake-ups to one process. Its thread starts with the first subscription, and stops on drop.
 #[derive(Debug)]
@@ -40,14 +40,14 @@ pub struct FsWakes {
 struct Thread {
     file: PathBuf,
     waker: Waker,
-    next: Sender<Listener>,
+    listeners: Sender<Listener>,
 }
 
 impl FsWakes {
     /// Prepares to deliver wake-ups to `sink`. Nothing is delivered until the first subscription.
     #[must_use]
     pub fn new(namespace: &Namespace, sink: WakeSink) -> Self {
-        let subscriber = Subscriber::new(namespace.database().file(), sink);
+        let subscriber = Subscriber::new(namespace.database().file_id(), sink);
         Self {
             namespace: namespace.clone(),
             subscriber,
@@ -57,32 +57,32 @@ impl FsWakes {
 
     /// Returns the file that covers all the subscribed channels. Most processes only wait for their own tickets, and if
     /// they all watched the same file, every lock handover would wake the whole queue.
-    fn file(&self) -> PathBuf {
-        let (files, channels) = (self.namespace.files(), self.subscriber.channels.lock());
+    fn file_to_watch(&self) -> PathBuf {
+        let files = self.namespace.files();
+        let channels = self.subscriber.channels.lock();
+
         match channels.iter().next() {
-            Some(Channel::Client(client)) if channels.len() == 1 => wakes_of(&files.waiters, client),
+            Some(Channel::Client(client)) if channels.len() == 1 => client_wake_file(&files.waiters, client),
             _ => files.wakes.clone(),
         }
     }
 
     /// Reads the log's current position, and starts the thread. Returns the sender that passes it listeners.
-    fn start(&self) -> Result<Sender<Listener>> {
+    fn start_thread(&self) -> Result<Sender<Listener>> {
         let reader = self.namespace.open_reader()?;
-        let seen = Csn(reader.bounds()?.1);
+        let (_, last) = reader.event_bounds()?;
         let mut delivery = Delivery {
             reader,
-            seen,
+            seen: Csn(last),
             subscriber: Arc::clone(&self.subscriber),
         };
-        let (next, listeners) = channel();
-        let run = move || listeners.into_iter().for_each(|listener| delivery.run(listener));
-        let thread = std::thread::Builder::new().name("agentcoord-wakes".into());
-        drop(
-            thread
-                .spawn(run)
-                .map_err(Fault::io("start a thread to watch", self.namespace.directory()))?,
-        );
-        Ok(next)
+
+        let (sender, listeners) = channel();
+        std::thread::Builder::new()
+            .name("agentcoord-wakes".into())
+            .spawn(move || listeners.into_iter().for_each(|listener| delivery.run(listener)))
+            .map_err(Fault::io("start a thread to watch", self.namespace.directory()))?;
+        Ok(sender)
     }
 }
 
@@ -91,20 +91,26 @@ impl Wakes for FsWakes {
     async fn subscribe(&self, channel: &Channel) -> Result<()> {
         // Add the channel first, so that the thread sees it when it starts.
         self.subscriber.channels.lock().insert(channel.clone());
+
         let mut thread = self.thread.lock();
-        let file = self.file();
+        let file = self.file_to_watch();
         if let Some(thread) = thread.as_ref().filter(|thread| thread.file == file) {
             thread.waker.wake();
             return Ok(());
         }
+
         // Creating the new file must not recreate a purged namespace's directory.
-        self.namespace.database().still_there()?;
+        self.namespace.database().check_not_replaced()?;
         // If the disk is too full to create it, fall back to the shared file, which gets the same notifications.
         let (waker, listener) = signals::listen(&file).or_else(|_| signals::listen(&self.namespace.files().wakes))?;
+
         // The thread reads the log before it waits on a listener, so it can't miss a commit while switching.
-        let next = thread.take().map_or_else(|| self.start(), |thread| Ok(thread.next))?;
-        drop(next.send(listener));
-        *thread = Some(Thread { file, waker, next });
+        let listeners = match thread.take() {
+            Some(thread) => thread.listeners,
+            None => self.start_thread()?,
+        };
+        drop(listeners.send(listener));
+        *thread = Some(Thread { file, waker, listeners });
         Ok(())
     }
 
@@ -126,13 +132,14 @@ impl Delivery {
     fn run(&mut self, mut listener: Listener) {
         loop {
             self.deliver();
+
             // Without a subscription, a lost notification does no harm.
-            let longest = if self.subscriber.channels.lock().is_empty() {
+            let timeout = if self.subscriber.channels.lock().is_empty() {
                 None
             } else {
-                Some(SAFETY)
+                Some(FALLBACK_POLL_INTERVAL)
             };
-            match listener.wait(longest) {
+            match listener.wait(timeout) {
                 None => return,
                 Some(Noticed::Writes) => {}
                 // If the file was removed, the next step reports an error. This thread falls back to polling.
@@ -152,6 +159,7 @@ impl Delivery {
             }
         };
         self.seen = csn;
+
         let Some(topics) = topics else {
             return self.subscriber.wake(Wake::Everything);
         };

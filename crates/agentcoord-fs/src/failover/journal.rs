@@ -18,6 +18,7 @@ use agentcoord_core::mode::ModeEngine;
 use agentcoord_core::op::Blob;
 use agentcoord_core::replica::{Logged, WithLog};
 use agentcoord_core::{Error, Result};
+use parking_lot::Mutex;
 
 pub use self::records::InDoubtRequest;
 use self::records::{Answered, Record};
@@ -26,10 +27,9 @@ use super::watermarks::{Watermark, Watermarks};
 use crate::error::Fault;
 use crate::namespace::Namespace;
 use crate::sqlite::connection::Durability;
-use parking_lot::Mutex;
 
 /// A journal only grows beyond this many bytes if no process is updating the replica.
-const MUCH: u64 = 8 << 20;
+const MAX_JOURNAL_BYTES: u64 = 8 << 20;
 
 /// The journal of one process. Clones share it.
 #[derive(Clone, Debug)]
@@ -43,35 +43,40 @@ struct Inner {
     watermarks: Watermarks,
     durability: Durability,
     // A blocking mutex is fine here: appends are short, and it's never held across an await.
-    writing: Mutex<Writing>,
+    writer: Mutex<WriterState>,
 }
 
 #[derive(Debug)]
-struct Writing {
+struct WriterState {
     slot: Slot,
     epoch: Epoch,
     /// Every event up to this one is in a journal or in the replica.
     known: Csn,
     /// Events that arrived before their predecessors, keyed by the number of the event they follow.
-    early: BTreeMap<Csn, Vec<Logged>>,
+    buffered: BTreeMap<Csn, Vec<Logged>>,
     /// The number of records that have been synced to disk.
     synced: u64,
 }
 
-/// The result of [`Journal::note`].
+/// The result of [`Journal::record_reply`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: RecordOutcome
 pub enum Noted {
     /// The events are stored on this host, along with all earlier ones.
+    // RENAME: Stored
     Kept,
     /// The events are held in memory, because earlier ones are missing, starting at this number. Another reply or a
     /// read will supply them.
+    // RENAME: OutOfOrder
     Early(Csn),
     /// The events belong to a past epoch.
+    // RENAME: StaleEpoch
     Over,
 }
 
 /// The slot of a process that has exited.
 #[derive(Debug)]
+// RENAME: OrphanedSlot
 pub struct Orphaned {
     slot: Slot,
     epoch: Epoch,
@@ -80,6 +85,7 @@ pub struct Orphaned {
 impl Orphaned {
     /// Returns the requests in this epoch that the process never got a reply to.
     #[must_use]
+    // RENAME: in_doubt_requests
     pub fn requests(&self) -> Vec<InDoubtRequest> {
         self.slot.in_doubt(self.epoch)
     }
@@ -88,14 +94,16 @@ impl Orphaned {
     ///
     /// # Errors
     /// `Unavailable`, in which case the requests will be found again.
+    // RENAME: mark_resolved
     pub fn settled(&mut self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
-        self.slot.settle(self.epoch, in_doubt, csn)
+        self.slot.resolve(self.epoch, in_doubt, csn)
     }
 
     /// Removes records that belong to earlier epochs or are already in the replica.
+    // RENAME: prune
     pub fn tidy(mut self, replica: Csn) {
-        self.slot.forget_before(self.epoch);
-        self.slot.forget_replicated(replica);
+        self.slot.truncate_before(self.epoch);
+        self.slot.truncate_replicated(replica);
     }
 }
 
@@ -104,29 +112,30 @@ impl Journal {
     pub fn open(namespace: &Namespace, durability: Durability) -> Result<Self> {
         let files = namespace.files();
         let watermarks = Watermarks::open(&files.watermarks)?;
-        let slot = Slot::free(files)?;
-        let writing = Writing {
+        let slot = Slot::lock_first_free(files)?;
+
+        let writer = WriterState {
             slot,
             epoch: Epoch(0),
             known: Csn(0),
-            early: BTreeMap::new(),
+            buffered: BTreeMap::new(),
             synced: 0,
         };
         let inner = Inner {
             namespace: namespace.clone(),
             watermarks,
             durability,
-            writing: Mutex::new(writing),
+            writer: Mutex::new(writer),
         };
         Ok(Self { inner: Arc::new(inner) })
     }
 
     /// Returns the non-empty slots of processes that have exited. Each slot stays locked until it's dropped.
     #[must_use]
+    // RENAME: orphaned_slots
     pub fn orphaned(&self, epoch: Epoch) -> Vec<Orphaned> {
-        let own = self.inner.writing.lock().slot.number();
-        let slots = Slot::ended(self.inner.namespace.files(), own);
-        slots
+        let own = self.inner.writer.lock().slot.number();
+        Slot::lock_orphaned(self.inner.namespace.files(), own)
             .into_iter()
             .filter(|slot| slot.bytes() > 0)
             .map(|slot| Orphaned { slot, epoch })
@@ -135,39 +144,44 @@ impl Journal {
 
     /// Starts journaling an epoch in which Redis is active. `replica` is the replica's last event. Records from earlier
     /// epochs are deleted, because they've already been dealt with.
+    // RENAME: begin_epoch
     pub fn begin(&self, epoch: Epoch, replica: Csn) {
-        let mut writing = self.inner.writing.lock();
-        if writing.epoch < epoch {
-            writing.slot.forget_before(epoch);
-            writing.epoch = epoch;
-            writing.known = replica;
-            writing.early.clear();
+        let mut writer = self.inner.writer.lock();
+        if writer.epoch < epoch {
+            writer.slot.truncate_before(epoch);
+            writer.epoch = epoch;
+            writer.known = replica;
+            writer.buffered.clear();
         }
-        writing.known = writing.known.max(replica);
-        writing.slot.forget_replicated(replica);
+
+        writer.known = writer.known.max(replica);
+        writer.slot.truncate_replicated(replica);
     }
 
     /// Records that a request's caller has stopped waiting. If there's been no reply, the request is now in doubt.
+    // RENAME: abandon_request
     pub fn give_up(&self, client: &Id, request: RequestNo) {
-        self.inner.writing.lock().slot.give_up(client, request);
+        self.inner.writer.lock().slot.abandon(client, request);
     }
 
     /// Returns this epoch's requests that have neither a reply nor a waiting caller, including any left by the slot's
     /// previous owner.
     #[must_use]
+    // RENAME: in_doubt_requests
     pub fn in_doubt(&self) -> Vec<InDoubtRequest> {
-        let writing = self.inner.writing.lock();
-        writing.slot.in_doubt(writing.epoch)
+        let writer = self.inner.writer.lock();
+        writer.slot.in_doubt(writer.epoch)
     }
 
     /// Records that these requests have been resolved, and that the log had reached `csn` by then.
     ///
     /// # Errors
     /// `Unavailable`, in which case the requests remain in doubt.
+    // RENAME: mark_resolved
     pub fn settled(&self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
-        let mut writing = self.inner.writing.lock();
-        let epoch = writing.epoch;
-        writing.slot.settle(epoch, in_doubt, csn)
+        let mut writer = self.inner.writer.lock();
+        let epoch = writer.epoch;
+        writer.slot.resolve(epoch, in_doubt, csn)
     }
 
     /// Returns the last event up to which this host's copy of the log is complete. Requests send this value to Redis.
@@ -176,35 +190,39 @@ impl Journal {
     /// is active. Once a failover starts reading the journals, an event can land in one that it has already read, which
     /// would leave a gap before the later events in this journal.
     #[must_use]
+    // RENAME: high_watermark
     pub fn known(&self, epoch: Epoch) -> Csn {
         let shared = self.inner.watermarks.get(Watermark::Known, epoch);
-        let mut writing = self.inner.writing.lock();
-        if writing.epoch == epoch && shared.is_some_and(|shared| shared > writing.known) {
+        let mut writer = self.inner.writer.lock();
+
+        if writer.epoch == epoch
+            && let Some(shared) = shared
+            && shared > writer.known
+        {
             // The mode word must be read after the watermark, and some processors could reorder the two reads.
             fence(Ordering::SeqCst);
-            if self
-                .inner
-                .namespace
-                .word()
-                .is_some_and(|word| word.serves(epoch, ModeEngine::Redis))
-            {
-                writing.known = shared.unwrap_or_default();
-                writing.take_up_early();
+
+            let word = self.inner.namespace.word();
+            if word.is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
+                writer.known = shared;
+                writer.append_buffered();
             }
         }
-        writing.known
+        writer.known
     }
 
     /// Returns whether the journal has grown so large that nothing seems to be updating the replica.
     #[must_use]
+    // RENAME: is_oversized
     pub fn holds_much(&self) -> bool {
-        self.inner.writing.lock().slot.bytes() > MUCH
+        self.inner.writer.lock().slot.bytes() > MAX_JOURNAL_BYTES
     }
 
     /// Records that a request is about to be sent. Its blobs are recorded too, because the log only holds their names.
     ///
     /// # Errors
     /// `Unavailable`, or `Fenced` if a later epoch has begun. Either way, don't send the request.
+    // RENAME: record_intent
     pub fn intend(&self, epoch: Epoch, client: &Id, request: RequestNo, blobs: &[Blob]) -> Result<()> {
         let record = Record::Intent {
             epoch,
@@ -212,59 +230,69 @@ impl Journal {
             request,
             blobs: blobs.to_vec(),
         };
-        let mut writing = self.inner.writing.lock();
-        if writing.epoch != epoch {
+
+        let mut writer = self.inner.writer.lock();
+        if writer.epoch != epoch {
             return Err(Error::Fenced {
                 epoch,
                 reason: "this process has already moved on to another epoch".to_owned(),
             });
         }
-        writing
+
+        writer
             .slot
             .append(&record, || self.inner.watermarks.get(Watermark::Replica, epoch))
     }
 
     /// Records the events that Redis returned. `answered` is the request that they're a reply to, if any. Events that
-    /// are [`Noted::Kept`] outlive this process. Read the mode word before you act on them.
+    /// are [`RecordOutcome::Stored`] outlive this process. Read the mode word before you act on them.
     ///
     /// # Errors
     /// `Unavailable`, in which case you must not act on the reply.
+    // RENAME: record_reply
     pub fn note(&self, epoch: Epoch, answered: Option<(&Id, RequestNo)>, reply: WithLog<()>) -> Result<Noted> {
-        let mut writing = self.inner.writing.lock();
-        if writing.epoch != epoch {
+        let mut writer = self.inner.writer.lock();
+        if writer.epoch != epoch {
             return Ok(Noted::Over);
         }
+
         let last = reply.events.last().map_or(reply.after, |logged| logged.csn);
         let answered = answered.map(|(client, request)| Answered {
             client: client.clone(),
             request,
             last,
         });
-        if reply.after > writing.known {
+
+        if reply.after > writer.known {
             if let Some(answered) = &answered {
                 // Keep this in memory only. The events aren't written yet, so after a crash the request has to count as
                 // unanswered.
-                writing.slot.answered(answered);
+                writer.slot.mark_answered(answered);
             }
-            let missing = Csn(writing.known.0 + 1);
-            writing.early.insert(reply.after, reply.events);
+            let missing = Csn(writer.known.0 + 1);
+            writer.buffered.insert(reply.after, reply.events);
             return Ok(Noted::Early(missing));
         }
-        let mut fresh = reply.events;
-        fresh.retain(|logged| logged.csn > writing.known);
+
+        let mut new_events = reply.events;
+        new_events.retain(|logged| logged.csn > writer.known);
         // Don't journal a read that returned nothing new.
-        if answered.is_some() || !fresh.is_empty() {
-            writing.keep(answered, fresh, || self.inner.watermarks.get(Watermark::Replica, epoch))?;
-            writing.take_up_early();
+        if answered.is_some() || !new_events.is_empty() {
+            writer.append_reply(answered, new_events, || {
+                self.inner.watermarks.get(Watermark::Replica, epoch)
+            })?;
+            writer.append_buffered();
         }
-        let known = writing.known;
-        drop(writing);
-        if self.inner.watermarks.get(Watermark::Known, epoch).is_none_or(|shared| shared < known)
-            // With stronger durability, `sync` sets the watermark once the events are on disk.
-            && self.inner.durability == Durability::Process
-        {
+
+        let known = writer.known;
+        drop(writer);
+
+        // With stronger durability, `sync` sets the watermark once the events are on disk.
+        let shared = self.inner.watermarks.get(Watermark::Known, epoch);
+        if shared.is_none_or(|shared| shared < known) && self.inner.durability == Durability::Process {
             self.inner.watermarks.set(Watermark::Known, epoch, known);
         }
+
         // The write must precede the next read of the mode word, and some processors could reorder the two.
         fence(Ordering::SeqCst);
         Ok(Noted::Kept)
@@ -278,29 +306,34 @@ impl Journal {
         if self.inner.durability == Durability::Process {
             return Ok(());
         }
-        let (files, appended, known) = {
-            let writing = self.inner.writing.lock();
-            if writing.synced == writing.slot.appended() {
-                return Ok(());
-            }
-            (writing.slot.files(), writing.slot.appended(), writing.known)
-        };
+
+        let writer = self.inner.writer.lock();
+        let appended = writer.slot.appended();
+        if writer.synced == appended {
+            return Ok(());
+        }
+        let files = writer.slot.files();
+        let known = writer.known;
+        drop(writer);
+
         // Sync without holding the mutex, so that other replies can be journaled in the meantime.
         for (file, path) in files {
             file.sync_data().map_err(Fault::io("write", &path))?;
         }
-        let mut writing = self.inner.writing.lock();
-        writing.synced = writing.synced.max(appended);
-        drop(writing);
+
+        let mut writer = self.inner.writer.lock();
+        writer.synced = writer.synced.max(appended);
+        drop(writer);
+
         self.inner.watermarks.set(Watermark::Known, epoch, known);
         fence(Ordering::SeqCst);
         Ok(())
     }
 }
 
-impl Writing {
+impl WriterState {
     /// Appends a reply, with the events that directly follow the last known one.
-    fn keep(
+    fn append_reply(
         &mut self,
         answered: Option<Answered>,
         events: Vec<Logged>,
@@ -312,23 +345,22 @@ impl Writing {
             answered,
             events,
         };
+
         self.slot.append(&record, replica)?;
         self.known = last;
         Ok(())
     }
 
     /// Appends the early events whose predecessors have now arrived.
-    fn take_up_early(&mut self) {
-        while let Some(first) = self.early.first_entry() {
+    fn append_buffered(&mut self) {
+        while let Some(first) = self.buffered.first_entry() {
             if *first.key() > self.known {
                 return;
             }
-            let events: Vec<Logged> = first
-                .remove()
-                .into_iter()
-                .filter(|logged| logged.csn > self.known)
-                .collect();
-            if !events.is_empty() && self.keep(None, events, || None).is_err() {
+
+            let mut events = first.remove();
+            events.retain(|logged| logged.csn > self.known);
+            if !events.is_empty() && self.append_reply(None, events, || None).is_err() {
                 // The waiting caller will read these events again.
                 return;
             }
@@ -338,6 +370,7 @@ impl Writing {
 
 /// The contents of all journals for one epoch.
 #[derive(Debug, Default)]
+// RENAME: JournalContents
 pub struct Found {
     /// Events by number.
     pub events: BTreeMap<Csn, Logged>,
@@ -358,29 +391,31 @@ impl Found {
 /// # Errors
 /// `Unavailable` if a journal can't be read.
 pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
-    // Pairs with the fence in `note`: either we see an event, or the process that wrote it sees the new mode word.
+    // Pairs with the fence in `record_reply`: either we see an event, or its writer sees the new mode word.
     fence(Ordering::SeqCst);
-    let mut found = Found::default();
+
+    let mut contents = Found::default();
     for record in slot::read_all(namespace.files())? {
+        if record.epoch() != epoch {
+            continue;
+        }
         match record {
-            Record::Intent { epoch: of, blobs, .. } if of == epoch => {
-                found
-                    .blobs
-                    .extend(blobs.into_iter().map(|blob| (blob.name, blob.bytes)));
+            Record::Intent { blobs, .. } => {
+                let by_name = blobs.into_iter().map(|blob| (blob.name, blob.bytes));
+                contents.blobs.extend(by_name);
             }
-            Record::Reply { epoch: of, events, .. } if of == epoch => {
-                found
-                    .events
-                    .extend(events.into_iter().map(|logged| (logged.csn, logged)));
+            Record::Reply { events, .. } => {
+                let by_number = events.into_iter().map(|logged| (logged.csn, logged));
+                contents.events.extend(by_number);
             }
-            Record::Intent { .. } | Record::Reply { .. } => {}
         }
     }
-    Ok(found)
+    Ok(contents)
 }
 
 /// Returns the last journaled event of an epoch, for status output. The true value may be higher.
 #[must_use]
+// RENAME: high_watermark
 pub fn known(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
     Watermarks::open(&namespace.files().watermarks)
         .ok()?

@@ -28,10 +28,12 @@ pub struct ModeLock {
 
 /// The result of a failover.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: FailoverOutcome
 pub struct Installed {
     /// The mode row that's now in effect.
     pub row: ModeRow,
     /// The number of events that were in the journals but not yet in the replica.
+    // RENAME: replayed_events
     pub carried: usize,
 }
 
@@ -44,9 +46,9 @@ impl ModeLock {
     pub fn take(namespace: &Namespace) -> Result<Self> {
         let lock = Self {
             namespace: namespace.clone(),
-            _file: namespace.mode_lock().lock()?.keep(),
+            _file: namespace.mode_lock().lock()?.into_file(),
         };
-        namespace.database().still_there()?;
+        namespace.database().check_not_replaced()?;
         Ok(lock)
     }
 
@@ -55,6 +57,7 @@ impl ModeLock {
     }
 
     /// Returns the database's mode row, or `None` if there's no database.
+    // RENAME: read_row
     pub fn row(&self) -> Result<Option<ModeRow>> {
         let row = self.namespace.row()?;
         if !self.namespace.database().exists()? {
@@ -70,19 +73,25 @@ impl ModeLock {
     /// `Refused` if the row's epoch is lower than the current one, or doesn't fit in a fencing token.
     pub fn write(&self, row: &ModeRow) -> Result<()> {
         if row.epoch.0 >= TOKEN_LIMIT / TOKENS_OF_EPOCH {
-            return Err(refused(format!("epoch {} is too large for a fencing token", row.epoch)));
+            return Err(epoch_error(format!(
+                "epoch {} is too large for a fencing token",
+                row.epoch
+            )));
         }
-        self.namespace.database().create()?;
-        self.namespace
-            .database()
-            .write_durably("write the mode", |txn| match mode_row::read(txn)? {
-                Some(old) if old.epoch > row.epoch => Err(refused(format!(
-                    "epoch {} is over; the current epoch is {}",
-                    row.epoch, old.epoch
-                ))),
-                _ => mode_row::write(txn, row),
-            })?;
+
+        let database = self.namespace.database();
+        database.create()?;
+        database.write_durably("write the mode", |txn| {
+            if let Some(old) = mode_row::read(txn)?
+                && old.epoch > row.epoch
+            {
+                let reason = format!("epoch {} is over; the current epoch is {}", row.epoch, old.epoch);
+                return Err(epoch_error(reason));
+            }
+            mode_row::write(txn, row)
+        })?;
         failpoint::reached("mode/row");
+
         // A process that reads the new word must find the new row.
         fence(Ordering::SeqCst);
         Ok(self.namespace.mode_file().write(row.word())?)
@@ -94,12 +103,13 @@ impl ModeLock {
     /// Returns `None` if the word names a later epoch that has been active, because that means the database was
     /// restored from a backup.
     pub fn publish(&self) -> Result<Option<ModeRow>> {
-        let (Some(row), word) = (self.row()?, self.namespace.word()) else {
-            return Ok(None);
-        };
+        let Some(row) = self.row()? else { return Ok(None) };
+
+        let word = self.namespace.word();
         if word.is_some_and(|word| word.phase == Phase::Serving && word.epoch > row.epoch) {
             return Ok(None);
         }
+
         if word != Some(row.word()) {
             self.namespace.mode_file().write(row.word())?;
         }
@@ -113,7 +123,8 @@ impl ModeLock {
     /// # Errors
     /// `Unavailable`, naming the gap, if an event is missing from the journals. SQLite doesn't take over in that case,
     /// because later events have been acknowledged.
-    pub fn install(&self, found: Found, reading: &Reading, audit: &str) -> Result<Installed> {
+    // RENAME: complete_failover
+    pub fn install(&self, journaled: Found, reading: &Reading, audit: &str) -> Result<Installed> {
         let installed = self.namespace.database().write_durably("fail over to SQLite", |txn| {
             let preparing = mode_row::read(txn)?.ok_or(Fault::NoMode)?;
             let Some(serving) = preparing.finish_failover() else {
@@ -122,17 +133,19 @@ impl ModeLock {
                     carried: 0,
                 });
             };
-            let carried = replica::complete_failover(txn, serving.epoch, found, reading, audit)?;
+
+            let carried = replica::complete_failover(txn, serving.epoch, journaled, reading, audit)?;
             mode_row::write(txn, &serving)?;
             Ok(Installed { row: serving, carried })
         })?;
         failpoint::reached("failover/installed");
+
         self.publish()?;
         Ok(installed)
     }
 }
 
-fn refused(reason: String) -> Error {
+fn epoch_error(reason: String) -> Error {
     Error::Refused {
         policy: "epoch_order",
         reason,

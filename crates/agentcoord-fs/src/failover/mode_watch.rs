@@ -10,7 +10,7 @@ use crate::ipc::signals;
 use crate::namespace::Namespace;
 
 /// How long to wait for a notification before reading the mode word anyway.
-const SAFETY: Duration = Duration::from_secs(5);
+const FALLBACK_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A thread that reads the mode word whenever its file is written to. It stops on drop.
 #[derive(Debug)]
@@ -19,25 +19,30 @@ pub struct ModeWatch {
 }
 
 impl ModeWatch {
-    /// Starts a thread that calls `changed` whenever the word changes. `changed` must not block.
+    /// Starts a thread that calls `on_change` whenever the word changes. `on_change` must not block.
     ///
     /// # Errors
     /// `Unavailable` if the thread can't be started.
-    pub fn start(namespace: &Namespace, changed: impl Fn() + Send + 'static) -> Result<Self> {
+    pub fn start(namespace: &Namespace, on_change: impl Fn() + Send + 'static) -> Result<Self> {
         let path = &namespace.files().mode;
         let (waker, mut listener) = signals::listen(path)?;
-        let (namespace, mut seen) = (namespace.clone(), namespace.word());
+        let namespace = namespace.clone();
+        let mut seen = namespace.word();
+
         let thread = move || {
-            while listener.wait(Some(SAFETY)).is_some() {
+            while listener.wait(Some(FALLBACK_POLL_INTERVAL)).is_some() {
                 let word = namespace.word();
                 if word != seen {
                     seen = word;
-                    changed();
+                    on_change();
                 }
             }
         };
-        let started = std::thread::Builder::new().name("agentcoord-mode".into()).spawn(thread);
-        drop(started.map_err(Fault::io("start a thread to watch", path))?);
+
+        std::thread::Builder::new()
+            .name("agentcoord-mode".into())
+            .spawn(thread)
+            .map_err(Fault::io("start a thread to watch", path))?;
         Ok(Self { _thread: waker })
     }
 }

@@ -12,8 +12,10 @@ use crate::open;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RedisHealth {
     /// The time of the last check, in milliseconds on the boot clock.
+    // RENAME: checked_at
     pub looked: u64,
     /// When Redis became healthy, or `None` if it was unhealthy.
+    // RENAME: healthy_since
     pub since: Option<u64>,
 }
 
@@ -21,12 +23,14 @@ impl RedisHealth {
     /// Returns the saved health, if a command has saved it since the machine booted.
     #[must_use]
     pub fn read(namespace: &Namespace, now: &Reading) -> Option<Self> {
-        let text = open::text(&namespace.files().redis_health).ok()??;
+        let text = open::read_text(&namespace.files().redis_health).ok()??;
         let mut words = text.split_whitespace();
-        words.next().filter(|boot_id| *boot_id == now.boot_id)?;
-        let looked = words.next()?.parse().ok()?;
+        if words.next()? != now.boot_id {
+            return None;
+        }
+
         Some(Self {
-            looked,
+            looked: words.next()?.parse().ok()?,
             since: words.next().and_then(|word| word.parse().ok()),
         })
     }
@@ -36,9 +40,12 @@ impl RedisHealth {
         let path = &namespace.files().redis_health;
         let since = self.since.map(|since| since.to_string()).unwrap_or_default();
         let text = format!("{} {} {since}\n", now.boot_id, self.looked);
+
         let file = open::file(path)?;
-        let written = file.set_len(0).and_then(|()| file.write_all_at(text.as_bytes(), 0));
-        Ok(written.map_err(Fault::io("write", path))?)
+        file.set_len(0)
+            .and_then(|()| file.write_all_at(text.as_bytes(), 0))
+            .map_err(Fault::io("write", path))?;
+        Ok(())
     }
 }
 
@@ -48,7 +55,7 @@ mod tests {
     use crate::state_dir::StateDir;
 
     #[test]
-    fn health_is_read_by_later_commands_of_the_same_boot() {
+    fn health_is_remembered_until_a_reboot() {
         let dir = tempfile::tempdir().expect("a directory");
         let namespace = Namespace::open(&StateDir::open(dir.path()).expect("a state directory"), "n").expect("a name");
         let now = Reading {
@@ -58,20 +65,17 @@ mod tests {
             boot: 7,
         };
         assert_eq!(RedisHealth::read(&namespace, &now), None);
+
         for since in [None, Some(5)] {
             let health = RedisHealth { looked: 7, since };
             health.write(&namespace, &now).expect("writable");
             assert_eq!(RedisHealth::read(&namespace, &now), Some(health));
         }
-        assert_eq!(
-            RedisHealth::read(
-                &namespace,
-                &Reading {
-                    boot_id: "another".into(),
-                    ..now
-                }
-            ),
-            None
-        );
+
+        let after_reboot = Reading {
+            boot_id: "another".into(),
+            ..now
+        };
+        assert_eq!(RedisHealth::read(&namespace, &after_reboot), None);
     }
 }

@@ -50,11 +50,12 @@ impl Replica {
     ///
     /// # Errors
     /// `Fenced` if that epoch is over, and otherwise `Corrupt` or `Unavailable`. Nothing is written on error.
+    // RENAME: load_snapshot
     pub fn begin_anew(&mut self, epoch: Epoch, snapshot: Snapshot) -> Result<()> {
         self.namespace
             .database()
             .write(&mut self.conn, "load the snapshot", |txn| {
-                of_redis(txn, epoch)?;
+                check_epoch(txn, epoch)?;
                 snapshot::write(txn, snapshot)
             })
     }
@@ -70,17 +71,21 @@ impl Replica {
         let last = self.namespace.csn()?;
         if events.first().is_some_and(|first| first.csn.0 > last.0 + 1) {
             // Redis only keeps a limited number of events, but this host has journaled every one it has seen.
-            let mut found = journal::read_all(&self.namespace, epoch)?;
-            found.events.extend(events.drain(..).map(|logged| (logged.csn, logged)));
+            let mut journaled = journal::read_all(&self.namespace, epoch)?;
+            journaled
+                .events
+                .extend(events.drain(..).map(|logged| (logged.csn, logged)));
             let missing = |gap: Gap| Error::corrupt("journals", gap);
-            events = replica::continuation(last, found.events).map_err(missing)?;
-            blobs.extend(found.blobs);
+            events = replica::continuation(last, journaled.events).map_err(missing)?;
+            blobs.extend(journaled.blobs);
         }
+
         let last = self.namespace.database().write(&mut self.conn, "apply events", |txn| {
-            of_redis(txn, epoch)?;
+            check_epoch(txn, epoch)?;
             apply_all(txn, &events, &blobs)
         })?;
         failpoint::reached("replica/applied");
+
         // This must follow the commit, because journals discard everything up to the watermark.
         self.watermarks.set(Watermark::Replica, epoch, last);
         Ok(last)
@@ -88,7 +93,7 @@ impl Replica {
 }
 
 /// Refuses data that was read from Redis in another epoch.
-fn of_redis(txn: &Transaction<'_>, epoch: Epoch) -> Result<()> {
+fn check_epoch(txn: &Transaction<'_>, epoch: Epoch) -> Result<()> {
     match mode_row::read(txn)? {
         Some(row) if row.word().serves(epoch, ModeEngine::Redis) => Ok(()),
         _ => Err(Error::Fenced {
@@ -101,6 +106,7 @@ fn of_redis(txn: &Transaction<'_>, epoch: Epoch) -> Result<()> {
 fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, Vec<u8>>) -> Result<Csn> {
     let mut rows = SqliteRows::new(txn);
     let mut last = rows.state()?.csn;
+
     for logged in events {
         // The leader and a process with a large journal may apply the same events.
         if logged.csn <= last {
@@ -113,6 +119,7 @@ fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, V
         })?;
         last = logged.csn;
     }
+
     rows.flush()?;
     Ok(last)
 }
@@ -122,15 +129,17 @@ fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, V
 pub(super) fn complete_failover(
     txn: &Transaction<'_>,
     epoch: Epoch,
-    found: Found,
+    journaled: Found,
     reading: &Reading,
     audit: &str,
 ) -> Result<usize> {
     let last = read_state(txn)?.csn;
-    let events = replica::continuation(last, found.events).map_err(|gap| lost(last, gap))?;
-    apply_all(txn, &events, &found.blobs)?;
+    let events = replica::continuation(last, journaled.events).map_err(|gap| gap_error(last, gap))?;
+    apply_all(txn, &events, &journaled.blobs)?;
+
     let mut rows = SqliteRows::new(txn);
-    revive(txn, &mut rows, reading, epoch)?;
+    refresh_heartbeats(txn, &mut rows, reading, epoch)?;
+
     let op = Op {
         epoch,
         client: Id::random(),
@@ -143,10 +152,11 @@ pub(super) fn complete_failover(
     };
     machine::run(&mut rows, &Call::encode(&op)?, reading)?;
     rows.flush()?;
+
     Ok(events.len())
 }
 
-fn lost(last: Csn, gap: Gap) -> Error {
+fn gap_error(last: Csn, gap: Gap) -> Error {
     let reason = format!(
         "SQLite only has changes up to {last}, and changes {} to {} are missing from the journals; restart Redis \
          and run `agentcoord store use sqlite`",
@@ -159,17 +169,19 @@ fn lost(last: Csn, gap: Gap) -> Error {
 }
 
 /// Sets every live session's heartbeat to the current time.
-fn revive(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
+fn refresh_heartbeats(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
     let mut state = rows.state()?;
     state.advance(reading, epoch);
-    let beat = PulseRecord {
+
+    let heartbeat = PulseRecord {
         beat: state.clock.now,
         progress: state.clock.now,
     }
     .stored()?;
     rows.set_state(&state)?;
+
     for entry in read_entries(txn, &Range::under(&["live"]), usize::MAX)? {
-        rows.put(Table::Pulse, entry.key(), &beat)?;
+        rows.put(Table::Pulse, entry.key(), &heartbeat)?;
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::error::Fault;
 use crate::open;
 
 /// The size of a watermark in bytes: an epoch, a CSN, and a checksum of both.
-const MARK: usize = 24;
+const WATERMARK_BYTES: usize = 24;
 
 #[derive(Debug)]
 pub(crate) struct Watermarks {
@@ -40,25 +40,31 @@ impl Watermarks {
 
     /// Returns an epoch's watermark, or `None` if it belongs to another epoch, is torn, or hasn't been written yet.
     pub(crate) fn get(&self, mark: Watermark, epoch: Epoch) -> Option<Csn> {
-        let mut bytes = [0; MARK];
-        self.file.read_exact_at(&mut bytes, mark as u64 * MARK as u64).ok()?;
-        let number = |at: usize| bytes[at..at + 8].try_into().map(u64::from_le_bytes).unwrap_or_default();
-        let (of, csn, sum) = (number(0), number(8), number(16));
-        (of == epoch.0 && sum == check(of, csn)).then_some(Csn(csn))
+        let mut bytes = [0; WATERMARK_BYTES];
+        self.file
+            .read_exact_at(&mut bytes, mark as u64 * WATERMARK_BYTES as u64)
+            .ok()?;
+
+        let value = |at: usize| bytes[at..at + 8].try_into().map(u64::from_le_bytes).unwrap_or_default();
+        let stored_epoch = value(0);
+        let csn = value(8);
+        let is_valid = stored_epoch == epoch.0 && value(16) == checksum(stored_epoch, csn);
+        is_valid.then_some(Csn(csn))
     }
 
     /// Sets a watermark. A failed write is safe to ignore, because it only makes the watermark lag.
     pub(crate) fn set(&self, mark: Watermark, epoch: Epoch, csn: Csn) {
-        let mut bytes = [0; MARK];
-        for (at, number) in [epoch.0, csn.0, check(epoch.0, csn.0)].into_iter().enumerate() {
-            bytes[at * 8..at * 8 + 8].copy_from_slice(&number.to_le_bytes());
+        let mut bytes = [0; WATERMARK_BYTES];
+        for (at, value) in [epoch.0, csn.0, checksum(epoch.0, csn.0)].into_iter().enumerate() {
+            bytes[at * 8..at * 8 + 8].copy_from_slice(&value.to_le_bytes());
         }
-        drop(self.file.write_all_at(&bytes, mark as u64 * MARK as u64));
+
+        drop(self.file.write_all_at(&bytes, mark as u64 * WATERMARK_BYTES as u64));
     }
 }
 
 /// Returns a checksum that depends on every bit of both numbers, so that a mix of two writes is rejected.
-fn check(epoch: u64, csn: u64) -> u64 {
+fn checksum(epoch: u64, csn: u64) -> u64 {
     (epoch.rotate_left(32) ^ csn).wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1
 }
 
@@ -67,16 +73,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_belong_to_their_epoch_and_a_torn_one_is_none() {
+    fn watermark_is_ignored_if_torn_or_from_another_epoch() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("watermarks");
         let watermarks = Watermarks::open(&path).expect("a file");
         assert_eq!(watermarks.get(Watermark::Known, Epoch(7)), None);
+
         watermarks.set(Watermark::Known, Epoch(7), Csn(3));
         watermarks.set(Watermark::Replica, Epoch(7), Csn(2));
         assert_eq!(watermarks.get(Watermark::Known, Epoch(7)), Some(Csn(3)));
         assert_eq!(watermarks.get(Watermark::Replica, Epoch(7)), Some(Csn(2)));
         assert_eq!(watermarks.get(Watermark::Known, Epoch(8)), None);
+
         let torn = open::file(&path).expect("a file");
         torn.write_all_at(&9u64.to_le_bytes(), 8).expect("writable");
         assert_eq!(watermarks.get(Watermark::Known, Epoch(7)), None);

@@ -11,27 +11,27 @@ use crate::open;
 
 /// Opens a file, creating it if necessary, and waits for an exclusive lock on it.
 pub(crate) fn lock(path: &Path) -> Result<LockFile, Fault> {
-    wait(open::lock_file(path)?, path, locks::lock)
+    wait_for_lock(open::lock_file(path)?, path, locks::lock)
 }
 
 pub(crate) fn lock_directory(path: &Path) -> Result<LockFile, Fault> {
-    wait(open::directory_lock(path)?, path, locks::lock)
+    wait_for_lock(open::directory_lock(path)?, path, locks::lock)
 }
 
 /// Waits for a shared lock on a file.
-pub(crate) fn share(path: &Path) -> Result<LockFile, Fault> {
-    wait(open::lock_file(path)?, path, locks::lock_shared)
+pub(crate) fn lock_shared(path: &Path) -> Result<LockFile, Fault> {
+    wait_for_lock(open::lock_file(path)?, path, locks::lock_shared)
 }
 
-/// Like [`share`], but returns `None` instead of creating a missing file.
-pub(crate) fn share_existing(path: &Path) -> Result<Option<LockFile>, Fault> {
+/// Like [`lock_shared`], but returns `None` instead of creating a missing file.
+pub(crate) fn lock_existing_shared(path: &Path) -> Result<Option<LockFile>, Fault> {
     open::existing_lock_file(path)?
-        .map(|file| wait(file, path, locks::lock_shared))
+        .map(|file| wait_for_lock(file, path, locks::lock_shared))
         .transpose()
 }
 
 /// Locks a file, or returns `None` if another process has it locked.
-pub(crate) fn lock_if_free(path: &Path) -> Result<Option<LockFile>, Fault> {
+pub(crate) fn try_lock(path: &Path) -> Result<Option<LockFile>, Fault> {
     let file = open::lock_file(path)?;
     match locks::try_lock(&file) {
         Ok(()) => Ok(Some(file)),
@@ -49,17 +49,17 @@ pub(crate) fn is_locked(path: &Path) -> Option<bool> {
     }
 }
 
-fn wait(file: LockFile, path: &Path, lock: fn(&LockFile) -> io::Result<()>) -> Result<LockFile, Fault> {
-    uninterrupted(|| lock(&file)).map_err(Fault::io("lock", path))?;
+fn wait_for_lock(file: LockFile, path: &Path, lock: fn(&LockFile) -> io::Result<()>) -> Result<LockFile, Fault> {
+    retry_on_interrupt(|| lock(&file)).map_err(Fault::io("lock", path))?;
     Ok(file)
 }
 
 /// Retries a wait that was interrupted by a signal.
-pub(super) fn uninterrupted(wait: impl Fn() -> io::Result<()>) -> io::Result<()> {
+pub(super) fn retry_on_interrupt(wait: impl Fn() -> io::Result<()>) -> io::Result<()> {
     loop {
         match wait() {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            done => return done,
+            result => return result,
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::error::Fault;
 use crate::open;
 
 /// The word's format version. A word in any other format is ignored, and the row is read instead.
-const FORM: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 #[derive(Debug)]
 pub(crate) struct ModeFile {
@@ -32,10 +32,11 @@ impl ModeFile {
     ///
     /// A deleted file also yields `None`, so two processes never use different databases under the same name.
     pub(crate) fn read(&self) -> Option<ModeWord> {
-        let mut bytes = [0; 8];
         if !files::is_named(&self.file) {
             return None;
         }
+
+        let mut bytes = [0; 8];
         self.file.read_exact_at(&mut bytes, 0).ok()?;
         decode(bytes)
     }
@@ -43,11 +44,10 @@ impl ModeFile {
     /// Writes the word and syncs it to disk. Otherwise a power failure could leave an old word next to a new row, which
     /// would send writes to the wrong backend.
     pub(crate) fn write(&self, word: ModeWord) -> Result<(), Fault> {
-        let written = self
-            .file
+        self.file
             .write_all_at(&encode(word), 0)
-            .and_then(|()| self.file.sync_data());
-        written.map_err(Fault::io("write", &self.path))
+            .and_then(|()| self.file.sync_data())
+            .map_err(Fault::io("write", &self.path))
     }
 }
 
@@ -55,16 +55,17 @@ fn encode(word: ModeWord) -> [u8; 8] {
     // An epoch that doesn't fit here wouldn't fit in a fencing token either. Its word won't match the row, so the row
     // wins.
     let [a, b, c, d] = u32::try_from(word.epoch.0).unwrap_or(u32::MAX).to_le_bytes();
-    let mut bytes = [a, b, c, d, word.engine.number(), word.phase.number(), FORM, 0];
-    bytes[7] = check(&bytes[..7]);
+    let mut bytes = [a, b, c, d, word.engine.number(), word.phase.number(), FORMAT_VERSION, 0];
+    bytes[7] = crc8(&bytes[..7]);
     bytes
 }
 
 fn decode(bytes: [u8; 8]) -> Option<ModeWord> {
-    let [a, b, c, d, engine, phase, form, sum] = bytes;
-    if form != FORM || sum != check(&bytes[..7]) {
+    let [a, b, c, d, engine, phase, version, checksum] = bytes;
+    if version != FORMAT_VERSION || checksum != crc8(&bytes[..7]) {
         return None;
     }
+
     let epoch = Epoch(u32::from_le_bytes([a, b, c, d]).into());
     Some(ModeWord {
         epoch,
@@ -74,10 +75,15 @@ fn decode(bytes: [u8; 8]) -> Option<ModeWord> {
 }
 
 /// Returns a CRC-8 (polynomial 0x07). It starts at 1, so that a file of zeros isn't a valid word.
-fn check(bytes: &[u8]) -> u8 {
-    bytes.iter().fold(1, |crc, byte| {
-        (0..8).fold(crc ^ byte, |c: u8, _| (c << 1) ^ if c & 0x80 == 0 { 0 } else { 7 })
-    })
+fn crc8(bytes: &[u8]) -> u8 {
+    let mut crc: u8 = 1;
+    for byte in bytes {
+        crc ^= byte;
+        for _ in 0..8 {
+            crc = if crc & 0x80 == 0 { crc << 1 } else { (crc << 1) ^ 0x07 };
+        }
+    }
+    crc
 }
 
 #[cfg(test)]
@@ -85,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn word_survives_its_encoding_and_damage_is_noticed() {
+    fn word_round_trips_and_corruption_is_detected() {
         let word = ModeWord {
             epoch: Epoch(16_704),
             engine: ModeEngine::Files,
@@ -93,6 +99,7 @@ mod tests {
         };
         let bytes = encode(word);
         assert_eq!(decode(bytes), Some(word));
+
         for i in 0..8 {
             for bit in 0..8 {
                 let mut torn = bytes;

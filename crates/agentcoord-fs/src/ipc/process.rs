@@ -9,7 +9,7 @@ use agentcoord_system::processes::{self, End, Listed, Stat, command_line};
 use sha2::{Digest, Sha256};
 
 /// How often to poll a process if the OS can't notify us when it exits.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What is known about a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +40,7 @@ pub fn machine() -> String {
     if id.is_empty() {
         return id;
     }
+
     // The raw machine ID must not leave the machine.
     Sha256::digest(format!("agentcoord {id}"))
         .iter()
@@ -57,12 +58,12 @@ pub fn memory() -> u64 {
 /// Returns the current process's identity, or the default identity if the OS hides it.
 #[must_use]
 pub fn own_identity() -> ProcessIdentity {
-    of(std::process::id()).unwrap_or_default()
+    identify(std::process::id()).unwrap_or_default()
 }
 
 /// Returns the identity of a process on this machine, or `None` if it has exited or can't be inspected.
 #[must_use]
-pub fn of(pid: u32) -> Option<ProcessIdentity> {
+pub fn identify(pid: u32) -> Option<ProcessIdentity> {
     let stat = Stat::read(pid)?;
     Some(ProcessIdentity {
         pid,
@@ -70,6 +71,13 @@ pub fn of(pid: u32) -> Option<ProcessIdentity> {
         boot_id: boot_id(),
         pid_namespace: pid_namespace(),
     })
+}
+
+/// An alias for [`identify`].
+#[deprecated(note = "renamed to `identify`")]
+#[must_use]
+pub fn of(pid: u32) -> Option<ProcessIdentity> {
+    identify(pid)
 }
 
 /// Returns the current process's ancestors, starting with its parent, each with its command-line arguments.
@@ -104,26 +112,30 @@ impl Running {
 /// Returns all running processes that are visible to this one.
 #[must_use]
 pub fn all() -> Vec<Running> {
-    let running = |Listed { pid, stat, command }| {
-        let parent = stat.parent;
-        (!stat.ended).then_some(Running { pid, parent, command })
-    };
-    processes::list().into_iter().filter_map(running).collect()
+    processes::list()
+        .into_iter()
+        .filter(|listed| !listed.stat.ended)
+        .map(|Listed { pid, stat, command }| Running {
+            pid,
+            parent: stat.parent,
+            command,
+        })
+        .collect()
 }
 
-/// Waits up to `most` for a process to exit, and returns whether it did.
+/// Waits up to `timeout` for a process to exit, and returns whether it did.
 #[must_use]
-pub fn ends_within(process: &ProcessIdentity, most: Duration) -> bool {
-    let until = Instant::now() + most;
+pub fn ends_within(process: &ProcessIdentity, timeout: Duration) -> bool {
+    let deadline = Instant::now() + timeout;
     match watch(process) {
         Sight::Ended => true,
-        Sight::Watched(end) => processes::ends_within(&end, most),
+        Sight::Watched(end) => processes::ends_within(&end, timeout),
         // The OS can't notify us when this process exits, so poll.
         Sight::Unseen => loop {
             match is_alive(process) {
                 Liveness::Dead => return true,
-                _ if Instant::now() >= until => return false,
-                _ => std::thread::sleep(LOOK.min(until.saturating_duration_since(Instant::now()))),
+                _ if Instant::now() >= deadline => return false,
+                _ => std::thread::sleep(POLL_INTERVAL.min(deadline.saturating_duration_since(Instant::now()))),
             }
         },
     }
@@ -132,11 +144,13 @@ pub fn ends_within(process: &ProcessIdentity, most: Duration) -> bool {
 /// Returns whether a process is still running. Zombies count as dead.
 #[must_use]
 pub fn is_alive(process: &ProcessIdentity) -> Liveness {
-    let here = boot_id();
-    let told_apart = !here.is_empty() && process.boot_id == here && process.pid_namespace == pid_namespace();
-    if !told_apart || process.pid == 0 {
+    let current_boot = boot_id();
+    let is_comparable =
+        !current_boot.is_empty() && process.boot_id == current_boot && process.pid_namespace == pid_namespace();
+    if !is_comparable || process.pid == 0 {
         return Liveness::Unknown;
     }
+
     match Stat::read(process.pid) {
         Some(stat) if stat.started != process.started || stat.ended => Liveness::Dead,
         Some(_) => Liveness::Alive,
@@ -153,6 +167,7 @@ pub fn watch(process: &ProcessIdentity) -> Sight {
         Liveness::Unknown => return Sight::Unseen,
         Liveness::Alive => {}
     }
+
     match processes::end_of(process.pid) {
         // The process may have exited since the check, and its PID may have been reused.
         Ok(end) if is_alive(process) == Liveness::Alive => Sight::Watched(end),

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::Channel;
-use agentcoord_system::files::FileExt;
+use agentcoord_system::files::{FileExt, FileId};
 use agentcoord_system::fork::PerProcess;
 use agentcoord_system::locks::{self, LockFile};
 use agentcoord_system::watch::{Listener, Waker};
@@ -19,14 +19,13 @@ use parking_lot::Mutex;
 
 use super::{file_lock, subscriber};
 use crate::error::Fault;
-use crate::layout::{Files, wakes_of};
+use crate::layout::{Files, client_wake_file};
 use crate::open;
 
 /// The notification files, opened for writing.
 #[derive(Debug)]
 pub(crate) struct Signals {
-    /// Device and inode.
-    database: (u64, u64),
+    database: FileId,
     wakes: File,
     waiters: PathBuf,
     feed: LockFile,
@@ -34,7 +33,7 @@ pub(crate) struct Signals {
 
 impl Signals {
     /// Returns a database's files, which all its writers in this process share to save descriptors.
-    pub(crate) fn open(files: &Files, database: (u64, u64)) -> Result<Arc<Self>, Fault> {
+    pub(crate) fn open(files: &Files, database: FileId) -> Result<Arc<Self>, Fault> {
         static ALL: PerProcess<Mutex<Vec<Weak<Signals>>>> = PerProcess::new();
         let mut all = ALL.get_or_init(Mutex::default).lock();
         all.retain(|signals| signals.strong_count() > 0);
@@ -58,21 +57,24 @@ impl Signals {
     /// committed, and waiters and followers also poll.
     pub(crate) fn send(&self, topics: &[String]) {
         let mut others_may_wait = false;
-        for topic in topics
-            .iter()
-            .filter(|topic| subscriber::deliver_here(self.database, topic))
-        {
+        for topic in topics {
+            if !subscriber::deliver_locally(self.database, topic) {
+                continue;
+            }
+
             others_may_wait = true;
             if let Some(Channel::Client(client)) = Channel::of(topic)
                 && !self.waiters.is_symlink()
-                && let Ok(Some(file)) = open::existing_for_writes(&wakes_of(&self.waiters, &client))
+                && let Ok(Some(file)) = open::existing_writable_file(&client_wake_file(&self.waiters, &client))
             {
                 drop(file.write_all_at(b".", 0));
             }
         }
+
         if others_may_wait {
             drop(self.wakes.write_all_at(b".", 0));
         }
+
         match locks::try_lock(&self.feed) {
             Ok(()) => drop(locks::unlock(&self.feed)),
             Err(_) => drop(self.feed.write_all_at(b".", 0)),
@@ -83,12 +85,14 @@ impl Signals {
 /// Makes commits write to the feed for as long as the returned file is open.
 pub(crate) fn follow(files: &Files) -> Result<LockFile, Fault> {
     // This may wait briefly, because a commit takes the lock to test for followers.
-    file_lock::share(&files.feed)
+    file_lock::lock_shared(&files.feed)
 }
 
 /// Starts watching a file, so that a thread can wait for writes to it. Creates the file if it doesn't exist.
 pub(crate) fn listen(path: &Path) -> Result<(Waker, Listener), Fault> {
-    path.parent().map(open::directory).transpose()?;
+    if let Some(dir) = path.parent() {
+        open::ensure_private_directory(dir)?;
+    }
     drop(open::file(path)?);
     Listener::on(path).map_err(Fault::io("watch", path))
 }

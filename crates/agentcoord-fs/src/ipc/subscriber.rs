@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::{Channel, Wake, WakeSink};
+use agentcoord_system::files::FileId;
 use agentcoord_system::fork::PerProcess;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -13,9 +14,6 @@ fn subscribers() -> MutexGuard<'static, Vec<Weak<Subscriber>>> {
     static ALL: PerProcess<Mutex<Vec<Weak<Subscriber>>>> = PerProcess::new();
     ALL.get_or_init(Mutex::default).lock()
 }
-
-/// A database file's device and inode.
-type FileId = (u64, u64);
 
 /// The channels that one database client has subscribed to.
 pub(crate) struct Subscriber {
@@ -39,6 +37,7 @@ impl Subscriber {
             sink,
             channels: Mutex::default(),
         });
+
         let mut all = subscribers();
         all.retain(|known| known.strong_count() > 0);
         all.push(Arc::downgrade(&subscriber));
@@ -61,12 +60,13 @@ impl Subscriber {
 
 /// Delivers one of a commit's topics to the waiters in this process. Returns whether other processes might be waiting
 /// for it too.
-pub(super) fn deliver_here(database: FileId, topic: &str) -> bool {
+pub(super) fn deliver_locally(database: FileId, topic: &str) -> bool {
     let all: Vec<_> = subscribers().iter().filter_map(Weak::upgrade).collect();
-    let here = all
-        .iter()
-        .filter(|subscriber| subscriber.database == database && subscriber.deliver(topic))
-        .count();
+    let mut is_delivered = false;
+    for subscriber in all.iter().filter(|subscriber| subscriber.database == database) {
+        is_delivered |= subscriber.deliver(topic);
+    }
+
     // A client belongs to one process.
-    here == 0 || !matches!(Channel::of(topic), Some(Channel::Client(_)))
+    !is_delivered || !matches!(Channel::of(topic), Some(Channel::Client(_)))
 }

@@ -21,59 +21,64 @@ use crate::state_dir::host_id;
 
 /// Copies the state to a new state directory, if this machine was the last to use it. Another machine's state is left
 /// where it is, because agents there may still be using it.
-pub(super) fn adopt(beside: &Path, dir: &Path) -> Result<()> {
-    if host_id::last_path(beside)?.is_none() {
+pub(super) fn adopt(default_dir: &Path, dir: &Path) -> Result<()> {
+    if host_id::last_path(default_dir)?.is_none() {
         return Ok(());
     }
-    tracing::warn!(from = %beside.display(), to = %dir.display(), "moving the state to a local disk");
-    open::directory(beside)?;
-    for directory in open::entries(&layout::namespaces(beside))? {
+
+    tracing::warn!(from = %default_dir.display(), to = %dir.display(), "moving the state to a local disk");
+    open::ensure_private_directory(default_dir)?;
+
+    for directory in open::list_directory(&layout::namespaces_dir(default_dir))? {
         let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
         // A directory with an invalid name is left over from a deleted namespace.
-        if let Ok(new) = layout::namespace(dir, &name) {
-            move_database(&Files::of(directory), &Files::of(new))?;
+        if let Ok(new) = layout::namespace_dir(dir, &name) {
+            move_database(&Files::new(directory), &Files::new(new))?;
         }
     }
-    copy(beside, dir)?;
+
+    copy_remaining(default_dir, dir)?;
     // If an older release found another path recorded there, it would mistake the data for a copy, set it aside and
     // start from scratch.
-    remove(&layout::host(beside))
+    remove(&layout::host_id_file(default_dir))
 }
 
 fn move_database(old: &Files, new: &Files) -> Result<()> {
-    let mode = FairFileLock::new("the mode lock", vec![old.mode_lock.clone()]);
-    let writers = FairFileLock::new("the database", vec![old.queue_lock.clone(), old.writer_lock.clone()]);
-    let (_mode, _turn) = (mode.lock()?, writers.lock()?);
-    open::directory(&new.directory)?;
-    if old.database.exists() && schema::empty_log(&old.database)? {
+    let mode_lock = FairFileLock::new("the mode lock", vec![old.mode_lock.clone()]);
+    let write_lock = FairFileLock::new("the database", vec![old.queue_lock.clone(), old.writer_lock.clone()]);
+    let _mode_guard = mode_lock.lock()?;
+    let _write_guard = write_lock.lock()?;
+
+    open::ensure_private_directory(&new.directory)?;
+    if old.database.exists() && schema::checkpoint_fully(&old.database)? {
         copy_file(&old.database, &new.database)?;
         failpoint::reached("relocation/copied");
-        close(old, new)?;
+        replace_with_placeholder(old, new)?;
         failpoint::reached("relocation/closed");
     }
+
     // A process that has the mode file open will see that it's gone, and stop acknowledging writes.
     copy_file(&old.mode, &new.mode)?;
     remove(&old.mode)
 }
 
 /// Copies the remaining files in a directory.
-fn copy(from: &Path, to: &Path) -> Result<()> {
-    open::directory(to)?;
-    let Files {
-        database, database_log, ..
-    } = Files::of(from.to_owned());
-    let stays = [layout::host(from), database]
-        .into_iter()
-        .chain(database_log)
-        .collect::<Vec<_>>();
-    for path in open::entries(from)? {
+fn copy_remaining(from: &Path, to: &Path) -> Result<()> {
+    open::ensure_private_directory(to)?;
+
+    let files = Files::new(from.to_owned());
+    let mut excluded = vec![layout::host_id_file(from), files.database];
+    excluded.extend(files.database_log);
+
+    for path in open::list_directory(from)? {
         let name = path.file_name().unwrap_or_default();
         let meta = path
             .symlink_metadata()
             .map_err(Fault::io("read the metadata of", &path))?;
-        if meta.is_dir() && path != layout::elsewhere(from) {
-            copy(&path, &to.join(name))?;
-        } else if meta.is_file() && !stays.contains(&path) {
+
+        if meta.is_dir() && path != layout::relocation_index(from) {
+            copy_remaining(&path, &to.join(name))?;
+        } else if meta.is_file() && !excluded.contains(&path) {
             copy_file(&path, &to.join(name))?;
         }
     }
@@ -81,7 +86,10 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 }
 
 fn copy_file(from: &Path, to: &Path) -> Result<()> {
-    open::existing(from)?.map_or(Ok(()), |file| Ok(open::replace_from(to, file)?))
+    if let Some(file) = open::existing_file(from)? {
+        open::replace_from(to, file)?;
+    }
+    Ok(())
 }
 
 fn remove(path: &Path) -> Result<()> {
@@ -96,28 +104,30 @@ fn remove(path: &Path) -> Result<()> {
 ///
 /// # Errors
 /// `Unavailable` on I/O errors.
-pub fn refuse_older(beside: &Path, namespace: &Namespace) -> Result<()> {
-    let old = Files::of(layout::namespace(beside, namespace.name())?);
-    if old.database.exists() || !open::is_foreign(beside) {
+// RENAME: block_older_releases
+pub fn refuse_older(default_dir: &Path, namespace: &Namespace) -> Result<()> {
+    let old = Files::new(layout::namespace_dir(default_dir, namespace.name())?);
+    if old.database.exists() || !open::is_foreign(default_dir) {
         return Ok(());
     }
+
     fs::create_dir_all(&old.directory).map_err(Fault::io("create", &old.directory))?;
-    close(&old, namespace.files())?;
-    let own = layout::own_namespace(beside);
-    if own.exists() {
-        Ok(())
-    } else {
-        Ok(open::replace(&own, namespace.name())?)
+    replace_with_placeholder(&old, namespace.files())?;
+
+    let name_file = layout::default_namespace_file(default_dir);
+    if !name_file.exists() {
+        open::replace(&name_file, namespace.name())?;
     }
+    Ok(())
 }
 
 /// Replaces a namespace's database with one that has no tables. The new one is created on a local disk, where SQLite
 /// works reliably.
-fn close(old: &Files, new: &Files) -> Result<()> {
-    let closed = layout::draft(&new.database);
-    schema::create_closed(&closed)?;
-    copy_file(&closed, &old.database)?;
-    remove(&closed)?;
+fn replace_with_placeholder(old: &Files, new: &Files) -> Result<()> {
+    let placeholder = layout::temp_file(&new.database);
+    schema::create_placeholder(&placeholder)?;
+    copy_file(&placeholder, &old.database)?;
+    remove(&placeholder)?;
     old.database_log.iter().try_for_each(|path| remove(path))
 }
 
@@ -135,20 +145,23 @@ mod tests {
     use crate::failover::mode::ModeLock;
     use crate::state_dir::StateDir;
 
-    thread_local!(static END: Cell<&'static str> = const { Cell::new("") });
+    thread_local!(static INTERRUPT_AT: Cell<&'static str> = const { Cell::new("") });
 
     fn open(dir: &Path) -> Namespace {
         Namespace::open(&StateDir::open(dir).unwrap(), "shop").unwrap()
     }
 
     #[test]
-    fn state_moves_whole_wherever_it_is_interrupted() {
-        failpoint::hook(|place| assert!(END.get() != place, "interrupted at {place}"));
+    fn interrupted_move_loses_no_state() {
+        failpoint::hook(|point| assert!(INTERRUPT_AT.get() != point, "interrupted at {point}"));
         let row = ModeRow::serving(Epoch(7), ModeEngine::Files);
-        for place in ["", "relocation/copied", "relocation/closed"] {
-            let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+
+        for point in ["", "relocation/copied", "relocation/closed"] {
+            let old = tempfile::tempdir().unwrap();
+            let new = tempfile::tempdir().unwrap();
             let namespace = open(old.path());
             ModeLock::take(&namespace).unwrap().write(&row).unwrap();
+
             let kept = [
                 "namespaces/shop/audit.head",
                 "namespaces/shop/agentcoord.db.earlier",
@@ -158,31 +171,35 @@ mod tests {
                 fs::create_dir_all(old.path().join(file).parent().unwrap()).unwrap();
                 fs::write(old.path().join(file), file).unwrap();
             }
-            END.set(place);
+
+            INTERRUPT_AT.set(point);
             let moved = catch_unwind(|| adopt(old.path(), new.path()).unwrap());
-            assert_eq!(moved.is_ok(), place.is_empty());
-            END.set("");
+            assert_eq!(moved.is_ok(), point.is_empty());
+
+            INTERRUPT_AT.set("");
             adopt(old.path(), new.path()).unwrap();
+
             let moved = open(new.path());
             assert_eq!(
                 (moved.row().unwrap(), moved.word()),
                 (Some(row.clone()), Some(row.word())),
-                "{place}"
+                "{point}"
             );
             for file in kept {
-                assert_eq!(fs::read_to_string(new.path().join(file)).unwrap(), file, "{place}");
+                assert_eq!(fs::read_to_string(new.path().join(file)).unwrap(), file, "{point}");
             }
             assert!(
                 namespace.row().is_err() && namespace.word().is_none(),
-                "{place}: a running process has lost it"
+                "{point}: a running process must notice the move"
             );
-            let version = rusqlite::Connection::open(old.path().join("namespaces/shop/agentcoord.db")).unwrap();
-            let version: u32 = version
+
+            let placeholder = rusqlite::Connection::open(old.path().join("namespaces/shop/agentcoord.db")).unwrap();
+            let version: u32 = placeholder
                 .pragma_query_value(None, "user_version", |row| row.get(0))
                 .unwrap();
             assert!(
                 version > agentcoord_core::record::SCHEMA_AFTER_FIRST,
-                "older programs refuse it"
+                "older releases must refuse it"
             );
         }
     }

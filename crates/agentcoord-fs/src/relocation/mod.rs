@@ -10,7 +10,7 @@
 //! overwrite each other's entries. The state directory links back to the repository, which distinguishes the original
 //! from a copy.
 //!
-//! Throughout this module, `beside` is where the state directory would normally be: inside the git directory.
+//! Throughout this module, `default_dir` is where the state directory would normally be: inside the git directory.
 
 mod adoption;
 
@@ -28,7 +28,7 @@ use crate::state_dir::{StateDir, host_id};
 use crate::{layout, open};
 
 /// The length of a state directory's name.
-const NAME: usize = 16;
+const NAME_LENGTH: usize = 16;
 
 /// Returns whether a path is on a foreign file system, such as NFS, 9p or FUSE.
 #[must_use]
@@ -38,86 +38,96 @@ pub fn is_foreign(path: &Path) -> bool {
 
 /// Returns where a relocated state directory would normally be in its repository, or `None` if it wasn't relocated.
 #[must_use]
+// RENAME: default_location
 pub fn beside(state_dir: &Path) -> Option<PathBuf> {
-    read_pointer(&layout::repository(state_dir)).ok()
+    read_pointer(&layout::repository_link(state_dir)).ok()
 }
 
-/// Returns a repository's state directory, which is either `beside` or under `home`. Nothing is changed on disk.
+/// Returns a repository's state directory, which is either `default_dir` or under `home`. Nothing is changed on disk.
 #[must_use]
-pub fn place(beside: &Path, home: &Path) -> PathBuf {
-    if let Some(known) = names(beside)
-        .into_iter()
-        .map(|name| home.join(name))
-        .find(|dir| belongs(dir, beside))
-    {
-        return known;
+// RENAME: locate_state_dir
+pub fn place(default_dir: &Path, home: &Path) -> PathBuf {
+    let mut recorded = recorded_names(default_dir).into_iter().map(|name| home.join(name));
+    if let Some(dir) = recorded.find(|dir| belongs_to(dir, default_dir)) {
+        return dir;
     }
-    if !beside.parent().is_some_and(is_foreign) {
-        return beside.to_owned();
+    if !default_dir.parent().is_some_and(is_foreign) {
+        return default_dir.to_owned();
     }
+
     // The repository may be a second mount of a directory that's on a local disk.
-    let direct = host_id::last_path(beside)
-        .ok()
-        .flatten()
-        .filter(|path| path.exists() && !is_foreign(path));
+    if let Ok(Some(path)) = host_id::last_path(default_dir)
+        && path.exists()
+        && !is_foreign(&path)
+    {
+        return path;
+    }
+
     // An earlier repository at the same path may have left its state behind.
-    let is_free = |dir: &PathBuf| self::beside(dir).is_none();
-    direct
-        .or_else(|| (0..).map(|n| home.join(new_name(beside, n))).find(is_free))
-        .unwrap_or_else(|| beside.to_owned())
+    (0..)
+        .map(|number| home.join(generate_name(default_dir, number)))
+        .find(|dir| beside(dir).is_none())
+        .unwrap_or_else(|| default_dir.to_owned())
 }
 
-/// Creates and returns the state directory that [`place`] picks, and moves the repository's existing state into it.
+/// Creates and returns the directory that [`locate_state_dir`] picks, and moves the repository's state into it.
 ///
 /// # Errors
 /// `Unavailable` on I/O errors, or if another process is busy with the state. The state stays intact, and the next call
 /// picks up where this one stopped.
-pub fn settle(beside: &Path, home: &Path) -> Result<PathBuf> {
-    let is_settled = |dir: &Path| {
-        let link = self::beside(dir);
-        dir.parent() != Some(home) || link.is_some_and(|known| known == beside || known.exists())
+// RENAME: prepare_state_dir
+pub fn settle(default_dir: &Path, home: &Path) -> Result<PathBuf> {
+    let is_ready = |dir: &Path| {
+        let link = beside(dir);
+        dir.parent() != Some(home) || link.is_some_and(|known| known == default_dir || known.exists())
     };
-    let dir = place(beside, home);
+
+    let dir = place(default_dir, home);
     // If the directory can't hold any state, the caller will find out why when it opens it.
-    if is_settled(&dir) || !StateDir::can_be_at(home) {
+    if is_ready(&dir) || !StateDir::can_be_at(home) {
         return Ok(dir);
     }
-    open::directory(home)?;
+
+    open::ensure_private_directory(home)?;
     let _lock = file_lock::lock_directory(home)?;
     // Another process may have just done this, possibly through a different path to the repository.
-    let dir = place(beside, home);
-    if is_settled(&dir) {
+    let dir = place(default_dir, home);
+    if is_ready(&dir) {
         return Ok(dir);
     }
-    open::directory(&dir)?;
-    if self::beside(&dir).is_none() {
-        adoption::adopt(beside, &dir)?;
+
+    open::ensure_private_directory(&dir)?;
+    if beside(&dir).is_none() {
+        adoption::adopt(default_dir, &dir)?;
     }
-    name(beside, &dir)?;
-    let link = layout::repository(&dir);
-    let draft = layout::draft(&link);
-    let linked = write_pointer(beside, &draft).and_then(|()| replace(&draft, &link));
-    linked.map_err(Fault::io("write", &link))?;
+    record_name(default_dir, &dir)?;
+
+    let link = layout::repository_link(&dir);
+    let temp_file = layout::temp_file(&link);
+    write_pointer(default_dir, &temp_file)
+        .and_then(|()| replace(&temp_file, &link))
+        .map_err(Fault::io("write", &link))?;
     Ok(dir)
 }
 
-fn new_name(beside: &Path, number: u32) -> String {
-    let path = beside.as_os_str().as_encoded_bytes();
-    sha256(&[path, &number.to_le_bytes()].concat())[..NAME].to_owned()
+fn generate_name(default_dir: &Path, number: u32) -> String {
+    let path = default_dir.as_os_str().as_encoded_bytes();
+    sha256(&[path, &number.to_le_bytes()].concat())[..NAME_LENGTH].to_owned()
 }
 
 /// Returns whether a state directory belongs to a repository, even if the repository has moved.
-fn belongs(dir: &Path, beside: &Path) -> bool {
-    let is_same = |known: &Path| known == beside || !known.exists() || open::is_one_directory(known, beside);
-    self::beside(dir).is_some_and(|known| is_same(&known))
+fn belongs_to(dir: &Path, default_dir: &Path) -> bool {
+    let is_same = |known: &Path| known == default_dir || !known.exists() || open::is_same_directory(known, default_dir);
+    beside(dir).is_some_and(|known| is_same(&known))
 }
 
 /// Returns the names of a repository's state directories on all machines.
-fn names(beside: &Path) -> Vec<String> {
-    let is_name = |name: &String| name.len() == NAME && name.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let Ok(entries) = fs::read_dir(layout::elsewhere(beside)) else {
+fn recorded_names(default_dir: &Path) -> Vec<String> {
+    let is_name = |name: &String| name.len() == NAME_LENGTH && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let Ok(entries) = fs::read_dir(layout::relocation_index(default_dir)) else {
         return Vec::new();
     };
+
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut names: Vec<String> = names.filter(is_name).collect();
     names.sort();
@@ -125,17 +135,15 @@ fn names(beside: &Path) -> Vec<String> {
 }
 
 /// Records the state directory's name in the repository, and removes any names that it inherited by being copied.
-fn name(beside: &Path, dir: &Path) -> Result<(), Fault> {
-    let own = layout::elsewhere(beside).join(dir.file_name().unwrap_or_default());
-    fs::create_dir_all(layout::elsewhere(beside)).map_err(Fault::io("create", &own))?;
+fn record_name(default_dir: &Path, dir: &Path) -> Result<(), Fault> {
+    let own = layout::relocation_index(default_dir).join(dir.file_name().unwrap_or_default());
+    fs::create_dir_all(layout::relocation_index(default_dir)).map_err(Fault::io("create", &own))?;
     open::file(&own)?;
-    for known in names(beside)
-        .into_iter()
-        .filter(|name| dir.with_file_name(name).exists())
-    {
-        let known = own.with_file_name(known);
-        if known != own {
-            fs::remove_file(&known).map_err(Fault::io("delete", &known))?;
+
+    for name in recorded_names(default_dir) {
+        let entry = own.with_file_name(&name);
+        if entry != own && dir.with_file_name(&name).exists() {
+            fs::remove_file(&entry).map_err(Fault::io("delete", &entry))?;
         }
     }
     Ok(())

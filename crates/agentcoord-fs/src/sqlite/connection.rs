@@ -15,19 +15,19 @@ use super::reads::Reader;
 use crate::error::Fault;
 
 /// Older versions can corrupt a write-ahead log that many processes use at once.
-const OLDEST_SQLITE: i32 = 3_051_003;
+const MIN_SQLITE_VERSION: i32 = 3_051_003;
 /// How many prepared statements a connection caches: three per table, plus a few more.
-const STATEMENTS: usize = 80;
-/// How long to wait for anything that bypasses the turnstile, such as a checkpoint or the sqlite3 shell.
-pub(super) const BUSY: Duration = Duration::from_secs(10);
+const STATEMENT_CACHE_CAPACITY: usize = 80;
+/// How long to wait for anything that bypasses the write lock, such as a checkpoint or the sqlite3 shell.
+pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The largest write-ahead log, in bytes, that a one-shot command leaves for the next one, which has to read it all.
-const LEFT: u64 = 512 << 10;
+const MAX_LEFTOVER_LOG_BYTES: u64 = 512 << 10;
 
 /// The action to name in the error if a connection can't be opened.
-pub(super) const OPEN: &str = "open the database";
+pub(super) const OPEN_ACTION: &str = "open the database";
 /// Only one thread uses a connection at a time, so SQLite doesn't need a mutex. SQLite never follows symlinks to its
 /// auxiliary files, and NOFOLLOW extends that to the database itself.
-const SAFE: OpenFlags = OpenFlags::SQLITE_OPEN_NO_MUTEX.union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
+const COMMON_FLAGS: OpenFlags = OpenFlags::SQLITE_OPEN_NO_MUTEX.union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
 
 /// How durable an acknowledged write is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,9 +51,9 @@ pub(super) fn create(path: &Path) -> Result<Connection> {
 
 fn set_durability(conn: Connection, durability: Durability) -> Result<Connection> {
     match durability {
-        Durability::Process => set(conn, "synchronous", "NORMAL"),
+        Durability::Process => set_pragma(conn, "synchronous", "NORMAL"),
         // macOS leaves data in the drive's cache unless `fullfsync` is set. Other systems ignore this pragma.
-        Durability::Power => set(set(conn, "fullfsync", true)?, "synchronous", "FULL"),
+        Durability::Power => set_pragma(set_pragma(conn, "fullfsync", true)?, "synchronous", "FULL"),
     }
 }
 
@@ -68,69 +68,68 @@ pub(super) fn connect_reader(path: &Path) -> Result<Reader> {
 /// Opens a connection that can read from a full disk. SQLite builds the write-ahead log's index in memory, unless
 /// another process has it open.
 pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
-    let name: String = path
-        .as_os_str()
-        .as_encoded_bytes()
-        .iter()
-        .map(|byte| format!("%{byte:02x}"))
-        .collect();
-    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | SAFE;
-    let conn = Connection::open_with_flags_and_vfs(format!("file:{name}?readonly_shm=1"), flags, vfs());
-    let conn = conn
-        .and_then(|conn| conn.busy_timeout(BUSY).map(|()| conn))
-        .map_err(Fault::sqlite(OPEN))?;
-    conn.set_prepared_statement_cache_capacity(STATEMENTS);
+    let bytes = path.as_os_str().as_encoded_bytes();
+    let escaped: String = bytes.iter().map(|byte| format!("%{byte:02x}")).collect();
+    let uri = format!("file:{escaped}?readonly_shm=1");
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | COMMON_FLAGS;
+
+    let conn = Connection::open_with_flags_and_vfs(uri, flags, vfs()).map_err(Fault::sqlite(OPEN_ACTION))?;
+    conn.busy_timeout(BUSY_TIMEOUT).map_err(Fault::sqlite(OPEN_ACTION))?;
+    conn.set_prepared_statement_cache_capacity(STATEMENT_CACHE_CAPACITY);
     Ok(Reader { conn })
 }
 
 /// Makes a connection record the write-ahead log's page count after each commit. Without this hook, SQLite would
 /// checkpoint during a commit, which waits for the disk.
-pub(super) fn count_log(conn: &mut Connection, log: &Arc<AtomicI32>) -> Result<()> {
+pub(super) fn track_log_size(conn: &mut Connection, log: &Arc<AtomicI32>) -> Result<()> {
     let pages = Arc::clone(log);
-    let hook = move |_: &mut Wal, now| {
-        pages.store(now, Ordering::Relaxed);
+    let hook = move |_: &mut Wal, count| {
+        pages.store(count, Ordering::Relaxed);
         Ok(())
     };
-    Ok(conn
-        .wal_hook(Some(hook))
-        .map_err(Fault::sqlite("set up the database"))?)
+
+    conn.wal_hook(Some(hook))
+        .map_err(Fault::sqlite("set up the database"))?;
+    Ok(())
 }
 
-pub(super) fn disk_is_full() -> Fault {
-    Fault::sqlite(OPEN)(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None))
+pub(super) fn disk_full_fault() -> Fault {
+    Fault::sqlite(OPEN_ACTION)(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None))
 }
 
-fn set(conn: Connection, pragma: &str, value: impl ToSql) -> Result<Connection> {
+fn set_pragma(conn: Connection, pragma: &str, value: impl ToSql) -> Result<Connection> {
     conn.pragma_update(None, pragma, value)
         .map_err(Fault::sqlite("set up the database"))?;
     Ok(conn)
 }
 
-fn open(path: &Path, more: OpenFlags) -> Result<Connection> {
-    let version = rusqlite::version_number();
-    if version < OLDEST_SQLITE {
+fn open(path: &Path, extra_flags: OpenFlags) -> Result<Connection> {
+    if rusqlite::version_number() < MIN_SQLITE_VERSION {
         let reason = format!(
             "this program is linked against SQLite {}, but needs 3.51.3 or newer",
             rusqlite::version()
         );
         return Err(Error::Backend { reason, source: None });
     }
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | SAFE | more;
+
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | COMMON_FLAGS | extra_flags;
     let set_up = || {
         let conn = Connection::open_with_flags_and_vfs(path, flags, vfs())?;
+
         // The last process to close the database checkpoints the log and empties it. A one-shot command is often the
         // only process, so it only does this if the log was already long when it started.
         let log = std::fs::metadata(path.with_extension("db-wal")).map_or(0, |meta| meta.len());
-        conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, log < LEFT)?;
+        conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, log < MAX_LEFTOVER_LOG_BYTES)?;
+
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
         // Without this, SQLite recompiles a statement whenever its LIMIT changes.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
-        conn.busy_timeout(BUSY)?;
-        conn.set_prepared_statement_cache_capacity(STATEMENTS);
+        conn.busy_timeout(BUSY_TIMEOUT)?;
+        conn.set_prepared_statement_cache_capacity(STATEMENT_CACHE_CAPACITY);
         conn.execute_batch(
             "PRAGMA temp_store = MEMORY; PRAGMA journal_size_limit = 67108864; PRAGMA cell_size_check = ON;",
         )?;
         Ok(conn)
     };
-    Ok(set_up().map_err(Fault::sqlite(OPEN))?)
+    Ok(set_up().map_err(Fault::sqlite(OPEN_ACTION))?)
 }

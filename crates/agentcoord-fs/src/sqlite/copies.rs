@@ -12,23 +12,26 @@ use super::statements;
 use crate::error::Fault;
 use crate::{layout, open};
 
-/// Copies the database, replacing any earlier copy with that name. `doing` describes the action in error messages.
-pub(crate) fn write(conn: &Connection, to: &Path, doing: &'static str) -> Result<(), Fault> {
-    let draft = layout::draft(to);
+/// Copies the database, replacing any earlier copy with that name. `action` describes the action in error messages.
+pub(crate) fn write(conn: &Connection, to: &Path, action: &'static str) -> Result<(), Fault> {
+    let temp_file = layout::temp_file(to);
     let create = || {
         // Create an empty file for SQLite to write to, so that only the user can read the copy.
-        open::file(&draft)?.set_len(0).map_err(Fault::io("write", &draft))?;
-        let path = ToSqlOutput::Borrowed(ValueRef::Text(draft.as_os_str().as_encoded_bytes()));
+        open::file(&temp_file)?
+            .set_len(0)
+            .map_err(Fault::io("write", &temp_file))?;
+        let path = ToSqlOutput::Borrowed(ValueRef::Text(temp_file.as_os_str().as_encoded_bytes()));
         conn.execute(statements::COPY, params![path])
-            .map_err(Fault::sqlite(doing))?;
-        replace(&draft, to).map_err(Fault::io("write", to))
+            .map_err(Fault::sqlite(action))?;
+        replace(&temp_file, to).map_err(Fault::io("write", to))
     };
+
     let created = create();
     if created.is_err() {
         // SQLite leaves its journal behind if the disk is full.
-        let mut journal = draft.clone().into_os_string();
+        let mut journal = temp_file.clone().into_os_string();
         journal.push("-journal");
-        drop((fs::remove_file(journal), fs::remove_file(&draft)));
+        drop((fs::remove_file(journal), fs::remove_file(&temp_file)));
     }
     created
 }

@@ -1,4 +1,4 @@
-//! A namespace's database, with its connections and the queue in which writers take turns.
+//! A namespace's database, with its connections and its write lock.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -8,26 +8,26 @@ use agentcoord_system::files::{FileId, id};
 use parking_lot::{Mutex, MutexGuard};
 use rusqlite::{Connection, Transaction, TransactionBehavior};
 
-use super::connection::{self, Durability, OPEN};
+use super::connection::{self, Durability, OPEN_ACTION};
 use super::reads::Reader;
 use super::{copies, schema};
-use crate::error::{Fault, on_disk_of};
-use crate::file_owner::hand_over;
+use crate::error::{Fault, add_disk_hint};
+use crate::file_owner::transfer_to_sudo_caller;
 use crate::ipc::fair_file_lock::{FairFileLock, Guard};
 use crate::layout::Files;
 use crate::open::is_replaced;
 
 /// The write-ahead log is checkpointed once it has this many pages.
-const LONG_LOG: i32 = 1000;
+const CHECKPOINT_PAGES: i32 = 1000;
 
 /// The database. It doesn't exist on disk until a backend has been chosen.
 #[derive(Debug)]
 pub(crate) struct Database {
     files: Files,
-    turnstile: FairFileLock,
+    write_lock: FairFileLock,
     opened: OnceLock<Opened>,
     /// The number of pages in the write-ahead log after the last commit.
-    log: Arc<AtomicI32>,
+    log_pages: Arc<AtomicI32>,
 }
 
 #[derive(Debug)]
@@ -46,16 +46,18 @@ impl Database {
         // fsync. One lock in front of it isn't enough, because the process that releases the lock takes it again before
         // the woken waiter runs. With two locks, only one waiter at a time competes for the second, and a returning
         // process has to queue at the first.
-        let turnstile = FairFileLock::new(
+        let write_lock = FairFileLock::new(
             "the database",
             vec![files.queue_lock.clone(), files.writer_lock.clone()],
         );
+
         let database = Self {
             files: files.clone(),
-            turnstile,
+            write_lock,
             opened: OnceLock::new(),
-            log: Arc::default(),
+            log_pages: Arc::default(),
         };
+
         database.exists()?;
         Ok(database)
     }
@@ -65,14 +67,16 @@ impl Database {
         if self.opened.get().is_some() {
             return Ok(true);
         }
-        // Get the ID before opening the file, so that `still_there` notices if it's replaced in between.
+
+        // Get the ID before opening the file, so that `check_not_replaced` notices if it's replaced in between.
         let Ok(file) = id(&self.files.database) else {
             return Ok(false);
         };
         let Some(mut reader) = schema::open(&self.files.database)? else {
             return Ok(false);
         };
-        connection::count_log(&mut reader.conn, &self.log)?;
+
+        connection::track_log_size(&mut reader.conn, &self.log_pages)?;
         self.opened.get_or_init(|| Opened {
             file,
             log_files: Mutex::new(self.identify_log_files()),
@@ -90,12 +94,14 @@ impl Database {
         if self.exists()? {
             return Ok(());
         }
+
         schema::create(&self.files.database)?;
-        hand_over(&self.files.database).map_err(Fault::io("write", &self.files.database))?;
+        transfer_to_sudo_caller(&self.files.database).map_err(Fault::io("write", &self.files.database))?;
+
         if self.exists()? {
             Ok(())
         } else {
-            Err(self.removed().into())
+            Err(self.removed_fault().into())
         }
     }
 
@@ -126,56 +132,59 @@ impl Database {
 
     /// Opens a writable connection.
     pub(crate) fn connect(&self, durability: Durability) -> Result<Connection> {
-        self.still_there()?;
-        self.find_space().map_err(on_disk_of(&self.files.directory))?;
+        self.check_not_replaced()?;
+        self.reopen_if_read_only()
+            .map_err(add_disk_hint(&self.files.directory))?;
         connection::connect(&self.files.database, durability)
     }
 
     /// Reopens the reader if it was opened while the disk was full. Until then it can't write, and on Windows neither
     /// can the process's other connections, which share its index of the log.
-    fn find_space(&self) -> Result<()> {
+    fn reopen_if_read_only(&self) -> Result<()> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
         let mut reader = opened.reader.lock();
         if reader.can_write()? {
             return Ok(());
         }
+
         // SQLite only releases the index when the last connection closes.
         *opened.log_files.lock() = [None; 2];
         *reader = Reader {
-            conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN))?,
+            conn: Connection::open_in_memory().map_err(Fault::sqlite(OPEN_ACTION))?,
         };
-        *reader = schema::open(&self.files.database)?.ok_or_else(|| self.removed())?;
+        *reader = schema::open(&self.files.database)?.ok_or_else(|| self.removed_fault())?;
         *opened.log_files.lock() = self.identify_log_files();
-        connection::count_log(&mut reader.conn, &self.log)?;
+        connection::track_log_size(&mut reader.conn, &self.log_pages)?;
+
         if reader.can_write()? {
             Ok(())
         } else {
-            Err(connection::disk_is_full().into())
+            Err(connection::disk_full_fault().into())
         }
     }
 
-    /// Like [`Database::connect`], but for commits that may block. The log grows until [`Database::write_back`] is
+    /// Like [`Database::connect`], but for commits that may block. The log grows until [`Database::checkpoint`] is
     /// called.
     pub(crate) fn connect_committer(&self, durability: Durability) -> Result<Connection> {
         let mut conn = self.connect(durability)?;
-        connection::count_log(&mut conn, &self.log)?;
+        connection::track_log_size(&mut conn, &self.log_pages)?;
         Ok(conn)
     }
 
     pub(crate) fn has_long_log(&self) -> bool {
-        self.log.load(Ordering::Relaxed) >= LONG_LOG
+        self.log_pages.load(Ordering::Relaxed) >= CHECKPOINT_PAGES
     }
 
     /// Checkpoints as much of the log as readers allow, without blocking other processes' writes.
-    pub(crate) fn write_back(&self, conn: &Connection) {
+    pub(crate) fn checkpoint(&self, conn: &Connection) {
         if let Err(error) = conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |_| Ok(())) {
             tracing::debug!(%error, "could not checkpoint the write-ahead log; the next commit will retry");
         }
-        self.log.store(0, Ordering::Relaxed);
+        self.log_pages.store(0, Ordering::Relaxed);
     }
 
     pub(crate) fn connect_reader(&self) -> Result<Reader> {
-        self.still_there()?;
+        self.check_not_replaced()?;
         connection::connect_reader(&self.files.database)
     }
 
@@ -190,16 +199,16 @@ impl Database {
 
     /// Returns the device and inode, which are the same for everyone who has this database open, or zeros if it doesn't
     /// exist yet.
-    pub(crate) fn file(&self) -> (u64, u64) {
+    pub(crate) fn file_id(&self) -> FileId {
         self.opened.get().map(|opened| opened.file).unwrap_or_default()
     }
 
     /// Fails if the database or its log has been removed or replaced since this process opened it, because other
     /// processes would then be using a different one.
-    pub(crate) fn still_there(&self) -> Result<(), Fault> {
+    pub(crate) fn check_not_replaced(&self) -> Result<(), Fault> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
         if is_replaced(&self.files.database, opened.file) {
-            return Err(self.removed());
+            return Err(self.removed_fault());
         }
 
         let log_files = *opened.log_files.lock();
@@ -211,49 +220,49 @@ impl Database {
         Ok(())
     }
 
-    fn removed(&self) -> Fault {
+    fn removed_fault(&self) -> Fault {
         Fault::Removed {
             path: self.files.directory.clone(),
         }
     }
 
     /// Waits for the write lock. No other process can write until the guard is dropped.
-    pub(crate) fn turn(&self) -> Result<Guard<'_>, Fault> {
-        let guard = self.turnstile.lock()?;
-        self.still_there()?;
+    pub(crate) fn lock_writes(&self) -> Result<Guard<'_>, Fault> {
+        let guard = self.write_lock.lock()?;
+        self.check_not_replaced()?;
         Ok(guard)
     }
 
     /// Takes the write lock, unless another process is holding it or waiting for it.
-    pub(crate) fn try_turn(&self) -> Option<Guard<'_>> {
-        self.turnstile.try_lock().filter(|_| self.still_there().is_ok())
+    pub(crate) fn try_lock_writes(&self) -> Option<Guard<'_>> {
+        self.write_lock.try_lock().filter(|_| self.check_not_replaced().is_ok())
     }
 
     /// Applies a change in one transaction. Nothing is written on error.
     pub(crate) fn write<T>(
         &self,
         conn: &mut Connection,
-        doing: &'static str,
+        action: &'static str,
         change: impl FnOnce(&Transaction<'_>) -> Result<T>,
     ) -> Result<T> {
-        let _turn = self.turn()?;
+        let _write_guard = self.lock_writes()?;
         let write = || {
             let txn = conn
                 .transaction_with_behavior(TransactionBehavior::Immediate)
-                .map_err(Fault::sqlite(doing))?;
+                .map_err(Fault::sqlite(action))?;
             let changed = change(&txn)?;
-            txn.commit().map_err(Fault::sqlite(doing))?;
+            txn.commit().map_err(Fault::sqlite(action))?;
             Ok(changed)
         };
-        write().map_err(on_disk_of(&self.files.directory))
+        write().map_err(add_disk_hint(&self.files.directory))
     }
 
     /// Like [`Database::write`], but uses its own connection, and the change survives a power failure.
     pub(crate) fn write_durably<T>(
         &self,
-        doing: &'static str,
+        action: &'static str,
         change: impl FnOnce(&Transaction<'_>) -> Result<T>,
     ) -> Result<T> {
-        self.write(&mut self.connect(Durability::Power)?, doing, change)
+        self.write(&mut self.connect(Durability::Power)?, action, change)
     }
 }

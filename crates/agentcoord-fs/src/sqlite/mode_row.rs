@@ -7,7 +7,7 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::types::Null;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
-use super::rows::signed;
+use super::rows::to_i64;
 use super::statements;
 use crate::error::Fault;
 
@@ -15,8 +15,9 @@ use crate::error::Fault;
 pub(crate) fn read(conn: &Connection) -> Result<Option<ModeRow>> {
     let found = conn
         .prepare_cached(statements::MODE_GET)
-        .and_then(|mut s| s.query_row([], |row| Ok(decode(row))).optional())
+        .and_then(|mut statement| statement.query_row([], |row| Ok(decode(row))).optional())
         .map_err(Fault::sqlite("read the mode"))?;
+
     let corrupt = || Error::Corrupt {
         key: "mode".into(),
         source: None,
@@ -27,6 +28,7 @@ pub(crate) fn read(conn: &Connection) -> Result<Option<ModeRow>> {
 fn decode(row: &Row<'_>) -> Option<ModeRow> {
     let number = |i: usize| u64::try_from(row.get::<_, i64>(i).ok()?).ok();
     let owner: Option<String> = row.get(11).ok()?;
+
     Some(ModeRow {
         epoch: Epoch(number(0)?),
         engine: ModeEngine::of_word(&row.get::<_, String>(1).ok()?)?,
@@ -46,23 +48,24 @@ fn decode(row: &Row<'_>) -> Option<ModeRow> {
 /// Writes the row, in the caller's transaction.
 pub(crate) fn write(conn: &Connection, row: &ModeRow) -> Result<()> {
     let values = params![
-        signed(row.epoch.0),
+        to_i64(row.epoch.0),
         row.engine.word(),
         row.phase.word(),
-        signed(row.attempt),
+        to_i64(row.attempt),
         row.reported_by,
         row.reason,
         row.run_id,
         row.instance,
-        signed(row.generation),
+        to_i64(row.generation),
         row.replica_complete,
         row.right_to_take_over,
         row.owner.as_ref().map(Id::as_str),
     ];
+
     let write = || {
         let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
-        // A converted database has a column that calls this function; see [`statements::ADVISE`].
-        conn.create_scalar_function(statements::ADVICE, 0, flags, |_| Ok(Null))?;
+        // A converted database has a column that calls this function; see [`statements::ADD_UPGRADE_NOTICE`].
+        conn.create_scalar_function(statements::UPGRADE_NOTICE, 0, flags, |_| Ok(Null))?;
         conn.execute(statements::MODE_PUT, values)
     };
     write().map_err(Fault::sqlite("write the mode"))?;

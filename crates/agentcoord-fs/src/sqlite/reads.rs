@@ -10,7 +10,7 @@ use agentcoord_core::table::{Entry, Range, Table};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, Params, Row, params};
 
-use super::rows::{TOPIC_END, read_entries, read_one, read_state, signed};
+use super::rows::{TOPIC_SEPARATOR, read_entries, read_one, read_state, to_i64};
 use super::{mode_row, statements};
 use crate::error::Fault;
 
@@ -30,10 +30,11 @@ pub(crate) struct Notifications {
 impl Reader {
     /// Returns whether this process's connections can write. They can't if the disk was full when this one was opened.
     pub(super) fn can_write(&self) -> Result<bool> {
-        Ok(!self
+        let is_read_only = self
             .conn
             .is_readonly("main")
-            .map_err(Fault::sqlite("read the database"))?)
+            .map_err(Fault::sqlite("read the database"))?;
+        Ok(!is_read_only)
     }
 
     /// Returns the shared state, or its default value before the first step.
@@ -53,27 +54,27 @@ impl Reader {
 
     /// Returns up to `limit` of a table's records, starting after `key`. Keys are never empty.
     pub fn records_after(&self, table: Table, key: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
-        self.pairs(&statements::table(table).page, key, limit)
+        self.query_page(&statements::table(table).page, key, limit)
     }
 
     /// Returns up to `limit` blobs, starting after `name`.
     pub fn blobs_after(&self, name: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
-        self.pairs(statements::BLOB_PAGE, name, limit)
+        self.query_page(statements::BLOB_PAGE, name, limit)
     }
 
     /// Returns up to `limit` events, starting after the one numbered `after`.
     pub fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        let range = params![signed(after.0), signed(limit as u64)];
-        let encoded: Vec<Vec<u8>> = self.column(statements::EVENTS_AFTER, range)?;
+        let range = params![to_i64(after.0), to_i64(limit as u64)];
+        let encoded: Vec<Vec<u8>> = self.query_column(statements::EVENTS_AFTER, range)?;
         encoded.iter().map(|bytes| decode(bytes, "event")).collect()
     }
 
     pub(crate) fn records(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
-        self.snapshot(|| keys.iter().map(|key| self.record(table, key)).collect())
+        self.in_snapshot(|| keys.iter().map(|key| self.record(table, key)).collect())
     }
 
     pub(crate) fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
-        self.snapshot(|| names.iter().map(|name| self.blob(name)).collect())
+        self.in_snapshot(|| names.iter().map(|name| self.blob(name)).collect())
     }
 
     pub(crate) fn entries(&self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
@@ -84,24 +85,26 @@ impl Reader {
         mode_row::read(&self.conn)
     }
 
-    pub(crate) fn is_earlier(&self) -> Result<bool> {
-        Ok(self.column::<bool>(statements::IS_EARLIER, [])?.contains(&true))
+    pub(crate) fn is_first_release(&self) -> Result<bool> {
+        Ok(self
+            .query_column::<bool>(statements::IS_FIRST_RELEASE, [])?
+            .contains(&true))
     }
 
     pub(crate) fn count(&self) -> Result<usize> {
         let mut sum = 0;
         for table in Table::ALL {
-            let counts: Vec<i64> = self.column(&statements::table(table).count, [])?;
+            let counts: Vec<i64> = self.query_column(&statements::table(table).count, [])?;
             sum += counts
-                .into_iter()
-                .filter_map(|count| usize::try_from(count).ok())
-                .sum::<usize>();
+                .first()
+                .and_then(|&count| usize::try_from(count).ok())
+                .unwrap_or(0);
         }
         Ok(sum)
     }
 
     /// Returns the numbers of the first and last stored events, or zeros if there aren't any.
-    pub(crate) fn bounds(&self) -> Result<(u64, u64)> {
+    pub(crate) fn event_bounds(&self) -> Result<(u64, u64)> {
         let number = |n: Option<i64>| n.and_then(|n| u64::try_from(n).ok()).unwrap_or(0);
         let found = self.query(statements::EVENT_BOUNDS, [], |row| {
             Ok((number(row.get(0)?), number(row.get(1)?)))
@@ -110,38 +113,45 @@ impl Reader {
     }
 
     pub(crate) fn notifications(&self, after: Csn) -> Result<Notifications> {
-        self.snapshot(|| {
-            let (first, last) = self.bounds()?;
+        self.in_snapshot(|| {
+            let (first, last) = self.event_bounds()?;
+            let csn = Csn(last);
+
             // The log was replaced by a shorter one, or trimmed.
-            let gone = last < after.0 || first > after.0 + 1;
-            let topics = if gone {
-                None
-            } else {
-                let lists: Vec<String> = self.column(statements::WAKES_AFTER, params![signed(after.0)])?;
-                Some(
-                    lists
-                        .iter()
-                        .flat_map(|list| list.split(TOPIC_END))
-                        .map(str::to_owned)
-                        .collect(),
-                )
-            };
-            Ok(Notifications { csn: Csn(last), topics })
+            if last < after.0 || first > after.0 + 1 {
+                return Ok(Notifications { csn, topics: None });
+            }
+
+            let lists: Vec<String> = self.query_column(statements::WAKES_AFTER, params![to_i64(after.0)])?;
+            let topics = lists
+                .iter()
+                .flat_map(|list| list.split(TOPIC_SEPARATOR))
+                .map(str::to_owned);
+            Ok(Notifications {
+                csn,
+                topics: Some(topics.collect()),
+            })
         })
     }
 
     pub(crate) fn dump(&self) -> Result<MemoryRows> {
-        self.snapshot(|| {
+        self.in_snapshot(|| {
             let mut rows = MemoryRows {
                 state: self.state()?,
                 ..MemoryRows::default()
             };
+
             for table in Table::ALL {
                 let records = self.records_after(table, "", usize::MAX)?;
                 rows.records
                     .extend(records.into_iter().map(|(key, record)| ((table, key), record)));
             }
-            rows.entries = self.column(statements::ENTRY_ALL, [])?.into_iter().map(Entry).collect();
+
+            rows.entries = self
+                .query_column(statements::ENTRY_ALL, [])?
+                .into_iter()
+                .map(Entry)
+                .collect();
             rows.blobs = self.blobs_after("", usize::MAX)?.into_iter().collect();
             rows.events = self.events(Csn(0), usize::MAX)?;
             Ok(rows)
@@ -149,7 +159,7 @@ impl Reader {
     }
 
     /// Runs several reads in one snapshot.
-    fn snapshot<T>(&self, read: impl FnOnce() -> Result<T>) -> Result<T> {
+    fn in_snapshot<T>(&self, read: impl FnOnce() -> Result<T>) -> Result<T> {
         let _txn = self
             .conn
             .unchecked_transaction()
@@ -157,13 +167,13 @@ impl Reader {
         read()
     }
 
-    fn pairs(&self, sql: &str, after: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
-        self.query(sql, params![after, signed(limit as u64)], |row| {
+    fn query_page(&self, sql: &str, after: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
+        self.query(sql, params![after, to_i64(limit as u64)], |row| {
             Ok((row.get(0)?, row.get(1)?))
         })
     }
 
-    fn column<T: FromSql>(&self, sql: &str, params: impl Params) -> Result<Vec<T>> {
+    fn query_column<T: FromSql>(&self, sql: &str, params: impl Params) -> Result<Vec<T>> {
         self.query(sql, params, |row| row.get(0))
     }
 
@@ -171,12 +181,12 @@ impl Reader {
         &self,
         sql: &str,
         params: impl Params,
-        of: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
+        map_row: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Vec<T>> {
         let found = self
             .conn
             .prepare_cached(sql)
-            .and_then(|mut s| s.query_map(params, of)?.collect());
+            .and_then(|mut statement| statement.query_map(params, map_row)?.collect());
         Ok(found.map_err(Fault::sqlite("read the database"))?)
     }
 }

@@ -11,9 +11,9 @@ use super::statements;
 use crate::error::Fault;
 
 /// Old events are trimmed each time this many new ones have been appended.
-const TRIM_EVERY: u64 = 256;
+const TRIM_INTERVAL: u64 = 256;
 /// Separates an event's topics. It never appears in a topic.
-pub(crate) const TOPIC_END: char = '\n';
+pub(crate) const TOPIC_SEPARATOR: char = '\n';
 
 /// Rows within a transaction that the caller begins and commits.
 ///
@@ -49,44 +49,45 @@ impl<'c> SqliteRows<'c> {
         if let Some(state) = &self.state
             && self.state != self.stored
         {
-            self.execute(
-                statements::STATE_PUT,
-                params![encode_compact(state)?],
-                "write the state",
-            )?;
+            let encoded = encode_compact(state)?;
+            self.execute(statements::STATE_PUT, params![encoded], "write the state")?;
             self.stored.clone_from(&self.state);
         }
         Ok(())
     }
 
-    fn execute(&self, sql: &str, params: impl Params, doing: &'static str) -> Result<()> {
-        let done = self.conn.prepare_cached(sql).and_then(|mut s| s.execute(params));
-        done.map_err(Fault::sqlite(doing))?;
+    fn execute(&self, sql: &str, params: impl Params, action: &'static str) -> Result<()> {
+        self.conn
+            .prepare_cached(sql)
+            .and_then(|mut statement| statement.execute(params))
+            .map_err(Fault::sqlite(action))?;
         Ok(())
     }
 }
 
 /// Converts a number to SQLite's signed type, saturating if it doesn't fit.
-pub(super) fn signed(number: u64) -> i64 {
+pub(super) fn to_i64(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 pub(crate) fn read_state(conn: &Connection) -> Result<State> {
-    let bytes = read_one(conn, statements::STATE_GET, params![])?;
-    bytes.map_or_else(|| Ok(State::default()), |b| decode(&b, "state"))
+    match read_one(conn, statements::STATE_GET, params![])? {
+        Some(bytes) => decode(&bytes, "state"),
+        None => Ok(State::default()),
+    }
 }
 
 pub(crate) fn read_one(conn: &Connection, sql: &str, params: impl Params) -> Result<Option<Vec<u8>>> {
     let found = conn
         .prepare_cached(sql)
-        .and_then(|mut s| s.query_row(params, |row| row.get(0)).optional());
+        .and_then(|mut statement| statement.query_row(params, |row| row.get(0)).optional());
     Ok(found.map_err(Fault::sqlite("read a record"))?)
 }
 
 pub(crate) fn read_entries(conn: &Connection, range: &Range, limit: usize) -> Result<Vec<Entry>> {
-    let limit = signed(limit as u64);
-    let found = conn.prepare_cached(statements::ENTRY_SCAN).and_then(|mut s| {
-        let entries = s.query_map(params![range.from, range.to, limit], |row| row.get(0).map(Entry))?;
+    let limit = to_i64(limit as u64);
+    let found = conn.prepare_cached(statements::ENTRY_SCAN).and_then(|mut statement| {
+        let entries = statement.query_map(params![range.from, range.to, limit], |row| row.get(0).map(Entry))?;
         entries.collect::<rusqlite::Result<Vec<_>>>()
     });
     Ok(found.map_err(Fault::sqlite("read the index"))?)
@@ -97,6 +98,7 @@ impl Rows for SqliteRows<'_> {
         if let Some(state) = &self.state {
             return Ok(state.clone());
         }
+
         let state = read_state(self.conn)?;
         self.stored = Some(state.clone());
         self.state = Some(state.clone());
@@ -141,14 +143,12 @@ impl Rows for SqliteRows<'_> {
     }
 
     fn append(&mut self, event: &Event) -> Result<()> {
-        let wakes = (!event.wakes.is_empty()).then(|| event.wakes.join(&TOPIC_END.to_string()));
-        let csn = signed(event.csn.0);
-        self.execute(
-            statements::EVENT_PUT,
-            params![csn, wakes, encode_compact(event)?],
-            "append an event",
-        )?;
-        if event.csn.0.is_multiple_of(TRIM_EVERY) && event.csn.0 > limits::EVENT_WINDOW {
+        let wakes = (!event.wakes.is_empty()).then(|| event.wakes.join(&TOPIC_SEPARATOR.to_string()));
+        let csn = to_i64(event.csn.0);
+        let encoded = encode_compact(event)?;
+        self.execute(statements::EVENT_PUT, params![csn, wakes, encoded], "append an event")?;
+
+        if event.csn.0.is_multiple_of(TRIM_INTERVAL) && event.csn.0 > limits::EVENT_WINDOW {
             let last = i64::try_from(event.csn.0 - limits::EVENT_WINDOW).unwrap_or(0);
             self.execute(statements::EVENT_TRIM, params![last], "trim the events")?;
         }

@@ -9,7 +9,7 @@ use agentcoord_core::{Error, Result};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, ErrorCode, TransactionBehavior, ffi, params};
 
-use super::connection::{self, BUSY, OPEN, connect_reader, connect_reader_without_space};
+use super::connection::{self, BUSY_TIMEOUT, OPEN_ACTION, connect_reader, connect_reader_without_space};
 use super::reads::Reader;
 use super::statements;
 use crate::error::{Fault, is_disk_full};
@@ -19,18 +19,19 @@ const APPLICATION_ID: i32 = 0x4167_436F;
 
 /// The schema version of a placeholder database, whose data has moved to another state directory. Releases that don't
 /// know this version refuse to open it.
-const MOVED: u32 = 1_000;
+const PLACEHOLDER_VERSION: u32 = 1_000;
 
 /// Opens the database for reading, or returns `None` if it has no tables.
 pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
-    let connected = |reader: Reader| Ok((version(&reader.conn)?, reader));
-    let opened = match connect_reader(path).and_then(connected) {
-        Err(error) if is_disk_full(&error) => connect_reader_without_space(path).and_then(connected),
+    let with_version = |reader: Reader| Ok((read_version(&reader.conn)?, reader));
+    let opened = match connect_reader(path).and_then(with_version) {
+        Err(error) if is_disk_full(&error) => connect_reader_without_space(path).and_then(with_version),
         opened => opened,
     };
+
     let (version, reader) = opened?;
     match version {
-        0 | MOVED => Ok(None),
+        0 | PLACEHOLDER_VERSION => Ok(None),
         SCHEMA..=SCHEMA_AFTER_FIRST => Ok(Some(reader)),
         newer if newer > SCHEMA_AFTER_FIRST => Err(Error::Refused {
             policy: "newer_schema",
@@ -46,27 +47,29 @@ pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
     }
 }
 
-fn version(conn: &Connection) -> Result<u32> {
+fn read_version(conn: &Connection) -> Result<u32> {
     let version: i64 = conn
         .pragma_query_value(None, "user_version", |row| row.get(0))
-        .map_err(Fault::sqlite(OPEN))?;
+        .map_err(Fault::sqlite(OPEN_ACTION))?;
     Ok(u32::try_from(version).unwrap_or(u32::MAX))
 }
 
 /// Creates the database if it has no tables. The caller must hold the mode lock because, unlike a transaction, changing
 /// the journal mode doesn't wait for other processes.
 pub(super) fn create(path: &Path) -> Result<()> {
-    let give_up = Instant::now() + BUSY;
+    let deadline = Instant::now() + BUSY_TIMEOUT;
+
     // It also doesn't wait for a process that's recovering from a crash at this point, so retry.
-    let made = loop {
-        match make(&mut connection::create(path)?) {
-            Err(e) if e.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) && Instant::now() < give_up => {
+    let result = loop {
+        match initialize(&mut connection::create(path)?) {
+            Err(e) if e.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) && Instant::now() < deadline => {
                 std::thread::sleep(Duration::from_millis(1));
             }
-            made => break made,
+            result => break result,
         }
     };
-    match made.map_err(Fault::sqlite("create the database"))? {
+
+    match result.map_err(Fault::sqlite("create the database"))? {
         None => Ok(()),
         Some(mode) => Err(Error::Backend {
             reason: format!(
@@ -79,15 +82,17 @@ pub(super) fn create(path: &Path) -> Result<()> {
 
 /// Creates the tables, unless they exist. Returns the journal mode if the file system does not support a write-ahead
 /// log.
-fn make(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
+fn initialize(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
     let version: u32 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
-    if !matches!(version, 0 | MOVED) {
+    if !matches!(version, 0 | PLACEHOLDER_VERSION) {
         return Ok(None);
     }
+
     let mode: String = conn.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
     if mode != "wal" {
         return Ok(Some(mode));
     }
+
     let txn = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
     create_tables(&txn)?;
     txn.pragma_update(None, "application_id", APPLICATION_ID)?;
@@ -101,26 +106,33 @@ pub(super) fn enable_log(conn: &Connection) -> Result<()> {
     if let Err(error) = conn.pragma_update_and_check(None, "journal_mode", "WAL", |_| Ok(())) {
         tracing::debug!(%error, "could not turn on the write-ahead log; the database works without it");
     }
-    version(conn).map(drop)
+    read_version(conn).map(drop)
 }
 
 /// Checkpoints the entire log, so that the database file is complete on its own. The caller must keep all writers out.
 /// Returns `false` if the database has no tables.
-pub(crate) fn empty_log(path: &Path) -> Result<bool> {
+pub(crate) fn checkpoint_fully(path: &Path) -> Result<bool> {
     let Some(reader) = open(path)? else { return Ok(false) };
-    let run = |row: &rusqlite::Row<'_>| row.get::<_, bool>(0);
-    let is_busy = reader.conn.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], run);
-    let busy = || rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_BUSY), None);
-    let emptied = is_busy.and_then(|is_busy| if is_busy { Err(busy()) } else { Ok(true) });
-    Ok(emptied.map_err(Fault::sqlite("checkpoint the write-ahead log"))?)
+    let checkpoint = || {
+        let is_busy: bool = reader
+            .conn
+            .query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
+        if is_busy {
+            return Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_BUSY), None));
+        }
+        Ok(())
+    };
+
+    checkpoint().map_err(Fault::sqlite("checkpoint the write-ahead log"))?;
+    Ok(true)
 }
 
 /// Writes a placeholder database with no tables, which signals that the data has moved.
-pub(crate) fn create_closed(path: &Path) -> Result<()> {
+pub(crate) fn create_placeholder(path: &Path) -> Result<()> {
     let write = || {
         let conn = Connection::open_in_memory()?;
         conn.pragma_update(None, "application_id", APPLICATION_ID)?;
-        conn.pragma_update(None, "user_version", MOVED)?;
+        conn.pragma_update(None, "user_version", PLACEHOLDER_VERSION)?;
         let path = ToSqlOutput::Borrowed(ValueRef::Text(path.as_os_str().as_encoded_bytes()));
         conn.execute(statements::COPY, params![path])
     };
@@ -130,10 +142,11 @@ pub(crate) fn create_closed(path: &Path) -> Result<()> {
 
 /// Creates the tables, in the caller's transaction.
 pub(crate) fn create_tables(conn: &Connection) -> rusqlite::Result<()> {
-    let records = Table::ALL
-        .into_iter()
-        .map(|table| statements::table(table).create.as_str());
-    records
-        .chain(statements::CREATE)
-        .try_for_each(|sql| conn.execute_batch(sql))
+    for table in Table::ALL {
+        conn.execute_batch(&statements::table(table).create)?;
+    }
+    for sql in statements::CREATE {
+        conn.execute_batch(sql)?;
+    }
+    Ok(())
 }

@@ -26,6 +26,7 @@ pub(crate) fn read(reader: &Reader) -> Result<Snapshot> {
         .into_iter()
         .map(|(name, bytes)| (name, ByteBuf::from(bytes)))
         .collect();
+
     Ok(Snapshot {
         state: rows.state,
         records,
@@ -37,6 +38,7 @@ pub(crate) fn read(reader: &Reader) -> Result<Snapshot> {
 pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()> {
     // The index and counters are derived from the records instead of being copied, so they can't disagree.
     let derived = snapshot.derive()?;
+
     let clear = Table::ALL
         .into_iter()
         .map(|table| statements::table(table).clear.as_str())
@@ -44,6 +46,7 @@ pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()>
     for sql in clear {
         txn.execute(sql, []).map_err(Fault::sqlite("load the snapshot"))?;
     }
+
     let mut rows = SqliteRows::new(txn);
     for (table, key, record) in &snapshot.records {
         rows.put(*table, key, record)?;
@@ -52,11 +55,10 @@ pub(crate) fn write(txn: &Transaction<'_>, mut snapshot: Snapshot) -> Result<()>
         rows.enter(entry)?;
     }
     for (name, bytes) in snapshot.blobs {
-        rows.put_blob(&Blob {
-            name,
-            bytes: bytes.into_vec(),
-        })?;
+        let bytes = bytes.into_vec();
+        rows.put_blob(&Blob { name, bytes })?;
     }
+
     rows.set_state(&snapshot.state)?;
     rows.flush()
 }

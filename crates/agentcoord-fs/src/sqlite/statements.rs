@@ -38,6 +38,7 @@ fn table_sql(table: Table) -> TableSql {
             | Table::Key
     );
     let order = if has_row_ids { "" } else { " WITHOUT ROWID" };
+
     TableSql {
         create: format!("CREATE TABLE \"{name}\" (key TEXT NOT NULL PRIMARY KEY, record BLOB NOT NULL){order}"),
         get: format!("SELECT record FROM \"{name}\" WHERE key = ?1"),
@@ -98,44 +99,44 @@ pub(crate) const MODE_PUT: &str = "INSERT OR REPLACE INTO mode (one, epoch, engi
      VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
 
 /// Checks whether the database was written by the first release.
-pub(crate) const IS_EARLIER: &str = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'setback')";
+pub(crate) const IS_FIRST_RELEASE: &str = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'setback')";
 /// Makes the first release's mode row readable.
-pub(crate) const EARLIER_MODE: &str = "ALTER TABLE mode RENAME COLUMN complainant TO reported_by";
+pub(crate) const RENAME_FIRST_RELEASE_COLUMN: &str = "ALTER TABLE mode RENAME COLUMN complainant TO reported_by";
 /// Lists the first release's tables that need replacing.
-pub(crate) const EARLIER_TABLES: &str =
+pub(crate) const LIST_FIRST_RELEASE_TABLES: &str =
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT IN ('audit', 'blob')";
 /// Tables that haven't changed since the first release, and can be large. They're moved aside during the conversion,
 /// and then moved back to replace the new ones.
 pub(crate) const KEPT_TABLES: [&str; 2] = ["audit", "blob"];
 /// Makes the mode unreadable to first-release processes that are still running. Only they read this column, and they
 /// don't have the function that computes it, so its name appears in their error message.
-pub(crate) const ADVISE: &str = "ALTER TABLE mode ADD COLUMN complainant AS \
+pub(crate) const ADD_UPGRADE_NOTICE: &str = "ALTER TABLE mode ADD COLUMN complainant AS \
      (\"a newer version of agentcoord has written this store; update agentcoord\"())";
 /// The name of that function. Any connection that writes the mode has to define it.
-pub(crate) const ADVICE: &str = "a newer version of agentcoord has written this store; update agentcoord";
+pub(crate) const UPGRADE_NOTICE: &str = "a newer version of agentcoord has written this store; update agentcoord";
 /// Copies the database to a new file.
 pub(crate) const COPY: &str = "VACUUM INTO ?1";
 
-/// Returns whether a first-release table holds something other than records.
-pub(crate) fn is_beside_records(name: &str) -> bool {
-    ["entry", "state", "event", "mode"].contains(&name)
+/// Returns whether a first-release table holds records.
+pub(crate) fn holds_records(name: &str) -> bool {
+    !["entry", "state", "event", "mode"].contains(&name)
 }
 
-/// Returns the statements that read a first-release table's records, and that drop the table.
-pub(crate) fn earlier_table(name: &str) -> (String, String) {
-    (
-        format!("SELECT key, record FROM \"{name}\""),
-        format!("DROP TABLE \"{name}\""),
-    )
+pub(crate) fn select_records(table: &str) -> String {
+    format!("SELECT key, record FROM \"{table}\"")
 }
 
-/// Returns the statements that move a table aside, and that move it back to replace the new one.
-pub(crate) fn kept_table(name: &str) -> (String, String) {
-    let aside = format!("ALTER TABLE \"{name}\" RENAME TO \"kept_{name}\"");
-    (
-        aside,
-        format!("DROP TABLE \"{name}\"; ALTER TABLE \"kept_{name}\" RENAME TO \"{name}\""),
-    )
+pub(crate) fn drop_table(table: &str) -> String {
+    format!("DROP TABLE \"{table}\"")
+}
+
+pub(crate) fn set_table_aside(table: &str) -> String {
+    format!("ALTER TABLE \"{table}\" RENAME TO \"kept_{table}\"")
+}
+
+/// Replaces a new table with the one that [`set_table_aside`] moved.
+pub(crate) fn restore_table(table: &str) -> String {
+    format!("DROP TABLE \"{table}\"; ALTER TABLE \"kept_{table}\" RENAME TO \"{table}\"")
 }
 
 #[cfg(test)]

@@ -14,13 +14,13 @@ use agentcoord_core::{Error, Result};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::commit::{Answered, Committed, Committer};
+use super::commit::{Committed, Committer, Responses};
 use crate::ipc::signals::Signals;
 
 /// How long a commit keeps accepting requests. The caller's limit keeps it from blocking other tasks, and the thread's
 /// limit gives other processes a chance to write.
-const HOLD_OF_CALLER: Duration = Duration::from_millis(1);
-const HOLD_OF_THREAD: Duration = Duration::from_millis(5);
+const CALLER_BATCH_TIME: Duration = Duration::from_millis(1);
+const THREAD_BATCH_TIME: Duration = Duration::from_millis(5);
 
 /// Where to send a request's response. If the caller has stopped waiting, the response is still stored under the
 /// request number.
@@ -47,7 +47,7 @@ struct Queue {
     requests: VecDeque<(Call, Caller)>,
     /// Committed requests whose responses are held until after the checkpoint, so that a process that exits right away
     /// doesn't leave a long log behind.
-    committed: Answered<Caller>,
+    committed: Responses<Caller>,
     is_closed: bool,
 }
 
@@ -67,15 +67,19 @@ impl Writer {
     /// Runs a request. If the future is dropped, the request may still run along with a later one.
     pub(crate) async fn submit(&self, call: Call) -> Result<Vec<u8>> {
         let request = call.request;
-        let (caller, answer) = oneshot::channel();
+        let (caller, response) = oneshot::channel();
         self.shared.queue.lock().requests.push_back((call, caller));
+
         // Let other ready tasks add their requests to the same commit.
         tokio::task::yield_now().await;
+
         // If a rule panics, every caller in that commit gets an unknown outcome.
-        if !catch_unwind(AssertUnwindSafe(|| self.shared.commit_quickly())).unwrap_or(false) {
+        let is_done = catch_unwind(AssertUnwindSafe(|| self.shared.commit_quickly())).unwrap_or(false);
+        if !is_done {
             self.wake_thread();
         }
-        answer
+
+        response
             .await
             .unwrap_or(Err(Error::OutcomeUnknown { request, source: None }))
     }
@@ -85,11 +89,10 @@ impl Writer {
         if let Some(thread) = &*thread {
             return thread.unpark();
         }
+
         let shared = Arc::clone(&self.shared);
-        match thread::Builder::new()
-            .name("agentcoord-writer".into())
-            .spawn(move || shared.serve())
-        {
+        let builder = thread::Builder::new().name("agentcoord-writer".into());
+        match builder.spawn(move || shared.serve()) {
             Ok(started) => *thread = Some(started.thread().clone()),
             // The OS won't start another thread, so commit on this one.
             Err(_) => self.shared.commit_all(),
@@ -107,7 +110,7 @@ impl Drop for Writer {
 }
 
 impl Shared {
-    fn next(&self) -> Option<(Call, Caller)> {
+    fn pop_request(&self) -> Option<(Call, Caller)> {
         self.queue.lock().requests.pop_front()
     }
 
@@ -116,26 +119,30 @@ impl Shared {
         if self.queue.lock().requests.is_empty() {
             return true;
         }
+
         let Some(committer) = self.committer.try_lock() else {
             return false;
         };
         let Ok(reader) = committer.database().reader() else {
             return false;
         };
-        let Some(begun) = committer.try_begin(&reader) else {
+        let Some(txn) = committer.try_begin(&reader) else {
             return false;
         };
-        let Committed { answered, wakes } = committer.commit(begun, HOLD_OF_CALLER, || self.next());
+
+        let Committed { responses, wakes } = committer.commit(txn, CALLER_BATCH_TIME, || self.pop_request());
         let has_long_log = committer.database().has_long_log();
+
         // Unlock first, so that the waiters we're about to wake can commit.
         drop(reader);
         drop(committer);
         self.signals.send(&wakes);
+
         if has_long_log {
-            self.queue.lock().committed.extend(answered);
+            self.queue.lock().committed.extend(responses);
             return false;
         }
-        answer(answered);
+        send_responses(responses);
         self.queue.lock().requests.is_empty()
     }
 
@@ -143,35 +150,45 @@ impl Shared {
     fn commit_all(&self) {
         let mut committer = self.committer.lock();
         loop {
-            let mut answered = std::mem::take(&mut self.queue.lock().committed);
             // Respond to the committed requests before waiting for other processes.
-            let waits = answered.is_empty();
-            if waits && self.queue.lock().requests.is_empty() {
+            let mut responses = std::mem::take(&mut self.queue.lock().committed);
+            if !responses.is_empty() {
+                // Only the checkpoint needs the connection. If it can't be opened, a later commit will checkpoint.
+                drop(committer.open());
+            } else if self.queue.lock().requests.is_empty() {
                 return;
+            } else {
+                responses = self.commit_batch(&mut committer);
             }
-            match committer.open().map(|()| waits.then(|| committer.begin())) {
-                Err(error) if waits => answered.extend(self.next().map(|(_, caller)| (caller, Err(error)))),
-                Err(_) | Ok(None) => {}
-                Ok(Some(Ok(begun))) => {
-                    let committed = committer.commit(begun, HOLD_OF_THREAD, || self.next());
-                    self.signals.send(&committed.wakes);
-                    answered.extend(committed.answered);
-                }
-                // Fail the requests that arrived in the meantime too. They've been waiting as well, and would only wait
-                // just as long again.
-                Ok(Some(Err(fault))) => {
-                    let waiting = std::mem::take(&mut self.queue.lock().requests);
-                    answered.extend(
-                        waiting
-                            .into_iter()
-                            .map(|(_, caller)| (caller, Err(fault.clone().into()))),
-                    );
-                }
-            }
+
             if committer.database().has_long_log() {
-                committer.write_back();
+                committer.checkpoint();
             }
-            answer(answered);
+            send_responses(responses);
+        }
+    }
+
+    /// Waits for the write lock, and commits one batch of requests.
+    fn commit_batch(&self, committer: &mut Committer) -> Responses<Caller> {
+        if let Err(error) = committer.open() {
+            return Vec::from_iter(self.pop_request().map(|(_, caller)| (caller, Err(error))));
+        }
+
+        match committer.begin() {
+            Ok(txn) => {
+                let committed = committer.commit(txn, THREAD_BATCH_TIME, || self.pop_request());
+                self.signals.send(&committed.wakes);
+                committed.responses
+            }
+            // Fail the requests that arrived in the meantime too. They've been waiting as well, and would only wait
+            // just as long again.
+            Err(fault) => {
+                let waiting = std::mem::take(&mut self.queue.lock().requests);
+                waiting
+                    .into_iter()
+                    .map(|(_, caller)| (caller, Err(fault.clone().into())))
+                    .collect()
+            }
         }
     }
 
@@ -188,8 +205,8 @@ impl Shared {
     }
 }
 
-fn answer(answered: Answered<Caller>) {
-    for (caller, answer) in answered {
-        drop(caller.send(answer));
+fn send_responses(responses: Responses<Caller>) {
+    for (caller, response) in responses {
+        drop(caller.send(response));
     }
 }

@@ -7,9 +7,9 @@ use agentcoord_core::replica::Logged;
 use serde::{Deserialize, Serialize};
 
 /// The size of a record's header, which holds its length and checksum.
-const HEAD: usize = 8;
+const HEADER_BYTES: usize = 8;
 /// The maximum length of a record. Anything longer is corrupt.
-const LONGEST: usize = 1 << 30;
+const MAX_RECORD_BYTES: usize = 1 << 30;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Record {
@@ -48,10 +48,16 @@ pub(super) struct Answered {
 }
 
 impl Record {
+    pub(super) fn epoch(&self) -> Epoch {
+        let (Self::Intent { epoch, .. } | Self::Reply { epoch, .. }) = self;
+        *epoch
+    }
+
     pub(super) fn encode(&self) -> Result<Vec<u8>> {
         let body = encode_compact(self)?;
         let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
-        let mut bytes = Vec::with_capacity(HEAD + body.len());
+
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + body.len());
         bytes.extend(length.to_le_bytes());
         bytes.extend(crc32fast::hash(&body).to_le_bytes());
         bytes.extend(body);
@@ -62,23 +68,28 @@ impl Record {
 /// Decodes the leading records in `bytes`, and returns them with their total length. Whatever follows is incomplete or
 /// corrupt.
 pub(super) fn decode_all(bytes: &[u8]) -> (Vec<Record>, u64) {
-    let (mut records, mut at) = (Vec::new(), 0);
-    while let Some(head) = bytes.get(at..at + HEAD) {
-        let number = |from: usize| head[from..from + 4].try_into().map(u32::from_le_bytes).unwrap_or(0);
-        let (length, sum) = (number(0) as usize, number(4));
-        let Some(body) = bytes.get(at + HEAD..at + HEAD + length.min(LONGEST)) else {
+    let mut records = Vec::new();
+    let mut offset = 0;
+
+    while let Some(header) = bytes.get(offset..offset + HEADER_BYTES) {
+        let read_u32 = |from: usize| header[from..from + 4].try_into().map(u32::from_le_bytes).unwrap_or(0);
+        let length = read_u32(0) as usize;
+        let checksum = read_u32(4);
+
+        let Some(body) = bytes.get(offset + HEADER_BYTES..offset + HEADER_BYTES + length.min(MAX_RECORD_BYTES)) else {
             break;
         };
-        if crc32fast::hash(body) != sum {
+        if crc32fast::hash(body) != checksum {
             break;
         }
         let Ok(record) = agentcoord_core::op::decode(body, "journal") else {
             break;
         };
+
         records.push(record);
-        at += HEAD + length;
+        offset += HEADER_BYTES + length;
     }
-    (records, at as u64)
+    (records, offset as u64)
 }
 
 #[cfg(test)]
@@ -86,19 +97,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unfinished_and_damaged_records_end_the_journal() {
+    fn decoding_stops_at_an_incomplete_or_corrupt_record() {
         let record = |n| Record::Reply {
             epoch: Epoch(n),
             answered: None,
             events: Vec::new(),
         };
-        let (one, two) = (
-            record(1).encode().expect("encodes"),
-            record(2).encode().expect("encodes"),
-        );
+        let one = record(1).encode().expect("encodes");
+        let two = record(2).encode().expect("encodes");
         let both = [one.clone(), two.clone()].concat();
+
         assert_eq!(decode_all(&both), (vec![record(1), record(2)], both.len() as u64));
         assert_eq!(decode_all(&both[..both.len() - 1]), (vec![record(1)], one.len() as u64));
+
         let mut damaged = both.clone();
         *damaged.last_mut().expect("bytes") ^= 1;
         assert_eq!(decode_all(&damaged).0, [record(1)]);

@@ -1,4 +1,4 @@
-//! Tests of the journals through their namespace.
+//! Tests of several journals that share a namespace.
 
 use agentcoord_core::mode::{ModeRow, Phase};
 use tempfile::TempDir;
@@ -9,7 +9,7 @@ use crate::state_dir::StateDir;
 const EPOCH: Epoch = Epoch(7);
 
 /// Returns a namespace whose active backend is Redis, and its directory.
-fn stage() -> (TempDir, Namespace) {
+fn redis_namespace() -> (TempDir, Namespace) {
     let dir = tempfile::tempdir().expect("a directory");
     let state_dir = StateDir::open(dir.path()).expect("a state directory");
     let namespace = Namespace::open(&state_dir, "n").expect("a namespace");
@@ -21,30 +21,30 @@ fn publish(namespace: &Namespace, row: &ModeRow) {
     namespace.mode_file().write(row.word()).expect("writable");
 }
 
-/// Opens the journal of a further process, at the beginning of an epoch.
-fn journal(namespace: &Namespace, epoch: Epoch) -> Journal {
+/// Opens a journal as another process would, at the start of an epoch.
+fn open_journal(namespace: &Namespace, epoch: Epoch) -> Journal {
     let journal = Journal::open(namespace, Durability::Process).expect("a slot");
     journal.begin(epoch, Csn(0));
     journal
 }
 
 #[test]
-fn events_of_other_journals_do_not_count_after_a_take_over_has_begun() {
-    let (_dir, namespace) = stage();
-    let (one, two) = (journal(&namespace, EPOCH), journal(&namespace, EPOCH));
-    publish(
-        &namespace,
-        &ModeRow {
-            phase: Phase::Preparing,
-            ..ModeRow::serving(Epoch(8), ModeEngine::Files)
-        },
-    );
-    // The failover may have read this journal already, and the event is not acknowledged.
-    one.note(EPOCH, None, with_log(0, 1)).expect("written");
+fn other_journals_are_ignored_once_a_failover_starts() {
+    let (_dir, namespace) = redis_namespace();
+    let one = open_journal(&namespace, EPOCH);
+    let two = open_journal(&namespace, EPOCH);
+    let preparing = ModeRow {
+        phase: Phase::Preparing,
+        ..ModeRow::serving(Epoch(8), ModeEngine::Files)
+    };
+    publish(&namespace, &preparing);
+
+    // The failover may have read this journal already, so the event isn't acknowledged.
+    one.note(EPOCH, None, reply_with_events(0, 1)).expect("written");
     assert_eq!(two.known(EPOCH), Csn(0));
 }
 
-fn with_log(after: u64, to: u64) -> WithLog<()> {
+fn reply_with_events(after: u64, to: u64) -> WithLog<()> {
     let logged = |csn| Logged {
         csn: Csn(csn),
         event: vec![1; 10],
@@ -57,20 +57,32 @@ fn with_log(after: u64, to: u64) -> WithLog<()> {
     }
 }
 
-fn numbers(found: &Found) -> Vec<u64> {
+fn event_numbers(found: &Found) -> Vec<u64> {
     found.events.keys().map(|csn| csn.0).collect()
 }
 
 #[test]
-fn journaled_events_are_found_by_other_processes_and_known_to_them() {
-    let (_dir, namespace) = stage();
-    let (one, two) = (journal(&namespace, EPOCH), journal(&namespace, EPOCH));
+fn journaled_events_are_visible_to_other_processes() {
+    let (_dir, namespace) = redis_namespace();
+    let one = open_journal(&namespace, EPOCH);
+    let two = open_journal(&namespace, EPOCH);
     one.begin(EPOCH, Csn(4));
     two.begin(EPOCH, Csn(4));
-    assert_eq!(one.note(EPOCH, None, with_log(4, 6)).expect("written"), Noted::Kept);
+
+    assert_eq!(
+        one.note(EPOCH, None, reply_with_events(4, 6)).expect("written"),
+        Noted::Kept
+    );
     assert_eq!(two.known(EPOCH), Csn(6));
-    assert_eq!(two.note(EPOCH, None, with_log(6, 7)).expect("written"), Noted::Kept);
-    assert_eq!(numbers(&read_all(&namespace, EPOCH).expect("readable")), [5, 6, 7]);
+    assert_eq!(
+        two.note(EPOCH, None, reply_with_events(6, 7)).expect("written"),
+        Noted::Kept
+    );
+
+    assert_eq!(
+        event_numbers(&read_all(&namespace, EPOCH).expect("readable")),
+        [5, 6, 7]
+    );
     assert!(
         read_all(&namespace, Epoch(8)).expect("readable").events.is_empty(),
         "records belong to their epoch"
@@ -79,58 +91,76 @@ fn journaled_events_are_found_by_other_processes_and_known_to_them() {
 
 #[test]
 fn early_events_are_journaled_after_the_missing_ones() {
-    let (_dir, namespace) = stage();
-    let journal = journal(&namespace, EPOCH);
+    let (_dir, namespace) = redis_namespace();
+    let journal = open_journal(&namespace, EPOCH);
+
     assert_eq!(
-        journal.note(EPOCH, None, with_log(2, 3)).expect("kept back"),
+        journal.note(EPOCH, None, reply_with_events(2, 3)).expect("kept back"),
         Noted::Early(Csn(1))
     );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
-    assert_eq!(journal.note(EPOCH, None, with_log(0, 2)).expect("written"), Noted::Kept);
+
+    assert_eq!(
+        journal.note(EPOCH, None, reply_with_events(0, 2)).expect("written"),
+        Noted::Kept
+    );
     assert_eq!(journal.known(EPOCH), Csn(3));
-    assert_eq!(numbers(&read_all(&namespace, EPOCH).expect("readable")), [1, 2, 3]);
+    assert_eq!(
+        event_numbers(&read_all(&namespace, EPOCH).expect("readable")),
+        [1, 2, 3]
+    );
 }
 
 #[test]
-fn events_of_an_epoch_that_is_over_are_not_written() {
-    let (_dir, namespace) = stage();
-    let journal = journal(&namespace, Epoch(9));
+fn events_from_a_past_epoch_are_not_written() {
+    let (_dir, namespace) = redis_namespace();
+    let journal = open_journal(&namespace, Epoch(9));
+
     assert_eq!(
-        journal.note(EPOCH, None, with_log(0, 1)).expect("no error"),
+        journal.note(EPOCH, None, reply_with_events(0, 1)).expect("no error"),
         Noted::Over
     );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
 }
 
 #[test]
-fn requests_and_texts_of_an_ended_process_are_found() {
-    let (_dir, namespace) = stage();
-    let (client, own, dead) = (Id::random(), journal(&namespace, EPOCH), journal(&namespace, EPOCH));
+fn requests_and_blobs_outlive_their_process() {
+    let (_dir, namespace) = redis_namespace();
+    let client = Id::random();
+    let own = open_journal(&namespace, EPOCH);
+    let dead = open_journal(&namespace, EPOCH);
     let blob = Blob {
         name: "task/x/payload".into(),
         bytes: vec![7; 3],
     };
+
     for number in 1..=3 {
         dead.intend(EPOCH, &client, RequestNo(number), std::slice::from_ref(&blob))
             .expect("written");
     }
-    dead.note(EPOCH, Some((&client, RequestNo(2))), with_log(0, 1))
+    dead.note(EPOCH, Some((&client, RequestNo(2))), reply_with_events(0, 1))
         .expect("written");
-    assert!(own.orphaned(EPOCH).is_empty(), "its process lives");
+    assert!(own.orphaned(EPOCH).is_empty(), "its process is alive");
+
     drop(dead);
     let mut orphaned = own.orphaned(EPOCH).pop().expect("a slot without a process");
     let requests = orphaned.requests();
-    assert_eq!(requests.iter().map(|o| o.request.0).collect::<Vec<_>>(), [1, 3]);
+    assert_eq!(
+        requests.iter().map(|request| request.request.0).collect::<Vec<_>>(),
+        [1, 3]
+    );
     assert_eq!(
         read_all(&namespace, EPOCH).expect("readable").blobs["task/x/payload"],
         [7; 3]
     );
+
     orphaned.settled(&requests, Csn(2)).expect("written");
     orphaned.tidy(Csn(1));
     assert!(
         !read_all(&namespace, EPOCH).expect("readable").events.is_empty(),
-        "the replica lacks something"
+        "the replica is behind"
     );
+
     let orphaned = own.orphaned(EPOCH).pop().expect("still there");
     assert_eq!(orphaned.requests(), [], "they are not settled twice");
     orphaned.tidy(Csn(2));
@@ -138,61 +168,72 @@ fn requests_and_texts_of_an_ended_process_are_found() {
 }
 
 #[test]
-fn texts_stay_until_the_replica_has_their_event() {
-    let (_dir, namespace) = stage();
-    let (one, two) = (journal(&namespace, EPOCH), journal(&namespace, EPOCH));
-    let (client, blob) = (
-        Id::random(),
-        Blob {
-            name: "task/x/payload".into(),
-            bytes: vec![7; 3],
-        },
-    );
+fn blobs_are_kept_until_their_event_is_replicated() {
+    let (_dir, namespace) = redis_namespace();
+    let one = open_journal(&namespace, EPOCH);
+    let two = open_journal(&namespace, EPOCH);
+    let client = Id::random();
+    let blob = Blob {
+        name: "task/x/payload".into(),
+        bytes: vec![7; 3],
+    };
+
     one.intend(EPOCH, &client, RequestNo(1), &[blob]).expect("written");
-    two.note(EPOCH, None, with_log(0, 1)).expect("written");
+    two.note(EPOCH, None, reply_with_events(0, 1)).expect("written");
     assert_eq!(one.known(EPOCH), Csn(1));
-    one.note(EPOCH, Some((&client, RequestNo(1))), with_log(0, 1))
+    one.note(EPOCH, Some((&client, RequestNo(1))), reply_with_events(0, 1))
         .expect("written");
-    let texts = || read_all(&namespace, EPOCH).expect("readable").blobs.len();
+
+    let count_blobs = || read_all(&namespace, EPOCH).expect("readable").blobs.len();
     one.begin(EPOCH, Csn(0));
-    assert_eq!(texts(), 1);
+    assert_eq!(count_blobs(), 1);
+
     drop(one);
     let next = Journal::open(&namespace, Durability::Process).expect("a slot");
     assert_eq!(next.in_doubt(), []);
     next.begin(EPOCH, Csn(0));
-    assert_eq!(texts(), 1, "the next process with this slot has kept them");
+    assert_eq!(count_blobs(), 1, "the next process with this slot has kept them");
+
     next.begin(EPOCH, Csn(1));
-    assert_eq!(texts(), 0);
+    assert_eq!(count_blobs(), 0);
 }
 
 #[test]
-fn a_request_that_is_given_up_keeps_its_file_until_it_is_settled() {
-    let (_dir, namespace) = stage();
-    let journal = journal(&namespace, EPOCH);
-    let (client, request) = (Id::random(), RequestNo(1));
+fn abandoned_request_is_kept_until_it_is_resolved() {
+    let (_dir, namespace) = redis_namespace();
+    let journal = open_journal(&namespace, EPOCH);
+    let client = Id::random();
+    let request = RequestNo(1);
+
     journal.give_up(&client, request);
     journal.intend(EPOCH, &client, request, &[]).expect("written");
-    assert_eq!(journal.in_doubt(), [], "its caller waits for the answer");
+    assert_eq!(journal.in_doubt(), [], "its caller is still waiting");
+
     journal.give_up(&client, request);
     let in_doubt = journal.in_doubt();
     assert_eq!(in_doubt, [InDoubtRequest { client, request }]);
+
     journal.begin(EPOCH, Csn(9));
     assert!(size(&namespace).0 > 0, "its outcome is unknown");
+
     journal.settled(&in_doubt, Csn(10)).expect("written");
     assert_eq!(journal.in_doubt(), []);
+
     journal.begin(EPOCH, Csn(9));
     assert!(
         size(&namespace).0 > 0,
         "it may have happened in an event that the replica lacks"
     );
+
     journal.begin(EPOCH, Csn(10));
     assert_eq!(size(&namespace).0, 0);
 }
 
 #[test]
-fn a_request_of_an_epoch_that_is_over_is_not_written() {
-    let (_dir, namespace) = stage();
-    let journal = journal(&namespace, Epoch(9));
+fn request_from_a_past_epoch_is_not_written() {
+    let (_dir, namespace) = redis_namespace();
+    let journal = open_journal(&namespace, Epoch(9));
+
     let refused = journal.intend(EPOCH, &Id::random(), RequestNo(1), &[]);
     assert!(
         matches!(refused, Err(Error::Fenced { epoch: EPOCH, .. })),
@@ -203,39 +244,44 @@ fn a_request_of_an_epoch_that_is_over_is_not_written() {
 
 #[test]
 fn known_events_are_not_written_again() {
-    let (_dir, namespace) = stage();
+    let (_dir, namespace) = redis_namespace();
     let journal = Journal::open(&namespace, Durability::Power).expect("a slot");
     journal.begin(EPOCH, Csn(0));
-    journal.note(EPOCH, None, with_log(0, 2)).expect("written");
+    journal.note(EPOCH, None, reply_with_events(0, 2)).expect("written");
     let bytes = size(&namespace).0;
+
     assert_eq!(
-        journal.note(EPOCH, None, with_log(1, 2)).expect("no error"),
+        journal.note(EPOCH, None, reply_with_events(1, 2)).expect("no error"),
         Noted::Kept
     );
     assert_eq!(size(&namespace).0, bytes);
 }
 
 #[test]
-fn files_take_turns_and_are_emptied_when_the_replica_has_their_events() {
-    let (_dir, namespace) = stage();
-    let journal = journal(&namespace, EPOCH);
+fn files_are_rotated_and_truncated_once_replicated() {
+    let (_dir, namespace) = redis_namespace();
+    let journal = open_journal(&namespace, EPOCH);
     let watermarks = Watermarks::open(&namespace.files().watermarks).expect("a file");
+
     let mut csn = 0;
-    let mut longest = 0;
+    let mut max_bytes = 0;
     for _ in 0..400 {
-        let mut reply = with_log(csn, csn + 10);
+        let mut reply = reply_with_events(csn, csn + 10);
         for logged in &mut reply.events {
             logged.event = vec![0; 1_000];
         }
         journal.note(EPOCH, None, reply).expect("written");
+
         csn += 10;
         if csn % 100 == 0 {
             watermarks.set(Watermark::Replica, EPOCH, Csn(csn - 50));
         }
-        longest = longest.max(size(&namespace).0);
+
+        max_bytes = max_bytes.max(size(&namespace).0);
         let found = read_all(&namespace, EPOCH).expect("readable");
         let continued = agentcoord_core::replica::continuation(Csn(csn / 100 * 100).min(Csn(csn)), found.events);
         assert!(continued.is_ok(), "nothing is missing");
     }
-    assert!(longest < 2_000_000, "{longest} of 4,000,000 bytes");
+
+    assert!(max_bytes < 2_000_000, "{max_bytes} of 4,000,000 bytes");
 }
