@@ -1,4 +1,4 @@
-//! Tests of group commits: one request or the whole commit fails.
+//! Tests group commits, in which either one request or the whole commit fails.
 
 use std::fs::File;
 
@@ -10,11 +10,11 @@ use rusqlite::Connection;
 
 use crate::stage::{Agent, Store, engine, open, run, tasks};
 
-/// Makes every step fail, in the middle of its writes, that stores a text with `poison` in it.
-fn poison(store: &Store, how: &str) {
+/// Makes any step whose event contains `poison` fail partway through its writes.
+fn poison(store: &Store, resolution: &str) {
     let sql = format!(
         "CREATE TRIGGER poison BEFORE INSERT ON event WHEN instr(NEW.event, CAST('poison' AS BLOB)) > 0 \
-         BEGIN SELECT RAISE({how}, 'poisoned'); END"
+         BEGIN SELECT RAISE({resolution}, 'poisoned'); END"
     );
     Connection::open(store.file("agentcoord.db"))
         .unwrap()
@@ -22,33 +22,39 @@ fn poison(store: &Store, how: &str) {
         .unwrap();
 }
 
-/// Sends requests that are committed together: the turnstile is locked until all of them wait.
-async fn together(store: &Store, titles: &[String]) -> (Vec<Result<(), Error>>, Vec<String>) {
+/// Creates tasks in a single commit, by holding the write lock until all the requests are queued.
+async fn create_in_one_commit(store: &Store, titles: &[String]) -> (Vec<Result<(), Error>>, Vec<String>) {
     let engine = store.engine();
     let agent = Agent::register(engine.clone(), "ada").await;
-    let shut = LockFile::open(|| File::open(store.file("writer.lock"))).unwrap();
-    locks::lock(&shut).unwrap();
+
+    let write_lock = LockFile::open(|| File::open(store.file("writer.lock"))).unwrap();
+    locks::lock(&write_lock).unwrap();
     let steps: Vec<_> = titles
         .iter()
         .map(|title| {
-            let (engine, call) = (engine.clone(), agent.call(agent.session(), tasks([title.clone()])));
+            let engine = engine.clone();
+            let call = agent.call(agent.session(), tasks([title.clone()]));
             tokio::spawn(async move { engine.step(call).await.map(|_| ()) })
         })
         .collect();
     tokio::task::yield_now().await;
-    drop(shut);
+    drop(write_lock);
+
     let mut results = Vec::new();
     for step in steps {
         results.push(step.await.unwrap());
     }
+
     let stored = engine.dump().unwrap();
-    let found = stored.events.iter().filter(|e| e.verb == "task/create");
-    let found = found.map(|e| format!("{:?}", e.images)).collect();
+    let found = stored.events.iter().filter(|event| event.verb == "task/create");
+    let found = found.map(|event| format!("{:?}", event.images)).collect();
+
     assert_eq!(
         stored.state.counts.pending as usize,
         stored.events.len() - 1,
         "counters and events agree"
     );
+
     let records = stored.records.keys().filter(|(table, _)| *table == Table::Task).count();
     let entries = stored
         .entries
@@ -58,80 +64,65 @@ async fn together(store: &Store, titles: &[String]) -> (Vec<Result<(), Error>>, 
     assert_eq!(
         (records, entries),
         (stored.events.len() - 1, stored.events.len() - 1),
-        "and records and index"
+        "records, index and events agree"
     );
     (results, found)
 }
 
 #[test]
-fn other_requests_of_a_commit_succeed_when_one_fails() {
+fn failed_request_does_not_affect_the_rest_of_its_commit() {
     run(async {
         let store = Store::new();
         poison(&store, "ABORT");
-        // The first request of a commit is undone in another way than the later ones.
-        let titles: Vec<_> = (0..64)
-            .map(|n| {
-                if n % 8 == 0 {
-                    format!("poison {n}")
-                } else {
-                    format!("good {n}")
-                }
-            })
-            .collect();
-        let (results, stored) = together(&store, &titles).await;
+
+        // A commit's first request is undone differently from the later ones.
+        let kind = |n| if n % 8 == 0 { "poison" } else { "good" };
+        let titles: Vec<_> = (0..64).map(|n| format!("{} {n}", kind(n))).collect();
+        let (results, stored) = create_in_one_commit(&store, &titles).await;
+
         for (title, result) in titles.iter().zip(&results) {
             assert_eq!(result.is_ok(), title.starts_with("good"), "{title}: {result:?}");
         }
         assert_eq!(stored.len(), 56);
-        assert!(
-            Agent::register(store.engine(), "bob")
-                .await
-                .run(tasks(["after".into()]))
-                .await
-                .is_ok()
-        );
+
+        let bob = Agent::register(store.engine(), "bob").await;
+        assert!(bob.run(tasks(["after".into()])).await.is_ok());
     });
 }
 
 #[test]
-fn commit_that_sqlite_rolls_back_is_reported_as_not_happened() {
+fn rolled_back_commit_is_reported_as_unavailable() {
     run(async {
         let store = Store::new();
         poison(&store, "ROLLBACK");
-        let titles: Vec<_> = (0..32)
-            .map(|n| {
-                if n == 20 {
-                    "poison".to_owned()
-                } else {
-                    format!("good {n}")
-                }
-            })
-            .collect();
-        let (results, stored) = together(&store, &titles).await;
-        // Requests of earlier or later commits succeed; the answers must match what is stored.
+
+        let mut titles: Vec<_> = (0..32).map(|n| format!("good {n}")).collect();
+        titles[20] = "poison".to_owned();
+        let (results, stored) = create_in_one_commit(&store, &titles).await;
+
+        // Requests in earlier or later commits succeed, and the responses must match what's stored.
         assert!(results[20].is_err());
-        let succeeded = results.iter().filter(|r| r.is_ok()).count();
+        let succeeded = results.iter().filter(|result| result.is_ok()).count();
         assert_eq!(stored.len(), succeeded);
-        for error in results
-            .iter()
-            .enumerate()
-            .filter(|(n, _)| *n != 20)
-            .filter_map(|(_, r)| r.as_ref().err())
-        {
+
+        let others = results[..20].iter().chain(&results[21..]);
+        for error in others.filter_map(|result| result.as_ref().err()) {
             assert_eq!(error.disposition(), Disposition::Unavailable, "{error:?}");
         }
     });
 }
 
 #[test]
-fn direct_step_that_fails_leaves_nothing_behind() {
+fn failed_step_leaves_no_changes() {
     run(async {
         let store = Store::new();
         poison(&store, "ABORT");
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
+
         let before = engine.dump().unwrap();
         assert!(agent.run(tasks(["poison".to_owned()])).await.is_err());
+
         let after = engine.dump().unwrap();
         assert_eq!(before.records, after.records);
         assert_eq!((before.entries, before.state), (after.entries, after.state));
@@ -139,36 +130,37 @@ fn direct_step_that_fails_leaves_nothing_behind() {
 }
 
 #[test]
-fn log_that_each_command_leaves_to_the_next_stays_short() {
+fn log_stays_short_across_one_shot_commands() {
     run(async {
         let Store { dir, namespace } = Store::new();
         let log = namespace.directory().join("agentcoord.db-wal");
         drop(namespace);
+
         for n in 0..100 {
             let namespace = open(dir.path());
             Agent::register(engine(&namespace), &format!("agent-{n}")).await;
         }
+
         let bytes = log.metadata().map_or(0, |meta| meta.len());
         assert!(bytes < 1 << 20, "{bytes} bytes");
     });
 }
 
 #[test]
-fn engines_that_end_after_one_step_leave_no_long_log() {
+fn short_lived_backends_checkpoint_the_log() {
     run(async {
         let store = Store::new();
         let agent = Agent::register(store.engine(), "ada").await;
+
         for n in 0..400 {
-            let _answer = store
-                .engine()
-                .step(agent.call(agent.session(), tasks([n.to_string()])))
-                .await
-                .unwrap();
+            let call = agent.call(agent.session(), tasks([n.to_string()]));
+            let _response = store.engine().step(call).await.unwrap();
         }
+
         let log = std::fs::metadata(store.file("agentcoord.db-wal")).unwrap().len();
         assert!(
             log < 1_500 * 4_096,
-            "the log is written back after 1,000 pages: {log} bytes"
+            "the log is checkpointed after 1,000 pages: {log} bytes"
         );
     });
 }

@@ -1,5 +1,5 @@
-//! Runs the conformance cases on the engine and compares it with the machine, with both durabilities: callers commit
-//! themselves, or the thread of the engine does.
+//! Runs the conformance cases on SQLite, and compares it with the in-memory backend. Both durability levels are
+//! covered, because callers commit for themselves with one, and the writer thread commits with the other.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ struct FsHarness {
 
 impl FsHarness {
     fn open(store: &Store, clock: &Arc<ManualClock>, durability: Durability) -> Arc<dyn Engine> {
-        // Opens the namespace from its directory, as another process does.
+        // Reopen the namespace from its directory, as another process would.
         let namespace = open(store.dir.path());
         Arc::new(FsEngine::new(&namespace, EPOCH, clock.clone(), durability))
     }
@@ -39,8 +39,10 @@ impl Harness for FsHarness {
         } else {
             Durability::Process
         };
-        let (store, clock) = (Store::new(), Arc::new(ManualClock::default()));
+        let store = Store::new();
+        let clock = Arc::new(ManualClock::default());
         let engine = Self::open(&store, &clock, durability);
+
         Self {
             store,
             clock,
@@ -65,13 +67,14 @@ impl Harness for FsHarness {
 conformance!(FsHarness);
 
 #[test]
-fn the_file_and_the_machine_in_memory_hold_the_same() {
+fn sqlite_matches_the_in_memory_backend() {
     block_on(async {
         for (seed, variant) in (1..).zip(FsHarness::variants()) {
             for (seed, operations) in differential::sequences(seed) {
                 let harness = FsHarness::start(&variant).await;
                 let run = differential::run(harness.engine(), harness.clock(), async || {}, seed, operations);
                 let report = run.await.unwrap_or_else(|difference| panic!("{variant}: {difference}"));
+
                 assert!(
                     report.done * 2 > report.operations,
                     "most operations should do something: {report:?}"

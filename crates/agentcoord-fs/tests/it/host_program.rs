@@ -15,7 +15,7 @@ use agentcoord_system::sqlite::vfs;
 use agentcoord_testkit::{PATIENCE, disturbance};
 use rusqlite::{Connection, OpenFlags};
 
-use crate::peer::{Peer, listen, say};
+use crate::peer::{Peer, receive_from_parent, send_to_parent};
 use crate::stage::{Agent, NAMESPACE, Store, lock, open, run};
 
 const INCREMENTS: u32 = 150;
@@ -30,21 +30,23 @@ fn connect(path: &Path) -> Connection {
     connection
 }
 
-/// Role: runs each line as SQL on a stock connection, and says whether it had to give way to a lock.
+/// Role: runs each line as SQL on a stock connection, and reports whether it succeeded.
 pub(crate) fn run_stock_sql(dir: &Path) {
     loop {
-        let sql = listen();
+        let sql = receive_from_parent();
         let stock = Connection::open(database_in(dir)).unwrap();
         stock.busy_timeout(Duration::ZERO).unwrap();
-        say(&stock
-            .execute_batch(&sql)
-            .map_or_else(|error| error.to_string(), |()| "done".into()));
+        send_to_parent(
+            &stock
+                .execute_batch(&sql)
+                .map_or_else(|error| error.to_string(), |()| "done".into()),
+        );
     }
 }
 
 fn ask(peer: &mut Peer, line: &str) -> String {
-    peer.tell(line);
-    peer.hear().unwrap()
+    peer.send(line);
+    peer.receive().unwrap()
 }
 
 #[test]
@@ -82,12 +84,14 @@ pub(crate) fn increment(dir: &Path, is_stock: bool) {
         connection
             .execute_batch("PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 3; BEGIN IMMEDIATE")
             .unwrap();
+
         let count: u32 = connection
             .query_one("SELECT count(*) FROM log", [], |row| row.get(0))
             .unwrap();
         if !is_stock && round % 2 == 0 {
             disturbance::read_all_files(dir);
         }
+
         connection
             .execute("INSERT INTO log VALUES (?, randomblob(500))", [count])
             .unwrap();
@@ -145,15 +149,15 @@ pub(crate) fn fork_with_locks(dir: &Path) {
     );
 
     disturbance::fork_idle_child(dir);
-    say(session.as_str());
-    listen();
+    send_to_parent(session.as_str());
+    receive_from_parent();
 }
 
 #[test]
 fn forked_child_neither_releases_nor_keeps_its_parents_locks() {
     let store = Store::new();
     let mut parent = Peer::start("forker", store.dir.path());
-    let session: Id = parent.hear().unwrap().parse().unwrap();
+    let session: Id = parent.receive().unwrap().parse().unwrap();
     let mut stock = Peer::start("stock", store.dir.path());
 
     assert_eq!(ask(&mut stock, "BEGIN IMMEDIATE"), "database is locked");
@@ -201,7 +205,7 @@ pub(crate) fn fork_while_busy(dir: &Path) {
         is_done.store(true, Ordering::Relaxed);
         statuses
     });
-    say(&statuses.len().to_string());
+    send_to_parent(&statuses.len().to_string());
 }
 
 #[test]
@@ -256,7 +260,7 @@ fn stock_connection_that_lost_its_locks_deletes_no_commits() {
     stock.execute_batch("SELECT * FROM log").unwrap();
     disturbance::read_all_files(dir.path());
 
-    // Our connection takes itself for the last one. The next leaves its commit in the log, as commands do.
+    // Our connection assumes that it's the last one. The next leaves its commit in the log, as commands do.
     drop(ours);
     let command = connect(&path);
     command
@@ -278,7 +282,7 @@ fn log_is_not_emptied_under_a_stock_reader_that_lost_its_lock_on_the_database() 
     ours.execute_batch("PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 0; CREATE TABLE log (n)")
         .unwrap();
     let mut stock = Peer::start("stock-reader", dir.path());
-    stock.hear().unwrap();
+    stock.receive().unwrap();
 
     drop(ours);
 
@@ -290,8 +294,8 @@ pub(crate) fn read_twice(dir: &Path) {
     let stock = Connection::open(dir.join("counter.db")).unwrap();
     stock.execute_batch("BEGIN; SELECT * FROM log").unwrap();
     fs::read(dir.join("counter.db")).unwrap();
-    say("reading");
-    listen();
+    send_to_parent("reading");
+    receive_from_parent();
 }
 
 #[test]

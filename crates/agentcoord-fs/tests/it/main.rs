@@ -1,5 +1,5 @@
-//! Tests of the file engine on a real directory, with real processes.
-#![allow(clippy::unwrap_used, reason = "a failing step of a test is a failing test")]
+//! Tests the SQLite backend in a real directory, with real processes.
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod basics;
 mod commits;

@@ -1,4 +1,4 @@
-//! Tests of the mode row, the mode word, and the epoch check of steps.
+//! Tests the mode row, the mode word, and the epoch check that each step makes.
 
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Epoch, Id};
@@ -13,6 +13,7 @@ use crate::stage::{Agent, EPOCH, Store, open, run, tasks};
 fn row_and_word_are_read_back_as_written() {
     let store = Store::without_mode();
     assert_eq!((store.namespace.word(), store.namespace.row().unwrap()), (None, None));
+
     let row = ModeRow {
         phase: Phase::Returning,
         attempt: 3,
@@ -27,6 +28,7 @@ fn row_and_word_are_read_back_as_written() {
         ..ModeRow::serving(Epoch(16_000), ModeEngine::Redis)
     };
     ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
+
     let other = open(store.dir.path());
     assert_eq!(other.row().unwrap().as_ref(), Some(&row));
     assert_eq!(other.word(), Some(row.word()));
@@ -38,6 +40,7 @@ fn row_and_word_are_read_back_as_written() {
 fn epoch_never_decreases() {
     let store = Store::new();
     let lock = ModeLock::take(&store.namespace).unwrap();
+
     let error = lock
         .write(&ModeRow::serving(Epoch(EPOCH.0 - 1), ModeEngine::Redis))
         .unwrap_err();
@@ -46,47 +49,54 @@ fn epoch_never_decreases() {
         lock.write(&ModeRow::serving(Epoch(1 << 30), ModeEngine::Redis))
             .is_err()
     );
+
     assert_eq!(lock.row().unwrap(), Some(ModeRow::serving(EPOCH, ModeEngine::Files)));
 }
 
 #[test]
-fn torn_word_is_no_word_and_publishing_repairs_it() {
+fn torn_word_is_ignored_until_it_is_republished() {
     let store = Store::new();
     let word = store.namespace.word();
     let file = std::fs::OpenOptions::new()
         .write(true)
         .open(store.file("mode"))
         .unwrap();
+
     file.write_all_at(&[9], 0).unwrap();
     assert_eq!(store.namespace.word(), None);
+
     assert!(ModeLock::take(&store.namespace).unwrap().publish().unwrap().is_some());
     assert_eq!(store.namespace.word(), word);
 }
 
 #[test]
-fn word_that_lags_behind_its_row_refuses_steps_and_publishing_repairs_it() {
+fn stale_word_does_not_admit_steps_and_is_repaired_by_publishing() {
     run(async {
         let store = Store::new();
         let agent = Agent::register(store.engine(), "ada").await;
-        // Simulates a process that ended between the row and the word.
+
+        // Simulate a process that died between writing the row and the word.
         let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
         conn.execute("UPDATE mode SET epoch = epoch + 1, engine = 'redis'", [])
             .unwrap();
-        assert_eq!(store.namespace.word().map(|w| w.epoch), Some(EPOCH));
+        assert_eq!(store.namespace.word().map(|word| word.epoch), Some(EPOCH));
+
         let error = agent.run(tasks(["late".to_owned()])).await.unwrap_err();
         assert!(matches!(error, Error::Fenced { epoch: EPOCH, .. }), "{error:?}");
+
         let row = ModeLock::take(&store.namespace).unwrap().publish().unwrap().unwrap();
         assert_eq!(store.namespace.word(), Some(row.word()));
     });
 }
 
 #[test]
-fn steps_are_refused_unless_files_serve_in_the_epoch_of_the_call() {
+fn steps_are_fenced_unless_sqlite_is_active_in_their_epoch() {
     run(async {
         let store = Store::new();
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
         let before = engine.dump().unwrap();
+
         let serving = ModeRow::serving(EPOCH, ModeEngine::Files);
         for row in [
             ModeRow {
@@ -110,16 +120,19 @@ fn steps_are_refused_unless_files_serve_in_the_epoch_of_the_call() {
             );
             assert_eq!(error.disposition(), Disposition::Unavailable);
         }
+
         let after = engine.dump().unwrap();
         assert_eq!((before.records, before.state), (after.records, after.state));
     });
 }
 
 #[test]
-fn steps_before_an_engine_was_chosen_are_unavailable() {
+fn steps_are_unavailable_until_a_backend_is_chosen() {
     run(async {
-        let (chosen, store) = (Store::new(), Store::without_mode());
-        let agent = Agent::register(chosen.engine(), "ada").await;
+        let initialized = Store::new();
+        let store = Store::without_mode();
+        let agent = Agent::register(initialized.engine(), "ada").await;
+
         let call = agent.call(agent.session(), tasks(["early".to_owned()]));
         let error = store.engine().step(call).await.unwrap_err();
         assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
@@ -127,11 +140,12 @@ fn steps_before_an_engine_was_chosen_are_unavailable() {
 }
 
 #[test]
-fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
+fn lock_timeout_names_the_holder() {
     run(async {
         let store = Store::new();
         let agent = Agent::register(store.engine(), "ada").await;
-        // Simulates a stopped process that holds both locks.
+
+        // Simulate a stopped process that holds both locks.
         let mode_lock = ModeLock::take(&store.namespace).unwrap();
         let file = LockFile::open(|| std::fs::File::create(store.file("writer.lock"))).unwrap();
         locks::lock(&file).unwrap();
@@ -141,6 +155,7 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
         let mode = tokio::task::spawn_blocking(move || ModeLock::take(&namespace).map(|_| ()));
         let step = agent.run(tasks(["stuck".to_owned()])).await.unwrap_err().to_string();
         let mode = mode.await.unwrap().unwrap_err().to_string();
+
         assert!(step.contains("process 4242 is using it"), "{step}");
         assert!(
             mode.contains(&format!("process {} is using it", std::process::id())),
@@ -155,10 +170,11 @@ fn wait_for_a_lock_that_is_not_released_ends_and_names_its_process() {
 
 #[cfg(unix)]
 #[test]
-fn waiting_again_for_a_lock_that_is_not_released_opens_no_further_files() {
+fn repeated_lock_timeouts_leak_no_files() {
     let store = Store::new();
     let file = LockFile::open(|| std::fs::File::open(store.file("mode.lock"))).unwrap();
     locks::lock(&file).unwrap();
+
     let identity = |meta: std::fs::Metadata| std::os::unix::fs::MetadataExt::ino(&meta);
     let locked = identity(file.metadata().unwrap());
     let open_files = || {
@@ -167,10 +183,12 @@ fn waiting_again_for_a_lock_that_is_not_released_opens_no_further_files() {
             .filter_map(|fd| std::fs::metadata(fd.ok()?.path()).ok());
         files.filter(|meta| identity(meta.clone()) == locked).count()
     };
+
     assert!(ModeLock::take(&store.namespace).is_err());
     let waiting = open_files();
     assert!(ModeLock::take(&store.namespace).is_err());
     assert_eq!(open_files(), waiting);
+
     drop(file);
     assert!(ModeLock::take(&store.namespace).is_ok());
 }

@@ -1,4 +1,4 @@
-//! Other processes for the tests: this test binary, started with a role.
+//! Child processes for tests. Each one runs this test binary in a particular role.
 
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::Path;
@@ -8,12 +8,12 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use crate::host_program;
 use crate::{processes, wakes};
 
-const ROLE: &str = "AGENTCOORD_FS_PEER";
-const DIR: &str = "AGENTCOORD_FS_PEER_DIR";
-/// Marks the lines of a peer in the output of the test harness.
-const MARK: &str = "peer: ";
+const ROLE_VAR: &str = "AGENTCOORD_FS_PEER";
+const DIR_VAR: &str = "AGENTCOORD_FS_PEER_DIR";
+/// Distinguishes a peer's messages from the test harness's own output.
+const MESSAGE_PREFIX: &str = "peer: ";
 
-/// A running peer; it is killed (SIGKILL) on drop.
+/// A running peer, which is killed on drop.
 pub(crate) struct Peer {
     child: Child,
     input: ChildStdin,
@@ -29,14 +29,16 @@ impl Peer {
                 "--nocapture",
                 "--test-threads=1",
             ])
-            .env(ROLE, role)
-            .env(DIR, dir)
+            .env(ROLE_VAR, role)
+            .env(DIR_VAR, dir)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
+
+        let input = child.stdin.take().unwrap();
+        let output = child.stdout.take().unwrap();
         Self {
             child,
             input,
@@ -44,16 +46,16 @@ impl Peer {
         }
     }
 
-    /// Returns the next message of the peer; none when it has ended.
-    pub(crate) fn hear(&mut self) -> Option<String> {
-        // The harness prints the test's name without a line end before the first line.
+    /// Returns the peer's next message, or `None` once it has exited.
+    pub(crate) fn receive(&mut self) -> Option<String> {
+        // The harness prints the test's name on the same line as the first message.
         self.lines
             .by_ref()
             .map_while(Result::ok)
-            .find_map(|l| l.split_once(MARK).map(|(_, said)| said.to_owned()))
+            .find_map(|line| line.split_once(MESSAGE_PREFIX).map(|(_, message)| message.to_owned()))
     }
 
-    pub(crate) fn tell(&mut self, line: &str) {
+    pub(crate) fn send(&mut self, line: &str) {
         writeln!(self.input, "{line}").unwrap();
     }
 
@@ -64,21 +66,22 @@ impl Peer {
     /// Kills the peer with `kill -9`, and returns its remaining messages.
     pub(crate) fn kill(&mut self) -> Vec<String> {
         self.child.kill().unwrap();
-        let said = std::iter::from_fn(|| self.hear()).collect();
+        let messages = std::iter::from_fn(|| self.receive()).collect();
         let _status = self.child.wait().unwrap();
-        said
+        messages
     }
 
-    /// Waits until the peer ends successfully, and returns all its messages.
+    /// Waits for the peer to exit successfully, and returns all its messages.
     pub(crate) fn finish(mut self) -> Vec<String> {
-        let said = std::iter::from_fn(|| self.hear()).collect();
+        let messages = std::iter::from_fn(|| self.receive()).collect();
         let status = self.child.wait().unwrap();
+
         let mut errors = String::new();
         if let Some(mut stderr) = self.child.stderr.take() {
             let _read = std::io::Read::read_to_string(&mut stderr, &mut errors);
         }
         assert!(status.success(), "{errors}");
-        said
+        messages
     }
 }
 
@@ -91,13 +94,13 @@ impl Drop for Peer {
 
 /// Sends a message to the test that started this peer.
 #[allow(clippy::print_stdout, reason = "the pipe to the parent process")]
-pub(crate) fn say(text: &str) {
-    println!("{MARK}{text}");
+pub(crate) fn send_to_parent(text: &str) {
+    println!("{MESSAGE_PREFIX}{text}");
     std::io::stdout().flush().unwrap();
 }
 
 /// Reads a line from the test that started this peer.
-pub(crate) fn listen() -> String {
+pub(crate) fn receive_from_parent() -> String {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).unwrap();
     line.trim().to_owned()
@@ -106,19 +109,20 @@ pub(crate) fn listen() -> String {
 /// With a role in the environment, this test runs as the peer itself.
 #[test]
 fn peer_without_a_known_role_fails() {
-    let Ok(role) = std::env::var(ROLE) else {
+    let Ok(role) = std::env::var(ROLE_VAR) else {
         let mut peer = Peer::start("none", Path::new("/"));
-        assert_eq!(peer.hear(), None);
+        assert_eq!(peer.receive(), None);
         assert!(!peer.child.wait().unwrap().success());
         return;
     };
-    let dir = std::env::var(DIR).unwrap();
+
+    let dir = std::env::var(DIR_VAR).unwrap();
     let dir = Path::new(&dir);
     match role.as_str() {
-        "counter" => processes::count(dir),
-        "worker" => processes::work(dir),
-        "creator" => processes::create(dir),
-        "founder" => processes::found(dir),
+        "counter" => processes::increment_under_lock(dir),
+        "worker" => processes::complete_tasks(dir),
+        "creator" => processes::create_tasks(dir),
+        "initializer" => processes::initialize_namespace(dir),
         "releaser" => wakes::release_on_command(dir),
         #[cfg(unix)]
         "stock" => host_program::run_stock_sql(dir),

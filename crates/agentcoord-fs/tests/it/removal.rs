@@ -1,4 +1,4 @@
-//! Tests of files that are deleted or replaced while a process has them open. Windows does not let that happen.
+//! Tests files that are deleted or replaced while a process has them open, which Windows doesn't allow.
 
 use std::fs;
 use std::sync::Arc;
@@ -15,10 +15,12 @@ async fn steps_fail_after_a_purge() {
     let store = Store::new();
     let state_dir = StateDir::open(store.dir.path()).unwrap();
     assert_eq!(state_dir.namespaces().unwrap(), [NAMESPACE]);
+
     let engine = store.engine();
     let ann = Agent::register(engine.clone(), "ann").await;
     ann.run(Deregister { reason: None }).await.unwrap();
-    // The first engine has written before, the second has not.
+
+    // The first backend has already written, and the second hasn't.
     for engine in [engine, store.engine()] {
         if store.namespace.directory().exists() {
             purge(&ModeLock::take(&store.namespace).unwrap(), true).unwrap();
@@ -27,12 +29,9 @@ async fn steps_fail_after_a_purge() {
         assert!(matches!(&error, Error::Unavailable { .. }), "{error:?}");
         assert!(engine.state().await.is_err());
     }
-    assert!(
-        FsWakes::new(&store.namespace, Arc::new(drop))
-            .subscribe(&Channel::Client(ann.client))
-            .await
-            .is_err()
-    );
+
+    let wakes = FsWakes::new(&store.namespace, Arc::new(drop));
+    assert!(wakes.subscribe(&Channel::Client(ann.client)).await.is_err());
     assert!(!store.namespace.directory().exists());
     assert_eq!(store.namespace.word(), None);
     assert!(ModeLock::take(&store.namespace).is_err());
@@ -42,9 +41,10 @@ async fn steps_fail_after_a_purge() {
 #[tokio::test]
 async fn live_session_prevents_a_purge_and_the_next_purge_deletes_leftovers() {
     let store = Store::new();
-    let all = store.dir.path().join("namespaces");
-    fs::create_dir_all(all.join(".purged-left/sessions")).unwrap();
+    let namespaces = store.dir.path().join("namespaces");
+    fs::create_dir_all(namespaces.join(".purged-left/sessions")).unwrap();
     let ann = Agent::register(store.engine(), "ann").await;
+
     let mode = ModeLock::take(&store.namespace).unwrap();
     let error = purge(&mode, true).unwrap_err();
     assert!(
@@ -58,9 +58,10 @@ async fn live_session_prevents_a_purge_and_the_next_purge_deletes_leftovers() {
         "{error:?}"
     );
     let _granted = ann.run(lock("a", None)).await.unwrap();
-    // A namespace that does not serve is deleted whatever it contains.
+
+    // If SQLite isn't the active backend, its sessions don't count.
     purge(&mode, false).unwrap();
-    assert_eq!(fs::read_dir(all).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(namespaces).unwrap().count(), 0);
 }
 
 #[test]
@@ -69,9 +70,11 @@ fn replaced_database_is_noticed_by_the_next_call() {
         let store = Store::new();
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
+
         let database = store.file("agentcoord.db");
         std::fs::rename(&database, store.file("moved.db")).unwrap();
         std::fs::copy(store.file("moved.db"), &database).unwrap();
+
         let step = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
         let read = engine.state().await.unwrap_err();
         for error in [step, read] {
@@ -86,6 +89,7 @@ fn removed_directory_is_noticed_by_the_next_step() {
         let store = Store::new();
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
+
         std::fs::remove_dir_all(store.dir.path().join("namespaces")).unwrap();
         let error = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
         assert!(matches!(error, agentcoord_core::Error::Unavailable { .. }), "{error:?}");

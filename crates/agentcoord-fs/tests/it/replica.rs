@@ -1,4 +1,4 @@
-//! Tests of the files as a replica: which events are applied, and which are not.
+//! Tests which events SQLite applies when it's a replica.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,36 +14,32 @@ use agentcoord_fs::{Durability, ModeEngine, ModeLock, ModeRow, Phase, Replica, S
 
 use crate::stage::{Agent, EPOCH, Store, run, tasks};
 
-/// Creates some tasks on an engine in memory, and returns its log and the engine.
-async fn log() -> (Vec<Logged>, MemoryEngine) {
+/// Creates some tasks on an in-memory backend, and returns its log along with the backend.
+async fn record_log() -> (Vec<Logged>, MemoryEngine) {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
     let engine = MemoryEngine::new(EPOCH, clock, Box::new(|_| {}));
     let agent = Agent::register(Arc::new(engine.clone()), "ada").await;
+
     let mut log = Vec::new();
     for number in 0..5 {
         agent.run(tasks([format!("task {number}")])).await.unwrap();
         let known = Csn(log.len() as u64);
-        let state = encode_compact(&engine.dump().state).unwrap();
+
         for event in engine.events(known, 10).await.unwrap() {
-            // Between two reads only the state after the last event is known. The first event is the registration.
-            let mut then = engine.dump().state;
-            then.csn = event.csn;
-            let state = if event.csn == engine.dump().state.csn {
-                state.clone()
-            } else {
-                encode_compact(&then).unwrap()
-            };
+            // Only the state after the last event is available, so reuse it for the registration's event.
+            let mut state = engine.dump().state;
+            state.csn = event.csn;
             log.push(Logged {
                 csn: event.csn,
                 event: encode_compact(&event).unwrap(),
-                state,
+                state: encode_compact(&state).unwrap(),
             });
         }
     }
     (log, engine)
 }
 
-fn journaled(epoch: Epoch) -> ModeRow {
+fn redis_row(epoch: Epoch) -> ModeRow {
     ModeRow {
         replica_complete: true,
         right_to_take_over: true,
@@ -51,42 +47,45 @@ fn journaled(epoch: Epoch) -> ModeRow {
     }
 }
 
-/// Returns a store on which Redis serves.
-fn store() -> Store {
+/// Returns a store whose active backend is Redis.
+fn replica_store() -> Store {
     let store = Store::without_mode();
     ModeLock::take(&store.namespace)
         .unwrap()
-        .write(&journaled(EPOCH))
+        .write(&redis_row(EPOCH))
         .unwrap();
     store
 }
 
 #[test]
-fn events_applied_in_order_make_the_state_of_their_engine() {
+fn replayed_events_reproduce_the_original_state() {
     run(async {
-        let (log, engine) = log().await;
-        let store = store();
+        let (log, engine) = record_log().await;
+        let store = replica_store();
         let mut replica = Replica::open(&store.namespace, Durability::Process).unwrap();
+
         assert_eq!(replica.apply(EPOCH, log[..2].to_vec(), HashMap::new()).unwrap(), Csn(2));
         // Events that the replica has are skipped.
         assert_eq!(
             replica.apply(EPOCH, log.clone(), HashMap::new()).unwrap(),
             Csn(log.len() as u64)
         );
-        let files = store.engine().dump().unwrap();
+
+        let sqlite = store.engine().dump().unwrap();
         let mut memory = engine.dump();
         memory.records.retain(|(table, _), _| *table != Table::Pulse);
-        assert_eq!((files.records, files.entries), (memory.records, memory.entries));
-        assert_eq!(files.state, memory.state);
+        assert_eq!((sqlite.records, sqlite.entries), (memory.records, memory.entries));
+        assert_eq!(sqlite.state, memory.state);
     });
 }
 
 #[test]
-fn events_of_an_epoch_that_is_over_are_not_applied() {
+fn events_from_a_past_epoch_are_not_applied() {
     run(async {
-        let (log, _) = log().await;
-        let store = store();
+        let (log, _) = record_log().await;
+        let store = replica_store();
         let mut replica = Replica::open(&store.namespace, Durability::Process).unwrap();
+
         let later = Epoch(EPOCH.0 + 2);
         for row in [
             ModeRow {
@@ -94,7 +93,7 @@ fn events_of_an_epoch_that_is_over_are_not_applied() {
                 ..ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files)
             },
             ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files),
-            journaled(later),
+            redis_row(later),
         ] {
             ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
             let error = replica.apply(EPOCH, log.clone(), HashMap::new()).unwrap_err();
@@ -103,16 +102,18 @@ fn events_of_an_epoch_that_is_over_are_not_applied() {
                 "{row:?}: {error:?}"
             );
         }
+
         assert_eq!(store.namespace.csn().unwrap(), Csn(0));
     });
 }
 
 #[test]
-fn events_behind_a_gap_are_not_applied() {
+fn events_after_a_gap_are_not_applied() {
     run(async {
-        let (log, _) = log().await;
-        let store = store();
+        let (log, _) = record_log().await;
+        let store = replica_store();
         let mut replica = Replica::open(&store.namespace, Durability::Process).unwrap();
+
         let error = replica.apply(EPOCH, log[1..].to_vec(), HashMap::new()).unwrap_err();
         assert!(matches!(error, Error::Corrupt { .. }), "{error:?}");
         assert_eq!(store.namespace.csn().unwrap(), Csn(0));

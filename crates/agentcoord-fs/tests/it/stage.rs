@@ -1,4 +1,4 @@
-//! A store in a directory of its own, and agents that use it.
+//! A store in a temporary directory, and agents that use it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::engine::Engine;
-use agentcoord_core::ids::{Epoch, Id, RequestNo, Ticket};
-use agentcoord_core::lock::{AcquireLock, LockPath};
+use agentcoord_core::ids::{Epoch, Id, RequestNo, Ticket, Token};
+use agentcoord_core::lock::{AcquireLock, LockPath, ReleaseLock};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_core::{Result, limits};
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 pub(crate) const EPOCH: Epoch = Epoch(7);
 pub(crate) const NAMESPACE: &str = "test";
 
-/// A store on which files serve.
+/// A store whose active backend is SQLite.
 pub(crate) struct Store {
     pub(crate) dir: TempDir,
     pub(crate) namespace: Namespace,
@@ -31,7 +31,7 @@ impl Store {
         store
     }
 
-    /// A store for which no engine was chosen yet.
+    /// Creates a store for which no backend has been chosen yet.
     pub(crate) fn without_mode() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let namespace = open(dir.path());
@@ -53,15 +53,11 @@ pub(crate) fn open(dir: &Path) -> Namespace {
 }
 
 pub(crate) fn engine(namespace: &Namespace) -> Arc<FsEngine> {
-    Arc::new(FsEngine::new(
-        namespace,
-        EPOCH,
-        Arc::new(SystemClock::new()),
-        Durability::Process,
-    ))
+    let clock = Arc::new(SystemClock::new());
+    Arc::new(FsEngine::new(namespace, EPOCH, clock, Durability::Process))
 }
 
-/// A client of an engine, with a session.
+/// A backend's client, with its own session.
 pub(crate) struct Agent {
     engine: Arc<dyn Engine>,
     pub(crate) client: Id,
@@ -77,6 +73,7 @@ impl Agent {
             session: Id::random(),
             requests: AtomicU64::new(0),
         };
+
         let body = Register {
             agent: Id::random(),
             session: agent.session.clone(),
@@ -122,6 +119,10 @@ impl Agent {
         answer::<V>(&self.engine.step(self.call(actor, body)).await?)
     }
 
+    pub(crate) async fn release(&self, number: Token) {
+        let _released = self.run(ReleaseLock { number, paths: vec![] }).await.unwrap();
+    }
+
     /// Returns the ticket of the last request.
     pub(crate) fn last_ticket(&self) -> Ticket {
         Ticket::of(&self.client, RequestNo(self.requests.load(Ordering::Relaxed)))
@@ -139,7 +140,7 @@ pub(crate) fn tasks(titles: impl IntoIterator<Item = String>) -> CreateTasks {
     CreateTasks::new(titles.into_iter().map(NewTask::titled).collect())
 }
 
-/// Runs a future on a runtime of its own.
+/// Runs a future on a new runtime.
 pub(crate) fn run<F: Future>(future: F) -> F::Output {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)

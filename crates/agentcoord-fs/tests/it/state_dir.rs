@@ -1,4 +1,4 @@
-//! Tests which directories are accepted, and the host id.
+//! Tests which directories are accepted as state directories, and how they're identified.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use agentcoord_core::Error;
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_system::files::real;
 
-fn refused(path: &Path) -> String {
+fn open_error(path: &Path) -> String {
     match StateDir::open(path) {
         Err(error @ Error::Invalid { field: "state-dir", .. }) => error.to_string(),
         other => panic!("{}: {other:?}", path.display()),
@@ -20,17 +20,13 @@ fn new_directory_is_private() {
 
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a/b");
+    let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+
     let state_dir = StateDir::open(&path).unwrap();
-    assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
+    assert_eq!(mode(&path), 0o700);
+
     let _namespace = Namespace::open(&state_dir, "n").unwrap();
-    assert_eq!(
-        std::fs::metadata(path.join("namespaces/n"))
-            .unwrap()
-            .permissions()
-            .mode()
-            & 0o777,
-        0o700
-    );
+    assert_eq!(mode(&path.join("namespaces/n")), 0o700);
 }
 
 #[test]
@@ -38,15 +34,16 @@ fn file_is_refused_as_state_directory() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
     std::fs::write(&file, "x").unwrap();
-    assert!(refused(&file).contains("this path is a file"));
-    assert!(refused(&file.join("below")).contains("this path is a file"));
-    assert!(refused(Path::new("")).contains("can't be empty"));
+
+    assert!(open_error(&file).contains("this path is a file"));
+    assert!(open_error(&file.join("below")).contains("this path is a file"));
+    assert!(open_error(Path::new("")).contains("can't be empty"));
 }
 
 #[test]
-fn directory_that_cannot_be_written_is_refused() {
+fn unwritable_directory_is_refused() {
     // No user can create files there, not even root.
-    let text = refused(Path::new("/sys/kernel/state"));
+    let text = open_error(Path::new("/sys/kernel/state"));
     assert!(text.contains("can write to") || text.contains("read-only"), "{text}");
 }
 
@@ -54,6 +51,7 @@ fn directory_that_cannot_be_written_is_refused() {
 fn namespace_names_are_checked() {
     let dir = tempfile::tempdir().unwrap();
     let state_dir = StateDir::open(dir.path()).unwrap();
+
     for bad in ["", "..", ".x", "a/b", "a b", "é", &"x".repeat(65)] {
         let error = Namespace::open(&state_dir, bad).unwrap_err();
         assert!(
@@ -61,6 +59,7 @@ fn namespace_names_are_checked() {
             "{bad:?}: {error:?}"
         );
     }
+
     assert_eq!(std::fs::read_dir(dir.path().join("namespaces")).unwrap().count(), 0);
 }
 
@@ -77,15 +76,15 @@ fn copy_all(from: &Path, to: &Path) {
 }
 
 #[test]
-fn moved_directory_keeps_its_data_and_a_copy_begins_empty() {
+fn moved_directory_keeps_its_data_but_a_copy_starts_empty() {
     let dir = tempfile::tempdir().unwrap();
-    let (first, moved, copy) = (
-        dir.path().join("first"),
-        dir.path().join("moved"),
-        dir.path().join("copy"),
-    );
+    let first = dir.path().join("first");
+    let moved = dir.path().join("moved");
+    let copy = dir.path().join("copy");
+
     let opened = StateDir::open(&first).unwrap();
-    let (id, name) = (opened.host_id().clone(), opened.own_namespace(None).unwrap());
+    let id = opened.host_id().clone();
+    let name = opened.own_namespace(None).unwrap();
     drop(Namespace::open(&opened, &name).unwrap());
     assert_eq!(StateDir::open(&first).unwrap().host_id(), &id);
 
@@ -100,6 +99,7 @@ fn moved_directory_keeps_its_data_and_a_copy_begins_empty() {
     assert_eq!(copied.copied_from(), Some(real(&moved).unwrap().as_path()));
     assert_eq!(copied.namespaces().unwrap(), Vec::<String>::new());
     assert_ne!(copied.own_namespace(None).unwrap(), name);
+
     let again = StateDir::open(&copy).unwrap();
     assert_eq!((again.host_id(), again.copied_from()), (copied.host_id(), None));
     assert_eq!(StateDir::open(&moved).unwrap().host_id(), &id);
@@ -116,18 +116,20 @@ fn processes_that_start_together_agree_on_the_host_id() {
         .map(|_| dir.path().to_owned())
         .map(|path| std::thread::spawn(move || StateDir::open(path).unwrap().host_id().clone()))
         .collect();
-    let ids: std::collections::HashSet<_> = threads.into_iter().map(|t| t.join().unwrap()).collect();
+
+    let ids: std::collections::HashSet<_> = threads.into_iter().map(|thread| thread.join().unwrap()).collect();
     assert_eq!(ids.len(), 1);
 }
 
 #[cfg(unix)]
 #[test]
-fn links_are_not_followed_and_directories_that_others_can_write_are_refused() {
+fn symlinks_are_not_followed_and_shared_directories_are_refused() {
     use std::os::unix::fs::PermissionsExt;
 
     let dir = tempfile::tempdir().unwrap();
     let outside = dir.path().join("outside");
     std::fs::write(&outside, "precious").unwrap();
+
     for file in [
         "mode",
         "mode.lock",
@@ -141,22 +143,25 @@ fn links_are_not_followed_and_directories_that_others_can_write_are_refused() {
         let namespace = state_dir.path().join("namespaces/n");
         std::fs::create_dir(&namespace).unwrap();
         std::os::unix::fs::symlink(&outside, namespace.join(file)).unwrap();
-        // Files that are opened later cause an error later.
+
+        // This may succeed, because some files are only opened later.
         drop(Namespace::open(&state_dir, "n"));
         assert_eq!(std::fs::read_to_string(&outside).unwrap(), "precious", "{file}");
     }
+
     let shared = dir.path().join("shared");
     std::fs::create_dir(&shared).unwrap();
     std::fs::set_permissions(&shared, std::fs::Permissions::from_mode(0o777)).unwrap();
-    let refused = StateDir::open(&shared).unwrap_err();
+
+    let error = StateDir::open(&shared).unwrap_err();
     assert!(
         matches!(
-            &refused,
+            &error,
             Error::Refused {
                 policy: "state_directory",
                 ..
             }
         ),
-        "{refused}"
+        "{error}"
     );
 }
