@@ -8,7 +8,7 @@ use agentcoord_core::op::{Blob, answer, encode};
 use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{CreateTasks, NewTask};
 
-use crate::stage::{Agent, EPOCH, Store, lock, open, run, tasks};
+use crate::fixture::{Agent, EPOCH, Store, lock, open, run, tasks};
 
 #[tokio::test]
 async fn lock_is_refused_until_it_is_released() {
@@ -65,7 +65,7 @@ fn data_survives_reopening() {
         let created = answer::<CreateTasks>(&engine.step(agent.call(agent.session(), create)).await.unwrap()).unwrap();
         let key = created.items[0].key.clone();
 
-        let reopened = crate::stage::engine(&open(store.dir.path()));
+        let reopened = crate::fixture::engine(&open(store.dir.path()));
         assert_eq!((reopened.kind(), reopened.epoch()), (EngineKind::Files, EPOCH));
         assert_eq!(reopened.dump().unwrap().records, engine.dump().unwrap().records);
 
@@ -113,7 +113,7 @@ fn database_from_a_newer_version_is_refused() {
         .unwrap();
 
     let state_dir = agentcoord_fs::StateDir::open(store.dir.path()).unwrap();
-    let error = agentcoord_fs::Namespace::open(&state_dir, crate::stage::NAMESPACE).unwrap_err();
+    let error = agentcoord_fs::Namespace::open(&state_dir, crate::fixture::NAMESPACE).unwrap_err();
     assert!(error.to_string().contains("upgrade agentcoord"), "{error}");
 }
 

@@ -8,7 +8,7 @@ use agentcoord_core::{Disposition, Error};
 use agentcoord_system::locks::{self, LockFile};
 use rusqlite::Connection;
 
-use crate::stage::{Agent, Store, engine, open, run, tasks};
+use crate::fixture::{Agent, Store, engine, open, run, tasks};
 
 /// Makes any step whose event contains `poison` fail partway through its writes.
 fn poison(store: &Store, resolution: &str) {

@@ -10,7 +10,7 @@ use agentcoord_testkit::harness::{Harness, block_on};
 use agentcoord_testkit::{conformance, differential};
 use async_trait::async_trait;
 
-use crate::stage::{EPOCH, Store, open};
+use crate::fixture::{EPOCH, Store, open};
 
 struct FsHarness {
     store: Store,

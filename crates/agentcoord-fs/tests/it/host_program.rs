@@ -15,8 +15,8 @@ use agentcoord_system::sqlite::vfs;
 use agentcoord_testkit::{PATIENCE, disturbance};
 use rusqlite::{Connection, OpenFlags};
 
+use crate::fixture::{Agent, NAMESPACE, Store, lock, open, run};
 use crate::peer::{Peer, receive_from_parent, send_to_parent};
-use crate::stage::{Agent, NAMESPACE, Store, lock, open, run};
 
 const INCREMENTS: u32 = 150;
 

@@ -4,6 +4,7 @@
 mod basics;
 mod commits;
 mod conformance;
+mod fixture;
 #[cfg(unix)]
 mod host_program;
 mod mode;
@@ -14,6 +15,5 @@ mod removal;
 mod replica;
 #[cfg(unix)]
 mod special_files;
-mod stage;
 mod state_dir;
 mod wakes;

@@ -7,7 +7,7 @@ use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase};
 use agentcoord_system::files::FileExt;
 use agentcoord_system::locks::{self, LockFile};
 
-use crate::stage::{Agent, EPOCH, Store, open, run, tasks};
+use crate::fixture::{Agent, EPOCH, Store, open, run, tasks};
 
 #[test]
 fn row_and_word_are_read_back_as_written() {

@@ -14,8 +14,8 @@ use agentcoord_core::table::Table;
 use agentcoord_core::task::{Claim, ClaimTask, CompleteTask, CreateTasks};
 use agentcoord_fs::{FsWakes, ModeEngine, ModeLock, ModeRow, process};
 
+use crate::fixture::{Agent, EPOCH, NAMESPACE, Store, engine, lock, open, run, tasks};
 use crate::peer::{Peer, send_to_parent};
-use crate::stage::{Agent, EPOCH, NAMESPACE, Store, engine, lock, open, run, tasks};
 
 const PEERS: usize = 4;
 const INCREMENTS: usize = 25;

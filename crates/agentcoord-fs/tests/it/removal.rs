@@ -8,7 +8,7 @@ use agentcoord_core::agent::Deregister;
 use agentcoord_core::engine::{Channel, Engine, Wakes};
 use agentcoord_fs::{FsWakes, ModeLock, StateDir, purge};
 
-use crate::stage::{Agent, NAMESPACE, Store, lock, run, tasks};
+use crate::fixture::{Agent, NAMESPACE, Store, lock, run, tasks};
 
 #[tokio::test]
 async fn steps_fail_after_a_purge() {

@@ -12,7 +12,7 @@ use agentcoord_core::table::Table;
 use agentcoord_core::{Error, time::Clock};
 use agentcoord_fs::{Durability, ModeEngine, ModeLock, ModeRow, Phase, Replica, SystemClock};
 
-use crate::stage::{Agent, EPOCH, Store, run, tasks};
+use crate::fixture::{Agent, EPOCH, Store, run, tasks};
 
 /// Creates some tasks on an in-memory backend, and returns its log along with the backend.
 async fn record_log() -> (Vec<Logged>, MemoryEngine) {

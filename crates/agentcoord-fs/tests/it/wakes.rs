@@ -10,8 +10,8 @@ use agentcoord_fs::FsWakes;
 use agentcoord_testkit::PATIENCE;
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use crate::fixture::{Agent, Store, engine, lock, open, run};
 use crate::peer::{Peer, receive_from_parent, send_to_parent};
-use crate::stage::{Agent, Store, engine, lock, open, run};
 
 const ROUNDS: u32 = 20;
 
