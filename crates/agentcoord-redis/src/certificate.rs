@@ -13,31 +13,33 @@ use tokio_rustls::rustls::{CertificateError, DigitallySignedStruct, Error as Tls
 ///
 /// Whoever holds a CA's key can issue a certificate for any server, so checking the name would prove nothing more.
 #[derive(Debug)]
-pub(crate) struct OrAuthority {
-    pub(crate) issued: Arc<WebPkiServerVerifier>,
+pub(crate) struct SelfSignedVerifier {
+    pub(crate) inner: Arc<WebPkiServerVerifier>,
     pub(crate) authorities: Vec<CertificateDer<'static>>,
 }
 
-impl ServerCertVerifier for OrAuthority {
+impl ServerCertVerifier for SelfSignedVerifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
-        match self
-            .issued
-            .verify_server_cert(shown, intermediates, name, ocsp_response, now)
-        {
+        let result = self
+            .inner
+            .verify_server_cert(end_entity, intermediates, name, ocsp_response, now);
+
+        match result {
             // Any other problem, such as an expired certificate, is still an error.
-            Err(TlsError::InvalidCertificate(fault))
-                if is_for_others(&fault) && self.authorities.iter().any(|authority| authority == shown) =>
+            Err(TlsError::InvalidCertificate(error))
+                if is_wrong_name_or_purpose(&error)
+                    && self.authorities.iter().any(|authority| authority == end_entity) =>
             {
                 Ok(ServerCertVerified::assertion())
             }
-            verdict => verdict,
+            result => result,
         }
     }
 
@@ -47,7 +49,7 @@ impl ServerCertVerifier for OrAuthority {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        self.issued.verify_tls12_signature(message, certificate, signature)
+        self.inner.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -56,32 +58,32 @@ impl ServerCertVerifier for OrAuthority {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        self.issued.verify_tls13_signature(message, certificate, signature)
+        self.inner.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.issued.supported_verify_schemes()
+        self.inner.supported_verify_schemes()
     }
 }
 
 /// Returns whether a certificate was rejected only because it was issued for another purpose or name.
-fn is_for_others(fault: &CertificateError) -> bool {
+fn is_wrong_name_or_purpose(error: &CertificateError) -> bool {
     matches!(
-        fault,
+        error,
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
-    ) || matches!(cause(fault), Some(webpki::Error::CaUsedAsEndEntity))
+    ) || matches!(webpki_error(error), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
-fn cause(fault: &CertificateError) -> Option<&webpki::Error> {
-    let CertificateError::Other(other) = fault else {
+fn webpki_error(error: &CertificateError) -> Option<&webpki::Error> {
+    let CertificateError::Other(other) = error else {
         return None;
     };
     other.0.downcast_ref()
 }
 
 /// Explains why a certificate was rejected, and how to fix it.
-pub(crate) fn refusal(fault: &CertificateError) -> String {
-    match (fault, cause(fault)) {
+pub(crate) fn describe_rejection(error: &CertificateError) -> String {
+    match (error, webpki_error(error)) {
         (CertificateError::UnknownIssuer, _) => {
             "has a certificate from an unknown issuer: specify the CA certificate with `?cacert=/path`".to_owned()
         }
@@ -93,6 +95,6 @@ pub(crate) fn refusal(fault: &CertificateError) -> String {
              name, for example with `openssl x509 -req -extfile`"
                 .to_owned()
         }
-        _ => format!("has an invalid certificate: {fault}"),
+        _ => format!("has an invalid certificate: {error}"),
     }
 }

@@ -19,7 +19,7 @@ use crate::engine::RedisEngine;
 use crate::names;
 
 /// How long a call blocks on the server while there are no events.
-const BLOCK: Duration = Duration::from_secs(5);
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The event log of one namespace in one epoch.
 #[derive(Clone, Debug)]
@@ -47,36 +47,42 @@ impl RedisFeed {
         let engine = Arc::clone(&self.engine);
         // This locates the server that holds the log.
         engine.admit().await?;
-        let (server, deadlines) = (engine.connection.server(), engine.connection.deadlines());
-        let (host, port) = server.server();
+
+        let server = engine.connection.server();
+        let (host, port) = server.host_and_port();
+        let address = names::find_reachable_address(host, port).await;
         let config = server
-            .for_blocking_calls(names::answering(host, port).await)
-            .map_err(|fault| fault.of_read(engine.epoch()))?;
+            .fred_config(address)
+            .map_err(|fault| fault.into_read_error(engine.epoch()))?;
+
+        let deadlines = engine.connection.deadlines();
         let mut builder = Builder::from_config(config);
-        builder.with_connection_config(|c| {
-            c.connection_timeout = deadlines.connect;
-            c.internal_command_timeout = deadlines.call;
+        builder.with_connection_config(|config| {
+            config.connection_timeout = deadlines.connect;
+            config.internal_command_timeout = deadlines.call;
         });
-        let client = builder.build().map_err(unavailable)?;
-        let connection = client.init().await.map_err(unavailable)?;
+        let client = builder.build().map_err(connection_lost)?;
+        let connection = client.init().await.map_err(connection_lost)?;
+
         // `fred`'s configuration only supports the first 256 databases.
         if server.database() != 0 {
             let select = CustomCommand::new_static("SELECT", None, false);
             client
                 .custom::<(), _>(select, vec![server.database()])
                 .await
-                .map_err(unavailable)?;
+                .map_err(connection_lost)?;
         }
+
         Ok(RedisFollower {
             engine,
             client,
             connection,
-            growth: None,
+            pending_read: None,
         })
     }
 }
 
-fn unavailable(error: fred::error::Error) -> Error {
+fn connection_lost(error: fred::error::Error) -> Error {
     Error::Unavailable {
         reason: "lost the connection to the event log".to_owned(),
         source: Some(error.into()),
@@ -96,7 +102,7 @@ pub struct RedisFollower {
     client: Client,
     connection: ConnectHandle,
     /// The blocking call in progress. If its caller gives up, it keeps running and the next caller picks it up.
-    growth: Option<JoinHandle<Result<()>>>,
+    pending_read: Option<JoinHandle<Result<()>>>,
 }
 
 impl std::fmt::Debug for RedisFollower {
@@ -112,34 +118,41 @@ impl RedisFollower {
     ///
     /// # Errors
     /// Same as [`Follower::next`].
+    // RENAME: next_logged
     pub async fn log(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
         let logged = self.engine.log(after, limit).await?;
         if !logged.is_empty() {
             return Ok(logged);
         }
+
         self.wait_for_events(after).await?;
         self.engine.log(after, limit).await
     }
 
-    /// Waits until the log has events after `after`, or for [`BLOCK`] if none arrive.
+    /// Waits until the log has events after `after`, or for [`BLOCK_TIMEOUT`] if none arrive.
     #[boxed]
     async fn wait_for_events(&mut self, after: Csn) -> Result<()> {
-        let growth = self.growth.get_or_insert_with(|| {
-            let (client, events) = (self.client.clone(), self.engine.keys.events());
-            let deadline = BLOCK + self.engine.connection.deadlines().call;
+        let pending_read = self.pending_read.get_or_insert_with(|| {
+            let client = self.client.clone();
+            let key = self.engine.keys.events();
+            let timeout = BLOCK_TIMEOUT + self.engine.connection.deadlines().call;
+
             tokio::spawn(async move {
-                let block = BLOCK.as_millis() as u64;
+                let block_ms = BLOCK_TIMEOUT.as_millis() as u64;
                 // This only signals new events. They're read over the main connection, which checks the epoch.
-                let grown = client.xread::<fred::types::Value, _, _>(Some(1), Some(block), events, after.to_string());
-                // If this times out, the next read will find out whether the server is still up.
-                tokio::time::timeout(deadline, grown)
-                    .await
-                    .map_or(Ok(()), |grown| grown.map(drop).map_err(unavailable))
+                let read = client.xread::<fred::types::Value, _, _>(Some(1), Some(block_ms), key, after.to_string());
+
+                match tokio::time::timeout(timeout, read).await {
+                    Ok(result) => result.map(drop).map_err(connection_lost),
+                    // The next read will find out whether the server is still up.
+                    Err(_) => Ok(()),
+                }
             })
         });
-        let grown = growth.await;
-        self.growth = None;
-        grown.map_err(|e| Error::backend("the wait for events was interrupted", e))?
+
+        let result = pending_read.await;
+        self.pending_read = None;
+        result.map_err(|error| Error::backend("the wait for events was interrupted", error))?
     }
 }
 

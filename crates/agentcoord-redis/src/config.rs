@@ -14,7 +14,7 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, ProtocolVersion,
 use url::Url;
 
 use crate::error::Fault;
-use crate::tls::{Certificates, PARAMETERS};
+use crate::tls::{CERTIFICATE_PARAMETERS, Certificates};
 
 /// The address of a Redis or Valkey server (`redis://`, `rediss://` or `unix://`), or of its sentinels.
 #[derive(Clone)]
@@ -25,23 +25,23 @@ pub struct RedisUrl {
     sentinels: Option<Sentinels>,
     namespace: Option<String>,
     /// The URL without its credentials.
-    shown: String,
+    redacted: String,
 }
 
 /// The sentinels that know the address of a server.
 #[derive(Clone)]
 struct Sentinels {
-    all: Vec<RedisUrl>,
+    urls: Vec<RedisUrl>,
     /// The primary's name in the sentinels' configuration.
     primary: String,
 }
 
 /// The accepted URL forms, for error messages.
-const FORMS: &str = "redis://[user:password@]host[:port][/db], rediss://..., unix:///path/to/socket or \
-                     redis+sentinel://[user:password@]host[:port],host[:port]/name-of-the-primary[/db]";
-const SENTINEL_PORT: &str = ":26379";
+const URL_FORMS: &str = "redis://[user:password@]host[:port][/db], rediss://..., unix:///path/to/socket or \
+                         redis+sentinel://[user:password@]host[:port],host[:port]/name-of-the-primary[/db]";
+const DEFAULT_SENTINEL_PORT: &str = ":26379";
 /// The hint about characters that must be percent-encoded in credentials.
-const ENCODED: &str = "in the user and password, write / as %2F, # as %23, ? as %3F and % as %25";
+const ENCODING_HINT: &str = "in the user and password, write / as %2F, # as %23, ? as %3F and % as %25";
 
 impl RedisUrl {
     /// Parses a URL without connecting to it.
@@ -51,46 +51,57 @@ impl RedisUrl {
     pub fn parse(text: &str) -> Result<Self> {
         let text = text.trim();
         let url = match text.split_once("+sentinel://") {
-            Some((scheme, rest)) => Self::of_sentinels(scheme, rest)?,
-            None => Self::of_server(text)?,
+            Some((scheme, rest)) => Self::parse_sentinels(scheme, rest)?,
+            None => Self::parse_server(text)?,
         };
+
         url.ok_or_else(|| {
             let forms = if text.contains('@') {
-                format!("{FORMS}; {ENCODED}")
+                format!("{URL_FORMS}; {ENCODING_HINT}")
             } else {
-                FORMS.to_owned()
+                URL_FORMS.to_owned()
             };
             Error::invalid("redis url", redact::url(text).to_string(), forms)
         })
     }
 
     /// Parses the URL of a single server. Returns `None` for any other form.
-    fn of_server(text: &str) -> Result<Option<Self>> {
+    fn parse_server(text: &str) -> Result<Option<Self>> {
         let Some(mut url) = redis::parse_redis_url(text) else {
             return Ok(None);
         };
+
         let has_tls = matches!(url.scheme(), "rediss" | "valkeys");
-        let certificates = has_tls.then(|| Certificates::of(&url)).transpose()?;
+        let certificates = if has_tls {
+            Some(Certificates::from_url(&url)?)
+        } else {
+            None
+        };
         // This crate encrypts the connection itself.
         if has_tls && url.set_scheme("redis").is_err() {
             return Ok(None);
         }
+
         let Ok(info) = url.clone().into_connection_info() else {
             return Ok(None);
         };
         // With RESP3, a client learns that its connection has closed without having to send anything.
         let settings = info.redis_settings().clone().set_protocol(ProtocolVersion::RESP3);
         let info = info.set_redis_settings(settings);
+
         let db = info.redis_settings().db();
-        let shown = match info.addr() {
-            ConnectionAddr::Tcp(host, _) if host.contains(',') || is_cut_login(&url) => return Ok(None),
+        let redacted = match info.addr() {
+            ConnectionAddr::Tcp(host, _) if host.contains(',') || has_truncated_login(&url) => return Ok(None),
             ConnectionAddr::Tcp(host, port) => {
-                let (scheme, db) = (scheme(has_tls), if db == 0 { String::new() } else { format!("/{db}") });
-                format!("{scheme}://{}{db}{}", address(host, *port), files(&url))
+                let scheme = scheme(has_tls);
+                let address = format_address(host, *port);
+                let db = if db == 0 { String::new() } else { format!("/{db}") };
+                format!("{scheme}://{address}{db}{}", certificate_query(&url))
             }
             _ if db == 0 => format!("unix://{}", url.path()),
             _ => format!("unix://{}?db={db}", url.path()),
         };
+
         let namespace = url
             .query_pairs()
             .find(|(key, _)| key == "namespace")
@@ -100,66 +111,79 @@ impl RedisUrl {
             certificates,
             sentinels: None,
             namespace,
-            shown,
+            redacted,
         }))
     }
 
     /// Parses what follows `redis+sentinel://` in a URL. Returns `None` if it's malformed.
-    fn of_sentinels(scheme: &str, rest: &str) -> Result<Option<Self>> {
+    fn parse_sentinels(scheme: &str, rest: &str) -> Result<Option<Self>> {
         let Some((authority, path)) = rest.split_once('/') else {
             return Ok(None);
         };
+
         let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let (primary, db) = path.split_once('/').unwrap_or((path, ""));
-        let mut all = Vec::new();
+
+        let mut urls = Vec::new();
         for host in hosts.split(',') {
             let has_port = host.rsplit(']').next().is_some_and(|end| end.contains(':'));
-            let port = if has_port { "" } else { SENTINEL_PORT };
+            let port = if has_port { "" } else { DEFAULT_SENTINEL_PORT };
             let text = format!("{scheme}://{login}@{host}{port}/{db}?{query}");
-            let Some(sentinel) = Self::of_server(&text)? else {
+            let Some(sentinel) = Self::parse_server(&text)? else {
                 return Ok(None);
             };
-            all.push(sentinel);
+            urls.push(sentinel);
         }
-        let Some(first) = all
-            .first()
-            .filter(|_| !primary.is_empty() && !primary.contains('@'))
-            .cloned()
-        else {
+
+        if primary.is_empty() || primary.contains('@') {
+            return Ok(None);
+        }
+        let Some(first) = urls.first().cloned() else {
             return Ok(None);
         };
-        let addresses: Vec<String> = all.iter().map(|url| address(url.server().0, url.server().1)).collect();
+
+        let addresses: Vec<String> = urls
+            .iter()
+            .map(Self::host_and_port)
+            .map(|(host, port)| format_address(host, port))
+            .collect();
         // Every sentinel has the same path and certificate files.
-        let after = first
-            .shown
+        let suffix = first
+            .redacted
             .split_once("://")
-            .and_then(|(_, shown)| shown.strip_prefix(&addresses[0]));
-        let shown = format!(
+            .and_then(|(_, redacted)| redacted.strip_prefix(&addresses[0]));
+        let redacted = format!(
             "{scheme}+sentinel://{}/{primary}{}",
             addresses.join(","),
-            after.unwrap_or_default()
+            suffix.unwrap_or_default()
         );
+
         Ok(Some(Self {
             sentinels: Some(Sentinels {
-                all,
+                urls,
                 primary: primary.to_owned(),
             }),
-            shown,
+            redacted,
             ..first
         }))
     }
 
     /// Returns the URL of another server, with the same credentials and options.
-    pub(crate) fn at(&self, host: &str, port: u16) -> Self {
+    pub(crate) fn with_address(&self, host: &str, port: u16) -> Self {
         // A cluster node that doesn't know its own address reports an empty host.
-        let host = if host.is_empty() { self.server().0 } else { host };
+        let host = if host.is_empty() { self.host_and_port().0 } else { host };
         let info = self.info.clone().set_addr(ConnectionAddr::Tcp(host.to_owned(), port));
-        let shown = format!("{}://{}", scheme(self.certificates.is_some()), address(host, port));
+        let redacted = format!(
+            "{}://{}",
+            scheme(self.certificates.is_some()),
+            format_address(host, port)
+        );
+
         Self {
             info,
             sentinels: None,
-            shown,
+            redacted,
             ..self.clone()
         }
     }
@@ -177,11 +201,12 @@ impl RedisUrl {
     pub(crate) fn sentinels(&self) -> Option<(Vec<Self>, &str)> {
         self.sentinels
             .as_ref()
-            .map(|sentinels| (sentinels.all.clone(), sentinels.primary.as_str()))
+            .map(|sentinels| (sentinels.urls.clone(), sentinels.primary.as_str()))
     }
 
     /// Returns whether the URL points directly at the server rather than at its sentinels.
     #[must_use]
+    // RENAME: is_direct
     pub fn names_the_server(&self) -> bool {
         self.sentinels.is_none()
     }
@@ -195,19 +220,20 @@ impl RedisUrl {
     /// Returns whether the server is on this machine, at a Unix socket or a loopback address.
     #[must_use]
     pub fn is_local(&self) -> bool {
-        let (host, _) = self.server();
+        let (host, _) = self.host_and_port();
         let is_loopback = |ip: IpAddr| ip.is_loopback();
-        let is_here = host.is_empty() || host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(is_loopback);
+        let is_local_host =
+            host.is_empty() || host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(is_loopback);
         // Local sentinels may point to a remote server.
-        is_here && self.sentinels.is_none()
+        is_local_host && self.sentinels.is_none()
     }
 
-    pub(crate) fn for_commands(&self) -> &ConnectionInfo {
+    pub(crate) fn connection_info(&self) -> &ConnectionInfo {
         &self.info
     }
 
     /// Returns the server's host and port. The host is empty for a Unix socket.
-    pub(crate) fn server(&self) -> (&str, u16) {
+    pub(crate) fn host_and_port(&self) -> (&str, u16) {
         match self.info.addr() {
             ConnectionAddr::Tcp(host, port) => (host, *port),
             _ => ("", 0),
@@ -221,20 +247,21 @@ impl RedisUrl {
     /// Returns the configuration for `fred`, which makes the blocking calls on a dedicated connection. It connects to
     /// `address` if one is given, and otherwise resolves the host name. The database is left out, because `fred` only
     /// supports the first 256.
-    pub(crate) fn for_blocking_calls(&self, address: Option<IpAddr>) -> Result<FredConfig, Fault> {
+    pub(crate) fn fred_config(&self, address: Option<IpAddr>) -> Result<FredConfig, Fault> {
         let settings = self.info.redis_settings();
-        let server = match (self.info.addr(), self.server()) {
+        let server = match (self.info.addr(), self.host_and_port()) {
             // On other platforms, the `redis` crate rejects such a URL.
             #[cfg(unix)]
             (ConnectionAddr::Unix(path), _) => ServerConfig::Unix { path: path.clone() },
             (_, (host, port)) => {
-                let name = address.is_some().then(|| host.to_owned());
-                let host = address.map_or_else(|| host.to_owned(), |address| address.to_string());
-                ServerConfig::Centralized {
-                    server: Server::new_with_tls(host, port, name),
-                }
+                let server = match address {
+                    Some(address) => Server::new_with_tls(address.to_string(), port, Some(host.to_owned())),
+                    None => Server::new_with_tls(host, port, None),
+                };
+                ServerConfig::Centralized { server }
             }
         };
+
         let tls = self.certificates.as_ref().map(Certificates::load).transpose()?;
         Ok(FredConfig {
             username: settings.username().map(str::to_owned),
@@ -252,19 +279,17 @@ impl RedisUrl {
 
 /// Returns whether an unencoded character cut the URL's credentials short, so that part of the password was parsed as
 /// the port.
-fn is_cut_login(url: &Url) -> bool {
-    let in_query = url.query_pairs().any(|(name, _)| name.contains('@'));
-    in_query
-        || [url.path(), url.fragment().unwrap_or_default()]
-            .iter()
-            .any(|part| part.contains('@'))
+fn has_truncated_login(url: &Url) -> bool {
+    url.path().contains('@')
+        || url.query_pairs().any(|(name, _)| name.contains('@'))
+        || url.fragment().is_some_and(|fragment| fragment.contains('@'))
 }
 
 fn scheme(has_tls: bool) -> &'static str {
     if has_tls { "rediss" } else { "redis" }
 }
 
-fn address(host: &str, port: u16) -> String {
+fn format_address(host: &str, port: u16) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")
     } else {
@@ -273,8 +298,12 @@ fn address(host: &str, port: u16) -> String {
 }
 
 /// Returns the URL's query string, keeping only the certificate file parameters.
-fn files(url: &Url) -> String {
-    let is_file = |part: &&str| PARAMETERS.iter().any(|name| part.split('=').next() == Some(name));
+fn certificate_query(url: &Url) -> String {
+    let is_file = |part: &&str| {
+        CERTIFICATE_PARAMETERS
+            .iter()
+            .any(|name| part.split('=').next() == Some(name))
+    };
     let files: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_file).collect();
     if files.is_empty() {
         String::new()
@@ -285,7 +314,7 @@ fn files(url: &Url) -> String {
 
 impl fmt::Display for RedisUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.shown)
+        f.write_str(&self.redacted)
     }
 }
 
@@ -319,16 +348,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_never_shows() {
+    fn password_is_never_displayed() {
         let url = RedisUrl::parse("redis://ann:s3cret@example.org:7000/2").expect("a URL");
         assert_eq!(url.to_string(), "redis://example.org:7000/2");
         assert!(!format!("{url:?}").contains("s3cret"));
+
         for text in [
             "http://ann:s3cret@example.org",
             "redis://:s3cret",
             "redis+sentinel://:s3cret@one",
         ] {
-            let error = RedisUrl::parse(text).expect_err("no URL of a server");
+            let error = RedisUrl::parse(text).expect_err("an invalid URL");
             assert!(!format!("{error} {error:?}").contains("s3cret"), "{error}");
         }
     }
@@ -336,24 +366,25 @@ mod tests {
     #[test]
     fn both_clients_get_the_same_address_and_login() {
         let url = RedisUrl::parse("redis://ann:s3cret@example.org:7000/2").expect("a URL");
-        let fred = url.for_blocking_calls(None).expect("a configuration");
+        let fred = url.fred_config(None).expect("a configuration");
         assert_eq!(fred.server, ServerConfig::new_centralized("example.org", 7000));
-        let found = url
-            .for_blocking_calls(Some(IpAddr::from([10, 0, 0, 7])))
+
+        let resolved = url
+            .fred_config(Some(IpAddr::from([10, 0, 0, 7])))
             .expect("a configuration");
         assert_eq!(
-            found.server.hosts(),
+            resolved.server.hosts(),
             [Server::new_with_tls("10.0.0.7", 7000, Some("example.org".to_owned()))]
         );
         assert_eq!(
             (fred.username.as_deref(), fred.password.as_deref()),
             (Some("ann"), Some("s3cret"))
         );
-        assert_eq!((url.for_commands().redis_settings().db(), url.database()), (2, 2));
+        assert_eq!((url.connection_info().redis_settings().db(), url.database()), (2, 2));
     }
 
     #[test]
-    fn password_that_must_be_encoded_is_refused_with_the_way_to_write_it() {
+    fn unencoded_password_is_rejected_with_a_hint() {
         for password in ["s3/cret", "s3#cret", "s3?cret", "63/79", "63#79", "63?79"] {
             for text in [
                 format!("redis://ann:{password}@example.org"),
@@ -370,8 +401,10 @@ mod tests {
                 );
             }
         }
+
         let url = RedisUrl::parse("redis://:a%2Fb%23c%25d%3Fe@example.org").expect("a URL");
-        assert_eq!(url.for_commands().redis_settings().password(), Some("a/b#c%d?e"));
+        assert_eq!(url.connection_info().redis_settings().password(), Some("a/b#c%d?e"));
+
         for text in [
             "unix:///home/ann@work/redis.sock",
             "rediss://example.org/0?cacert=/home/ann@work/ca.pem",
@@ -381,8 +414,8 @@ mod tests {
     }
 
     #[test]
-    fn url_may_name_the_namespace_and_is_shown_without_it() {
-        for (url, shown) in [
+    fn namespace_is_parsed_but_not_displayed() {
+        for (url, redacted) in [
             ("rediss://example.org/2?namespace=shop", "rediss://example.org:6379/2"),
             (
                 "unix:///run/redis.sock?db=3&namespace=shop",
@@ -390,8 +423,9 @@ mod tests {
             ),
         ] {
             let url = RedisUrl::parse(url).expect("a URL");
-            assert_eq!((url.namespace(), url.to_string().as_str()), (Some("shop"), shown));
+            assert_eq!((url.namespace(), url.to_string().as_str()), (Some("shop"), redacted));
         }
+
         assert_eq!(RedisUrl::parse("redis://example.org").expect("a URL").namespace(), None);
     }
 
@@ -411,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn shown_url_without_a_password_reaches_the_same_database() {
+    fn url_without_a_password_round_trips() {
         for url in [
             "redis://example.org:7000/2",
             "redis://[::1]:7000",
@@ -425,10 +459,10 @@ mod tests {
     }
 
     #[test]
-    fn sentinels_have_a_port_of_their_own() {
+    fn sentinels_have_their_own_default_port() {
         let url = RedisUrl::parse("redis+sentinel://ann:s3cret@one,[::1],two:7000/main").expect("a URL");
         assert_eq!(url.to_string(), "redis+sentinel://one:26379,[::1]:26379,two:7000/main");
-        assert_eq!(url.at("three", 1).to_string(), "redis://three:1");
+        assert_eq!(url.with_address("three", 1).to_string(), "redis://three:1");
     }
 
     #[test]
@@ -441,7 +475,8 @@ mod tests {
             RedisUrl::parse("rediss://example.org").expect("TLS").to_string(),
             "rediss://example.org:6379"
         );
-        let wrong = [
+
+        let invalid_urls = [
             "",
             "localhost:6379",
             "http://localhost",
@@ -449,13 +484,13 @@ mod tests {
             "rediss://a?cacert=b",
             "rediss://a?key=/b",
         ];
-        let wrong_hosts = [
+        let invalid_hosts = [
             "redis://a,b",
             "redis://a:1,b:2",
             "redis+sentinel://a",
             "redis+sentinel://a,,b/main",
         ];
-        for text in wrong.into_iter().chain(wrong_hosts) {
+        for text in invalid_urls.into_iter().chain(invalid_hosts) {
             assert!(matches!(RedisUrl::parse(text), Err(Error::Invalid { .. })), "{text:?}");
         }
     }

@@ -13,12 +13,12 @@ use redis::{Cmd, Value};
 use tokio::sync::OnceCell;
 
 use crate::config::{Deadlines, RedisUrl};
-use crate::error::{Fault, LOGIN};
-use crate::keys::{Keys, STATE};
-use crate::namespace::{Role, ServerInfo, inspect};
+use crate::error::{Fault, LOGIN_POLICY};
+use crate::keys::{Keys, STATE_FIELD};
+use crate::namespace::{Role, ServerInfo, inspect_server};
 use crate::risk::Risk;
 use crate::wakes::Channels;
-use crate::wire::{Live, REFERRALS, convert, in_time, open};
+use crate::wire::{MAX_REDIRECTS, ServerConnection, convert_reply, open, with_timeout};
 
 /// What a server must match before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,40 +36,43 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Returns why a server doesn't match, or `None` if it does.
-    fn refuses(&self, url: &RedisUrl, server_info: &ServerInfo) -> Option<Fault> {
-        let refuse = |reason: String| Some(Fault::Unconnected(format!("{url} {reason}"), None));
+    /// Checks that a server and its namespace are the expected ones.
+    fn check(&self, url: &RedisUrl, server_info: &ServerInfo) -> Result<(), Fault> {
+        let refuse = |reason: &str| Err(Fault::Unconnected(format!("{url} {reason}"), None));
+
         if server_info.role != Role::Primary {
-            return refuse("is a replica: use the primary's address".to_owned());
+            return refuse("is a replica: use the primary's address");
         }
         let Some(meta) = &server_info.meta else {
-            return refuse("does not have this namespace: its data was lost, or this is a different server".to_owned());
+            return refuse("does not have this namespace: its data was lost, or this is a different server");
         };
+
         if meta.schema > SCHEMA_AFTER_FIRST {
-            return refuse(format!(
+            return refuse(&format!(
                 "has data from a newer version (schema {}): upgrade agentcoord",
                 meta.schema
             ));
         }
         if meta.instance != self.instance || meta.generation != self.generation || meta.owner != self.owner {
-            return refuse("has a different namespace with the same name: check the URL and the namespace".to_owned());
+            return refuse("has a different namespace with the same name: check the URL and the namespace");
         }
         if meta.epoch != self.epoch || meta.closed {
             let closed = if meta.closed { ", closed" } else { "" };
-            return Some(Fault::Fenced(format!("{url} is in epoch {}{closed}", meta.epoch)));
+            return Err(Fault::Fenced(format!("{url} is in epoch {}{closed}", meta.epoch)));
         }
+
         // Checked last, because after a restart the reasons above, such as lost data, are more informative.
         if server_info.run_id != self.run_id {
-            return refuse("was restarted or replaced since this epoch began: a new epoch is needed".to_owned());
+            return refuse("was restarted or replaced since this epoch began: a new epoch is needed");
         }
-        None
+        Ok(())
     }
 }
 
 /// An open connection. Its server's risky settings are known once it has been admitted.
 #[derive(Clone)]
 struct Link {
-    live: Live,
+    conn: ServerConnection,
     admitted: Arc<OnceCell<Vec<Risk>>>,
 }
 
@@ -97,19 +100,18 @@ impl std::fmt::Debug for Connection {
 
 impl Connection {
     pub(crate) fn new(url: RedisUrl, keys: Keys, admission: Admission, deadlines: Deadlines) -> Self {
-        let (link, node, channels) = (Mutex::default(), Mutex::default(), Channels::default());
         Self {
             url,
             keys,
             admission,
             deadlines,
-            link,
-            node,
-            channels,
+            link: Mutex::default(),
+            node: Mutex::default(),
+            channels: Channels::default(),
         }
     }
 
-    pub(crate) fn waking(self, sink: WakeSink) -> Self {
+    pub(crate) fn with_wake_sink(self, sink: WakeSink) -> Self {
         Self {
             channels: Channels::new(sink),
             ..self
@@ -120,7 +122,7 @@ impl Connection {
     pub(crate) fn server(&self) -> RedisUrl {
         let link = self.link.lock();
         link.get()
-            .map_or_else(|| self.url.clone(), |link| link.live.server.clone())
+            .map_or_else(|| self.url.clone(), |link| link.conn.server.clone())
     }
 
     pub(crate) fn risks(&self) -> Vec<Risk> {
@@ -142,17 +144,21 @@ impl Connection {
     #[boxed]
     pub(crate) async fn call(&self, command: &Cmd) -> Result<Value, Fault> {
         // Unlike a read, a mutation has to wait for the admission check, or the wrong server might run it.
-        let live = self.admit().await?;
-        live.judge(live.call(command).await)
+        let conn = self.admit().await?;
+        conn.check_result(conn.call(command).await)
     }
 
     /// Sends a read's commands in one pipeline and returns the replies. On a new connection they go out along with the
     /// admission check, which saves a round trip, and the replies are only used if the check passes.
     #[boxed]
     pub(crate) async fn read(&self, pipe: &redis::Pipeline) -> Result<Vec<Value>, Fault> {
-        let send = |live: Live| async move { live.send_pipeline(pipe, self.deadlines.call).await.and_then(convert) };
-        let (live, answer) = self.admitted(send).await?;
-        live.judge(answer)
+        let send = |conn: ServerConnection| async move {
+            conn.send_pipeline(pipe, self.deadlines.call)
+                .await
+                .and_then(convert_reply)
+        };
+        let (conn, result) = self.with_admission(send).await?;
+        conn.check_result(result)
     }
 
     /// Subscribes to a channel on this connection and on any that replaces it.
@@ -160,109 +166,123 @@ impl Connection {
     pub(crate) async fn subscribe(&self, channel: String) -> Result<(), Fault> {
         // Record the channel first, because the connection may be replaced at any time.
         self.channels.add(&channel);
-        let live = self.admit().await?;
-        live.judge(self.listen(&live, &[channel]).await)
+        let conn = self.admit().await?;
+        conn.check_result(self.send_subscribe(&conn, &[channel]).await)
     }
 
     pub(crate) async fn unsubscribe(&self, channel: &str) -> Result<(), Fault> {
         self.channels.remove(channel);
-        let mut live = self.admit().await?;
-        let answer = in_time(self.deadlines.call, live.connection.unsubscribe(channel)).await;
-        live.judge(answer)
+        let mut conn = self.admit().await?;
+        let result = with_timeout(self.deadlines.call, conn.connection.unsubscribe(channel)).await;
+        conn.check_result(result)
     }
 
     /// Connects, unless there's already an admitted connection.
     #[boxed]
-    pub(crate) async fn admit(&self) -> Result<Live, Fault> {
-        Ok(self.admitted(|_| async {}).await?.0)
+    pub(crate) async fn admit(&self) -> Result<ServerConnection, Fault> {
+        let (conn, ()) = self.with_admission(|_| async {}).await?;
+        Ok(conn)
     }
 
     /// Returns the admitted connection and the result of `exchange`, which may run before the admission check finishes.
-    async fn admitted<T, F: Future<Output = T>>(&self, exchange: impl Fn(Live) -> F) -> Result<(Live, T), Fault> {
-        let mut referrals = 0;
+    async fn with_admission<T, F: Future<Output = T>>(
+        &self,
+        exchange: impl Fn(ServerConnection) -> F,
+    ) -> Result<(ServerConnection, T), Fault> {
+        let mut redirects = 0;
         loop {
-            let link = self.link().await.map_err(|fault| self.unconnected(fault))?;
-            let (admitted, result) = tokio::join!(self.admission_of(&link), exchange(link.live.clone()));
+            let link = self.open_link().await.map_err(|fault| self.to_unconnected(fault))?;
+            let (admitted, result) = tokio::join!(self.check_admission(&link), exchange(link.conn.clone()));
             let Err(fault) = admitted else {
-                return Ok((link.live, result));
+                return Ok((link.conn, result));
             };
+
             // The next call will reconnect, and may find a different primary.
-            link.live.give_up();
-            let Some(node) = link.live.other_node(&fault).filter(|_| referrals < REFERRALS) else {
-                return Err(self.unconnected(fault));
+            link.conn.mark_broken();
+            let Some(node) = link.conn.redirect_target(&fault).filter(|_| redirects < MAX_REDIRECTS) else {
+                return Err(self.to_unconnected(fault));
             };
             *self.node.lock() = Some(node);
-            referrals += 1;
+            redirects += 1;
         }
     }
 
     /// Returns the open connection, or opens a new one if it's missing or broken.
     #[boxed]
-    async fn link(&self) -> Result<Link, Fault> {
+    async fn open_link(&self) -> Result<Link, Fault> {
         let link = {
             let mut link = self.link.lock();
-            if link.get().is_some_and(|link| link.live.is_broken()) {
+            if link.get().is_some_and(|link| link.conn.is_broken()) {
                 *link = Arc::default();
             }
             Arc::clone(&link)
         };
+
         let connect = || async {
             // Follow a redirect for one connection only, because the cluster may move the keys again.
             let node = self.node.lock().take();
-            let live = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
+            let conn = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
             Ok(Link {
-                live,
+                conn,
                 admitted: Arc::default(),
             })
         };
+
         link.get_or_try_init(connect).await.cloned()
     }
 
     #[boxed]
-    async fn admission_of(&self, link: &Link) -> Result<(), Fault> {
+    async fn check_admission(&self, link: &Link) -> Result<(), Fault> {
         let check = || async {
-            let (live, meta) = (&link.live, self.keys.meta());
-            let (server_info, permitted, state) =
-                tokio::join!(inspect(live, &meta), self.probe(live), self.state(live));
+            let conn = &link.conn;
+            let meta_key = self.keys.meta();
+            let (server_info, permissions, state) = tokio::join!(
+                inspect_server(conn, &meta_key),
+                self.check_permissions(conn),
+                self.read_state(conn)
+            );
+
             let server_info = server_info?;
-            if let Some(refusal) = self.admission.refuses(&live.server, &server_info) {
-                return Err(refusal);
-            }
+            self.admission.check(&conn.server, &server_info)?;
+
             // Report this after checking the server, because the wrong server may refuse commands for unrelated
             // reasons.
-            permitted?;
+            permissions?;
             if state?.is_some_and(|state| formats::is_earlier(&state)) {
-                let reason = format!("{} has this workspace in the format of an earlier version", live.server);
+                let reason = format!("{} has this workspace in the format of an earlier version", conn.server);
                 return Err(Fault::Fenced(reason));
             }
+
             // The server doesn't keep wake-ups for a disconnected client, so every waiter has to check again.
-            let channels = self.channels.known();
+            let channels = self.channels.names();
             if !channels.is_empty() {
-                self.listen(live, &channels).await?;
-                self.channels.wake();
+                self.send_subscribe(conn, &channels).await?;
+                self.channels.wake_all();
             }
-            tracing::debug!(server = %live.server, "connected and admitted");
+
+            tracing::debug!(server = %conn.server, "connected and admitted");
             Ok(server_info.risks)
         };
+
         link.admitted.get_or_try_init(check).await.map(drop)
     }
 
     /// Subscribes to `channels` and waits for confirmation. If the user isn't allowed to subscribe, there are no
     /// wake-ups, and waiters notice changes the next time they poll.
     #[boxed]
-    async fn listen(&self, live: &Live, channels: &[String]) -> Result<(), Fault> {
-        let mut connection = live.connection.clone();
-        match in_time(self.deadlines.call, connection.subscribe(channels)).await {
-            Err(fault @ Fault::Unusable { policy: LOGIN, .. }) => {
+    async fn send_subscribe(&self, conn: &ServerConnection, channels: &[String]) -> Result<(), Fault> {
+        let mut connection = conn.connection.clone();
+        match with_timeout(self.deadlines.call, connection.subscribe(channels)).await {
+            Err(fault @ Fault::Unusable { policy, .. }) if policy == LOGIN_POLICY => {
                 tracing::debug!(%fault, "could not subscribe to wake-ups");
                 Ok(())
             }
-            answer => answer,
+            result => result,
         }
     }
 
     /// Converts a fault on a connection that has only carried queries.
-    fn unconnected(&self, fault: Fault) -> Fault {
+    fn to_unconnected(&self, fault: Fault) -> Fault {
         match fault {
             // Nothing that changes data was sent, so the outcome is known.
             Fault::Lost(reason, source) => {
@@ -272,28 +292,32 @@ impl Connection {
         }
     }
 
-    async fn state(&self, live: &Live) -> Result<Option<Vec<u8>>, Fault> {
-        live.look(redis::cmd("HGET").arg(self.keys.hot()).arg(STATE)).await
+    async fn read_state(&self, conn: &ServerConnection) -> Result<Option<Vec<u8>>, Fault> {
+        conn.query(redis::cmd("HGET").arg(self.keys.hot()).arg(STATE_FIELD))
+            .await
     }
 
     /// Checks that the user may run every command that a step needs, because a script that fails halfway isn't rolled
     /// back.
-    async fn probe(&self, live: &Live) -> Result<(), Fault> {
+    async fn check_permissions(&self, conn: &ServerConnection) -> Result<(), Fault> {
         let mut command = redis::cmd("EVAL");
         command
             .arg(script::PROBE)
             .arg(5)
-            .arg(&self.keys.of_script())
+            .arg(&self.keys.script_keys())
             .arg(self.keys.wake_prefix());
-        let mut forbidden: Vec<String> = live.look(&command).await?;
-        if let Some(at) = forbidden.iter().position(|c| c == "publish") {
-            forbidden.remove(at);
+        let mut forbidden: Vec<String> = conn.query(&command).await?;
+
+        if let Some(index) = forbidden.iter().position(|name| name == "publish") {
+            forbidden.remove(index);
             tracing::warn!(url = %self.url, "this Redis user can't publish, so waiters will be slow to notice changes");
         }
         if forbidden.is_empty() {
             return Ok(());
         }
-        let (url, commands) = (&self.url, forbidden.join(", "));
+
+        let url = &self.url;
+        let commands = forbidden.join(", ");
         Err(Fault::login(format!(
             "the Redis user at {url} is not allowed to run {commands} on agentcoord's keys; docs/guides/redis.md \
              lists the required permissions"

@@ -17,9 +17,10 @@ use redis::{Cmd, FromRedisValue, Pipeline, Value};
 use crate::config::{Deadlines, RedisUrl};
 use crate::connection::{Admission, Connection};
 use crate::error::Fault;
-use crate::keys::{FENCE_FIELDS, FREEZE_WALL, Keys, STATE};
+use crate::keys::{FENCE_FIELDS, FREEZE_WALL_FIELD, Keys, STATE_FIELD};
 use crate::log_reader;
 use crate::risk::Risk;
+use crate::wire::convert_reply;
 
 /// The Redis backend for one namespace in one epoch. It connects on first use.
 pub struct RedisEngine {
@@ -53,6 +54,7 @@ impl RedisEngine {
     ) -> Result<Self> {
         let keys = Keys::new(namespace, &admission.generation)?;
         let connection = Connection::new(url, keys.clone(), admission, deadlines);
+
         // Scripts remember which events they've sent over a link, so each instance needs its own ID.
         Ok(Self {
             connection,
@@ -64,9 +66,10 @@ impl RedisEngine {
 
     /// Sets where wake-ups are delivered. They arrive on the same connection that carries commands.
     #[must_use]
+    // RENAME: with_wake_sink
     pub fn waking(self, sink: WakeSink) -> Self {
         Self {
-            connection: self.connection.waking(sink),
+            connection: self.connection.with_wake_sink(sink),
             ..self
         }
     }
@@ -88,40 +91,34 @@ impl RedisEngine {
 
     /// Builds a step's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the last
     /// event that the caller's machine has. If `link` isn't empty, the reply includes the events after it.
-    fn command(&self, start: [&str; 2], call: &Call, known: Option<Csn>, link: &str) -> Cmd {
+    fn build_command(&self, start: [&str; 2], call: &Call, known: Option<Csn>, link: &str) -> Cmd {
         let reading = self.clock.read();
         let (actor, actor_name) = match &call.actor {
             Actor::Session(id) => ("session", id.as_str()),
             Actor::Human(name) => ("human", name.as_str()),
             Actor::System => ("system", ""),
         };
+        let fence = call.fence.map(|token| token.to_string()).unwrap_or_default();
+        let known = known.map(|csn| csn.to_string()).unwrap_or_default();
+
         let mut command = Cmd::new();
-        command.arg(&start).arg(5).arg(&self.keys.of_script());
+        command.arg(&start).arg(5).arg(&self.keys.script_keys());
         command.arg(call.epoch.0).arg(&self.connection.admission().instance);
-        command
-            .arg(call.client.as_str())
-            .arg(call.request.0)
-            .arg(&call.digest)
-            .arg(actor)
-            .arg(actor_name);
+        command.arg(call.client.as_str()).arg(call.request.0).arg(&call.digest);
+        command.arg(actor).arg(actor_name);
         command.arg(&reading.boot_id).arg(reading.boot).arg(reading.own_wall);
         command.arg(self.keys.wake_prefix()).arg(call.verb);
-        let fence = call.fence.map(|token| token.to_string());
-        command
-            .arg(u8::from(call.again))
-            .arg(&call.body)
-            .arg(fence.unwrap_or_default());
-        command
-            .arg(known.map(|csn| csn.to_string()).unwrap_or_default())
-            .arg(link);
+        command.arg(u8::from(call.again)).arg(&call.body).arg(fence);
+        command.arg(known).arg(link);
         for blob in &call.blobs {
             command.arg(&blob.name).arg(&blob.bytes);
         }
         command
     }
 
-    async fn run(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
-        let command = self.command(["FCALL", &script.function()], call, known, link);
+    async fn run_script(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
+        let command = self.build_command(["FCALL", &script.function()], call, known, link);
+
         match self.connection.call(&command).await {
             // The server doesn't have the library yet, so nothing has run.
             Err(Fault::Server(reason)) if reason.contains("Function not found") => {
@@ -129,10 +126,11 @@ impl RedisEngine {
                 // affected.
                 let mut load = redis::cmd("FUNCTION");
                 load.arg("LOAD").arg("REPLACE").arg(&library().source);
+
                 let command = match self.connection.call(&load).await {
                     Ok(_) => command,
                     Err(fault) if fault.is_out_of_memory() && script.allow_oom => {
-                        self.command(["EVAL", &script.standalone()], call, known, link)
+                        self.build_command(["EVAL", &script.standalone()], call, known, link)
                     }
                     Err(fault) => return Err(fault),
                 };
@@ -150,7 +148,7 @@ impl RedisEngine {
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown, and the events in the lost reply won't be returned again.
     pub async fn step_with_log(&self, call: &Call, known: Csn) -> Result<Stepped> {
-        self.step_after(call, Some(known), &self.link).await
+        self.run_step(call, Some(known), &self.link).await
     }
 
     /// Like [`Engine::step`], but does nothing if the server is missing an event that the caller's machine has.
@@ -160,32 +158,37 @@ impl RedisEngine {
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.
+    // RENAME: step_unless_lost
     pub async fn step_if_whole(&self, call: &Call, known: Option<Csn>) -> Result<Stepped> {
-        self.step_after(call, known, "").await
+        self.run_step(call, known, "").await
     }
 
     #[boxed]
-    async fn step_after(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<Stepped> {
+    async fn run_step(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<Stepped> {
         let script = Script::of(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
-        let answer = self.run(script, call, known, link).await;
-        let (answer, log) = answer
-            .and_then(log_reader::answer)
-            .map_err(|fault| fault.of_step(call.epoch, call.request))?;
+
+        let result = self.run_script(script, call, known, link).await;
+        let (answer, log) = result
+            .and_then(log_reader::decode_script_reply)
+            .map_err(|fault| fault.into_step_error(call.epoch, call.request))?;
         if let Some((after, events)) = log {
             return Ok(Stepped::Done(WithLog { answer, after, events }));
         }
+
         // Compare prefixes, to avoid decoding every reply just to rule out these two cases.
-        if answer.starts_with(FENCED) {
-            let FencedAnswer { fenced } = decode(&answer, call.verb)?;
+        if answer.starts_with(FENCED_PREFIX) {
+            let FencedReply { fenced } = decode(&answer, call.verb)?;
             if fenced.lost {
                 return Ok(Stepped::Lost);
             }
-            return Err(fence(&fenced, &self.connection.admission().instance).of_step(call.epoch, call.request));
+            let fault = fence_fault(&fenced, &self.connection.admission().instance);
+            return Err(fault.into_step_error(call.epoch, call.request));
         }
-        if answer.starts_with(BEHIND) {
+        if answer.starts_with(BEHIND_PREFIX) {
             return Ok(Stepped::Behind);
         }
+
         Ok(Stepped::Done(WithLog {
             answer,
             after: known.unwrap_or_default(),
@@ -195,7 +198,7 @@ impl RedisEngine {
 
     fn read_error(&self) -> impl Fn(Fault) -> Error {
         let epoch = self.epoch();
-        move |fault| fault.of_read(epoch)
+        move |fault| fault.into_read_error(epoch)
     }
 
     /// Runs a read, and also returns the events after `known` that the result may depend on.
@@ -208,17 +211,18 @@ impl RedisEngine {
         // reveals any flush that affected the read, and the log has every event that the read may reflect.
         pipe.cmd("HMGET").arg(self.keys.meta()).arg(&FENCE_FIELDS);
         if let Some(after) = known {
-            log_reader::add_read(&mut pipe, &self.keys, after, log_reader::PAGE);
+            log_reader::add_read(&mut pipe, &self.keys, after, log_reader::PAGE_SIZE);
         }
         let mut values = self.connection.read(&pipe).await?;
-        let malformed = |e: redis::ParsingError| Fault::calling(e.into());
+
         let events = match known {
-            Some(_) => log_reader::entries(values.pop().unwrap_or(Value::Nil))?,
+            Some(_) => log_reader::decode_events(values.pop().unwrap_or(Value::Nil))?,
             None => Vec::new(),
         };
-        let meta = redis::from_redis_value(values.pop().unwrap_or(Value::Nil)).map_err(malformed)?;
-        self.check(meta)?;
-        let answer = redis::from_redis_value(Value::Array(values)).map_err(malformed)?;
+        let meta = convert_reply(values.pop().unwrap_or(Value::Nil))?;
+        self.check_fence(meta)?;
+
+        let answer = convert_reply(Value::Array(values))?;
         Ok(WithLog {
             answer,
             after: known.unwrap_or_default(),
@@ -227,7 +231,10 @@ impl RedisEngine {
     }
 
     /// Fails if the data came from a different epoch or instance.
-    fn check(&self, (epoch, instance, closed): (Option<u64>, Option<String>, Option<String>)) -> Result<(), Fault> {
+    fn check_fence(
+        &self,
+        (epoch, instance, closed): (Option<u64>, Option<String>, Option<String>),
+    ) -> Result<(), Fault> {
         let admission = self.connection.admission();
         let found = Found {
             epoch: epoch.unwrap_or(0),
@@ -235,30 +242,33 @@ impl RedisEngine {
             closed: closed.as_deref() == Some("1"),
             lost: false,
         };
-        let is_same = found.epoch == admission.epoch.0 && found.instance == admission.instance && !found.closed;
-        if is_same {
+
+        let is_admitted = found.epoch == admission.epoch.0 && found.instance == admission.instance && !found.closed;
+        if is_admitted {
             Ok(())
         } else {
-            Err(fence(&found, &admission.instance))
+            Err(fence_fault(&found, &admission.instance))
         }
     }
 
     /// Reads string keys. Uses GET, because MGET treats a key of the wrong type as missing.
     #[boxed]
-    async fn strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
+    async fn read_strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if names.is_empty() {
             return Ok(WithLog {
                 after: known.unwrap_or_default(),
                 ..WithLog::default()
             });
         }
+
         let mut pipe = Pipeline::with_capacity(names.len() + 1);
         for name in names {
             pipe.get(name);
         }
+
         self.read(pipe, known).await.map_err(|fault| match fault {
             Fault::Corrupt { detail, .. } => Error::corrupt(names.join(", "), detail),
-            other => other.of_read(self.epoch()),
+            other => other.into_read_error(self.epoch()),
         })
     }
 
@@ -274,18 +284,20 @@ impl RedisEngine {
     ) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if !table.is_hot() {
             let names: Vec<String> = keys.iter().map(|key| self.keys.record(table, key)).collect();
-            return self.strings(&names, known).await;
+            return self.read_strings(&names, known).await;
         }
+
         if keys.is_empty() {
             return Ok(WithLog {
                 after: known.unwrap_or_default(),
                 ..WithLog::default()
             });
         }
+
         let fields: Vec<String> = keys.iter().map(|key| Keys::field(table, key)).collect();
         let mut pipe = redis::pipe();
         pipe.cmd("HMGET").arg(self.keys.hot()).arg(fields);
-        self.one(pipe, known).await
+        self.read_one(pipe, known).await
     }
 
     /// Like [`Engine::blobs`], but also returns the events after `known`.
@@ -294,7 +306,7 @@ impl RedisEngine {
     /// Same as [`Engine::blobs`].
     pub async fn blobs_with_log(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         let names: Vec<String> = names.iter().map(|name| self.keys.blob(name)).collect();
-        self.strings(&names, known).await
+        self.read_strings(&names, known).await
     }
 
     /// Like [`Engine::scan`], but also returns the events after `known`.
@@ -303,14 +315,15 @@ impl RedisEngine {
     /// Same as [`Engine::scan`].
     pub async fn scan_with_log(&self, range: &Range, limit: usize, known: Option<Csn>) -> Result<WithLog<Vec<Entry>>> {
         // In Redis, `[` marks an inclusive bound and `(` an exclusive one.
-        let bound = |mark: u8, bytes: &[u8]| [&[mark], bytes].concat();
+        let bound = |marker: u8, bytes: &[u8]| [&[marker], bytes].concat();
         let mut pipe = redis::pipe();
         pipe.cmd("ZRANGEBYLEX")
             .arg(self.keys.index())
             .arg(bound(b'[', &range.from))
             .arg(bound(b'(', &range.to));
         pipe.arg("LIMIT").arg(0).arg(limit);
-        let WithLog { answer, after, events } = self.one::<Vec<Vec<u8>>>(pipe, known).await?;
+
+        let WithLog { answer, after, events } = self.read_one::<Vec<Vec<u8>>>(pipe, known).await?;
         Ok(WithLog {
             answer: answer.into_iter().map(Entry).collect(),
             after,
@@ -323,26 +336,26 @@ impl RedisEngine {
     /// # Errors
     /// Same as [`Engine::state`].
     pub async fn state_with_log(&self, known: Option<Csn>) -> Result<WithLog<(State, Reading)>> {
+        type Replies = (Option<u64>, Option<Vec<u8>>, (u64, u64));
+
         let mut pipe = redis::pipe();
-        pipe.hget(self.keys.meta(), FREEZE_WALL)
-            .hget(self.keys.hot(), STATE)
+        pipe.hget(self.keys.meta(), FREEZE_WALL_FIELD)
+            .hget(self.keys.hot(), STATE_FIELD)
             .cmd("TIME");
-        type Answer = (Option<u64>, Option<Vec<u8>>, (u64, u64));
-        let WithLog { answer, after, events } = self.read::<Answer>(pipe, known).await.map_err(self.read_error())?;
-        let (frozen, state, (seconds, micros)) = answer;
+        let WithLog { answer, after, events } = self.read::<Replies>(pipe, known).await.map_err(self.read_error())?;
+        let (frozen_wall, state, (seconds, micros)) = answer;
+
         let state = match state {
             Some(bytes) => decode(&bytes, "the shared state")?,
             None => State::default(),
         };
-        let wall = frozen.unwrap_or(seconds * 1_000 + micros / 1_000);
+        let reading = Reading {
+            wall: frozen_wall.unwrap_or(seconds * 1_000 + micros / 1_000),
+            ..self.clock.read()
+        };
+
         Ok(WithLog {
-            answer: (
-                state,
-                Reading {
-                    wall,
-                    ..self.clock.read()
-                },
-            ),
+            answer: (state, reading),
             after,
             events,
         })
@@ -352,15 +365,16 @@ impl RedisEngine {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
+    // RENAME: read_log
     pub async fn log(&self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
         let mut pipe = redis::pipe();
         log_reader::add_read(&mut pipe, &self.keys, after, limit);
         let WithLog { answer: (page,), .. } = self.read::<(Value,)>(pipe, None).await.map_err(self.read_error())?;
-        log_reader::entries(page).map_err(self.read_error())
+        log_reader::decode_events(page).map_err(self.read_error())
     }
 
     /// Runs a single-command read.
-    async fn one<T: FromRedisValue>(&self, pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>> {
+    async fn read_one<T: FromRedisValue>(&self, pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<T>> {
         let reply = self.read::<(T,)>(pipe, known).await.map_err(self.read_error())?;
         Ok(WithLog {
             answer: reply.answer.0,
@@ -372,6 +386,7 @@ impl RedisEngine {
 
 /// The result of [`RedisEngine::step_with_log`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: StepOutcome
 pub enum Stepped {
     /// The step ran and produced a reply.
     Done(WithLog<Vec<u8>>),
@@ -382,12 +397,12 @@ pub enum Stepped {
 }
 
 /// How a script's reply starts if the call has the wrong epoch: a map with this single field.
-const FENCED: &[u8] = b"\x81\xa6fenced";
+const FENCED_PREFIX: &[u8] = b"\x81\xa6fenced";
 /// How a script's reply starts if the caller's machine is missing too many events.
-const BEHIND: &[u8] = b"\x81\xa6behind";
+const BEHIND_PREFIX: &[u8] = b"\x81\xa6behind";
 
 #[derive(serde::Deserialize)]
-struct FencedAnswer {
+struct FencedReply {
     fenced: Found,
 }
 
@@ -401,7 +416,7 @@ struct Found {
     lost: bool,
 }
 
-fn fence(found: &Found, instance: &str) -> Fault {
+fn fence_fault(found: &Found, instance: &str) -> Fault {
     if found.instance.is_empty() {
         return Fault::Unconnected("Redis no longer has this namespace: its data was lost".to_owned(), None);
     }
@@ -409,6 +424,7 @@ fn fence(found: &Found, instance: &str) -> Fault {
         let reason = "Redis has a different namespace with the same name: check the URL and the namespace";
         return Fault::Unconnected(reason.to_owned(), None);
     }
+
     let closed = if found.closed { ", closed" } else { "" };
     Fault::Fenced(format!("Redis is in epoch {}{closed}", found.epoch))
 }

@@ -52,7 +52,7 @@ pub fn is_out_of_memory(error: &Error) -> bool {
 }
 
 /// Error codes for commands that were refused for a reason that may be temporary.
-const REFUSALS: [&str; 11] = [
+const TRANSIENT_CODES: [&str; 11] = [
     "OOM",
     "READONLY",
     "MISCONF",
@@ -67,16 +67,16 @@ const REFUSALS: [&str; 11] = [
 ];
 
 /// The policy name reported when the server rejects the credentials.
-pub(crate) const LOGIN: &str = "redis_login";
+pub(crate) const LOGIN_POLICY: &str = "redis_login";
 
 /// The policy name reported when the server doesn't meet AgentCoord's requirements.
-pub(crate) const SERVER: &str = "redis_server";
+pub(crate) const SERVER_POLICY: &str = "redis_server";
 
 impl Fault {
     /// Builds the fault for a server that doesn't meet AgentCoord's requirements.
     pub(crate) fn wrong_server(reason: impl Display) -> Self {
         Self::Unusable {
-            policy: SERVER,
+            policy: SERVER_POLICY,
             reason: format!("{reason}; agentcoord requires Redis 7.0 or newer, or Valkey"),
         }
     }
@@ -98,59 +98,68 @@ impl Fault {
 
     /// Builds the fault for a user who can't log in or lacks the permissions that agents need.
     pub(crate) fn login(reason: String) -> Self {
-        Self::Unusable { policy: LOGIN, reason }
+        Self::Unusable {
+            policy: LOGIN_POLICY,
+            reason,
+        }
     }
 
     /// Converts a connection error. No operation has been sent at this point.
-    pub(crate) fn connecting(url: &impl Display, error: RedisError) -> Self {
-        if let Some(reason) = tls_error(&error).map(disagreement) {
+    pub(crate) fn from_connect(url: &impl Display, error: RedisError) -> Self {
+        if let Some(reason) = find_tls_error(&error).map(describe_tls_error) {
             return Self::tls(format!("{url} {reason}"));
         }
+
         let detail = error.detail().unwrap_or_default();
         let unusable = |policy, reason: &str| Self::Unusable {
             policy,
             reason: format!("{url} {reason}"),
         };
+
         let message = match (error.kind(), error.code()) {
             (_, Some("NOAUTH")) => {
                 return unusable(
-                    LOGIN,
+                    LOGIN_POLICY,
                     "needs a password; add it to the URL: redis://:PASSWORD@HOST:PORT",
                 );
             }
             (ErrorKind::AuthenticationFailed, _) | (_, Some("WRONGPASS")) => {
                 let reason = "rejected the user name or password in the URL; if either contains `%`, write it as %25";
-                return unusable(LOGIN, reason);
+                return unusable(LOGIN_POLICY, reason);
             }
             (_, Some("NOPROTO")) => {
                 let reason = "only supports RESP2, but agentcoord needs RESP3: enable RESP3 in the database's settings";
-                return unusable(SERVER, reason);
+                return unusable(SERVER_POLICY, reason);
             }
             (_, Some("DENIED")) => {
-                return unusable(LOGIN, "has no password, so it only accepts local connections");
+                return unusable(LOGIN_POLICY, "has no password, so it only accepts local connections");
             }
             (ErrorKind::Parse | ErrorKind::UnexpectedReturnType | ErrorKind::RESP3NotSupported, _) => {
-                return unusable(SERVER, "is not Redis 7.0 or newer, or Valkey: check the host and port");
+                return unusable(
+                    SERVER_POLICY,
+                    "is not Redis 7.0 or newer, or Valkey: check the host and port",
+                );
             }
             // Hitting the client limit is usually temporary.
             (ErrorKind::Server(ServerErrorKind::ResponseError), _) if !detail.starts_with("max number of clients") => {
-                return unusable(SERVER, &format!("rejected the connection: {detail}"));
+                return unusable(SERVER_POLICY, &format!("rejected the connection: {detail}"));
             }
             _ if error.is_connection_refusal() => {
                 format!("nothing is listening at {url} (start Redis, or check the host and port)")
             }
             _ => format!("no connection to {url} (check that the server is running and reachable)"),
         };
+
         Self::Unconnected(message, Some(error.into()))
     }
 
     /// Converts an error from a call on an open connection.
-    pub(crate) fn calling(error: RedisError) -> Self {
-        let first = error
+    pub(crate) fn from_call(error: RedisError) -> Self {
+        let server_error = error
             .clone()
             .into_server_errors()
             .and_then(|errors| errors.first().cloned());
-        let (code, detail) = match (&first, error.code()) {
+        let (code, detail) = match (&server_error, error.code()) {
             (Some((_, server)), _) => (
                 server.code().to_owned(),
                 server.details().unwrap_or_default().to_owned(),
@@ -158,8 +167,9 @@ impl Fault {
             (None, Some(code)) => (code.to_owned(), error.detail().unwrap_or_default().to_owned()),
             (None, None) => return Self::Lost("the connection was lost".to_owned(), Some(error.into())),
         };
+
         match code.as_str() {
-            code if REFUSALS.contains(&code) => Self::Refused {
+            code if TRANSIENT_CODES.contains(&code) => Self::Refused {
                 code: code.to_owned(),
                 detail,
             },
@@ -167,7 +177,7 @@ impl Fault {
                 "this Redis user needs the permissions listed in docs/guides/redis.md ({code} {detail})"
             )),
             "WRONGTYPE" | "CORRUPT" => Self::Corrupt {
-                key: key_in(&detail),
+                key: extract_key(&detail),
                 detail,
             },
             _ if detail.starts_with("unknown command") => {
@@ -196,6 +206,7 @@ impl Fault {
         let Self::Refused { code, detail } = self else {
             return None;
         };
+
         let (_, address) = detail.split_once(' ').filter(|_| code == "MOVED")?;
         let (host, port) = address.rsplit_once(':')?;
         Some((host, port.parse().ok()?))
@@ -211,33 +222,34 @@ impl Fault {
     }
 
     /// Converts a read's fault into a public error.
-    pub(crate) fn of_read(self, epoch: Epoch) -> Error {
+    pub(crate) fn into_read_error(self, epoch: Epoch) -> Error {
         match self {
             Self::Lost(reason, source) => Error::Unavailable {
                 reason: format!("Redis did not respond: {reason}"),
                 source,
             },
-            other => other.known(epoch),
+            other => other.into_definite_error(epoch),
         }
     }
 
     /// Converts a fault that isn't tied to an epoch into a public error.
-    pub(crate) fn without_epoch(self) -> Error {
-        self.of_read(Epoch(0))
+    pub(crate) fn into_error(self) -> Error {
+        self.into_read_error(Epoch(0))
     }
 
     /// Converts a mutation's fault into a public error.
-    pub(crate) fn of_step(self, epoch: Epoch, request: RequestNo) -> Error {
+    pub(crate) fn into_step_error(self, epoch: Epoch, request: RequestNo) -> Error {
         match self {
             Self::Lost(reason, source) => Error::OutcomeUnknown {
                 request,
                 source: Some(source.unwrap_or_else(|| reason.into())),
             },
-            other => other.known(epoch),
+            other => other.into_definite_error(epoch),
         }
     }
 
-    fn known(self, epoch: Epoch) -> Error {
+    /// Converts a fault whose outcome is known into a public error.
+    fn into_definite_error(self, epoch: Epoch) -> Error {
         match self {
             Self::Unconnected(reason, source) | Self::Lost(reason, source) => Error::Unavailable { reason, source },
             Self::Refused { .. } if self.is_out_of_memory() => Error::Unavailable {
@@ -248,7 +260,7 @@ impl Fault {
             },
             Self::Refused { code, detail } => Error::unavailable(format!(
                 "Redis refused the command ({code} {detail}): {}",
-                advice(&code)
+                hint_for(&code)
             )),
             Self::Unusable { policy, reason } => Error::Refused { policy, reason },
             Self::Fenced(reason) => Error::Fenced { epoch, reason },
@@ -259,16 +271,16 @@ impl Fault {
 }
 
 /// Returns the TLS error behind a connection failure, if there is one.
-fn tls_error(error: &RedisError) -> Option<&TlsError> {
+fn find_tls_error(error: &RedisError) -> Option<&TlsError> {
     // The `redis` crate wraps its error sources in an `Arc`.
     let source: &Arc<dyn StdError + Send + Sync> = error.source()?.downcast_ref()?;
     source.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()
 }
 
 /// Describes a TLS error, which may lie with the server or with the configured certificates.
-fn disagreement(error: &TlsError) -> String {
+fn describe_tls_error(error: &TlsError) -> String {
     match error {
-        TlsError::InvalidCertificate(fault) => certificate::refusal(fault),
+        TlsError::InvalidCertificate(fault) => certificate::describe_rejection(fault),
         TlsError::AlertReceived(alert) => {
             format!("rejected the TLS handshake ({alert:?}): specify a client certificate with `?cert=/path&key=/path`")
         }
@@ -277,12 +289,12 @@ fn disagreement(error: &TlsError) -> String {
 }
 
 /// Extracts the key that a script put in brackets in its error message.
-fn key_in(detail: &str) -> String {
-    let inside = detail.split_once('[').and_then(|(_, rest)| rest.split_once(']'));
-    inside.map_or("unknown key", |(key, _)| key).to_owned()
+fn extract_key(detail: &str) -> String {
+    let bracketed = detail.split_once('[').and_then(|(_, rest)| rest.split_once(']'));
+    bracketed.map_or("unknown key", |(key, _)| key).to_owned()
 }
 
-fn advice(code: &str) -> &'static str {
+fn hint_for(code: &str) -> &'static str {
     match code {
         "READONLY" => "this server is a replica: use the primary's address",
         "MISCONF" => "it cannot save to disk: free up disk space on the server",
@@ -299,16 +311,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_has_too_many_clients_may_have_fewer_soon() {
-        let refused = |answer: &[u8]| {
-            let value = redis::parse_redis_value(answer).expect("an answer");
-            let error = value.extract_error().expect_err("a refusal");
-            Fault::connecting(&"redis://localhost", error)
+    fn client_limit_is_a_temporary_failure() {
+        let fault_for = |reply: &[u8]| {
+            let value = redis::parse_redis_value(reply).expect("a reply");
+            let error = value.extract_error().expect_err("an error reply");
+            Fault::from_connect(&"redis://localhost", error)
         };
-        assert!(matches!(
-            refused(b"-ERR max number of clients reached\r\n"),
-            Fault::Unconnected(..)
-        ));
-        assert!(matches!(refused(b"-ERR unknown command\r\n"), Fault::Unusable { .. }));
+
+        let too_many_clients = fault_for(b"-ERR max number of clients reached\r\n");
+        assert!(matches!(too_many_clients, Fault::Unconnected(..)));
+        assert!(matches!(fault_for(b"-ERR unknown command\r\n"), Fault::Unusable { .. }));
     }
 }

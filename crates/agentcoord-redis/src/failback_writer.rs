@@ -13,9 +13,9 @@ use redis::{Pipeline, Value};
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
-use crate::keys::{BEGUN, EVENT, Keys, STATE, all};
-use crate::purge::sweep;
-use crate::wire::{Live, call_server};
+use crate::keys::{self, BEGUN_FIELD, EVENT_FIELD, Keys, STATE_FIELD};
+use crate::purge::delete_matching;
+use crate::wire::{ServerConnection, call_server};
 
 /// A changed record and its new content, which is `None` if it was deleted.
 pub type Change = (Table, String, Option<Vec<u8>>);
@@ -32,7 +32,7 @@ pub fn new_generation() -> u64 {
 pub struct FailbackWriter {
     keys: Keys,
     namespace: String,
-    live: Live,
+    conn: ServerConnection,
 }
 
 impl FailbackWriter {
@@ -43,12 +43,17 @@ impl FailbackWriter {
     /// `Unavailable` if the request to Redis fails, and `Invalid` if the namespace name is invalid.
     pub async fn begin(url: &RedisUrl, namespace: &str, generation: u64, deadlines: Deadlines) -> Result<Self> {
         let keys = Keys::new(namespace, &generation.to_string())?;
-        let (_, live) =
-            call_server::<Value>(url, redis::cmd("HSET").arg(keys.hot()).arg(BEGUN).arg(1), deadlines).await?;
+        let (_, conn) = call_server::<Value>(
+            url,
+            redis::cmd("HSET").arg(keys.hot()).arg(BEGUN_FIELD).arg(1),
+            deadlines,
+        )
+        .await?;
+
         Ok(Self {
             keys,
             namespace: namespace.to_owned(),
-            live,
+            conn,
         })
     }
 
@@ -56,63 +61,66 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails, and `Corrupt` if a record can't be decoded.
+    // RENAME: write_records
     pub async fn records(&self, table: Table, records: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
-        let mut entered = Vec::new();
+        let mut entries = Vec::new();
         for (key, bytes) in records {
-            self.put(&mut pipe, table, key, bytes);
-            entered.extend(entries_of(table, key, bytes)?);
+            self.put_record(&mut pipe, table, key, bytes);
+            entries.extend(entries_of(table, key, bytes)?);
         }
-        self.enter(&mut pipe, &entered);
+
+        self.add_index_entries(&mut pipe, &entries);
         self.send(&pipe).await
     }
 
     /// Writes changed records, whether or not they already exist. The last change to each record wins.
     ///
     /// # Errors
-    /// Same as [`FailbackWriter::records`].
+    /// Same as [`FailbackWriter::write_records`].
+    // RENAME: write_changes
     pub async fn changes(&self, changes: &[Change]) -> Result<()> {
-        let last: BTreeMap<(Table, &str), Option<&Vec<u8>>> = changes
+        let latest: BTreeMap<(Table, &str), Option<&Vec<u8>>> = changes
             .iter()
             .map(|(table, key, bytes)| ((*table, key.as_str()), bytes.as_ref()))
             .collect();
+        if latest.is_empty() {
+            return Ok(());
+        }
+
         // The old index entries have to be removed, and they can only be derived from the old content.
         let mut reads = redis::pipe();
-        for (table, key) in last.keys() {
-            if table.is_hot() {
-                reads.hget(self.keys.hot(), Keys::field(*table, key));
-            } else {
-                reads.get(self.keys.record(*table, key));
-            }
+        for (table, key) in latest.keys() {
+            self.get_record(&mut reads, *table, key);
         }
-        let before: Vec<Option<Vec<u8>>> = if last.is_empty() {
-            Vec::new()
-        } else {
-            self.live.page(&reads).await.map_err(Fault::without_epoch)?
-        };
-        let (mut pipe, mut entered, mut removed) = (redis::pipe(), BTreeSet::new(), BTreeSet::new());
-        for (((table, key), after), before) in last.into_iter().zip(before) {
+        let before: Vec<Option<Vec<u8>>> = self.conn.send_page(&reads).await.map_err(Fault::into_error)?;
+
+        let mut pipe = redis::pipe();
+        let mut old_entries = BTreeSet::new();
+        let mut new_entries = BTreeSet::new();
+        for (((table, key), after), before) in latest.into_iter().zip(before) {
             if let Some(before) = before {
-                removed.extend(entries_of(table, key, &before)?);
+                old_entries.extend(entries_of(table, key, &before)?);
             }
             match after {
                 Some(bytes) => {
-                    self.put(&mut pipe, table, key, bytes);
-                    entered.extend(entries_of(table, key, bytes)?);
+                    self.put_record(&mut pipe, table, key, bytes);
+                    new_entries.extend(entries_of(table, key, bytes)?);
                 }
-                None if table.is_hot() => {
-                    pipe.hdel(self.keys.hot(), Keys::field(table, key)).ignore();
-                }
-                None => {
-                    pipe.del(self.keys.record(table, key)).ignore();
-                }
+                None => self.delete_record(&mut pipe, table, key),
             }
         }
-        let gone: Vec<&[u8]> = removed.difference(&entered).map(|entry| entry.0.as_slice()).collect();
-        if !gone.is_empty() {
-            pipe.cmd("ZREM").arg(self.keys.index()).arg(gone).ignore();
+
+        let removed: Vec<&[u8]> = old_entries
+            .difference(&new_entries)
+            .map(|entry| entry.0.as_slice())
+            .collect();
+        if !removed.is_empty() {
+            pipe.cmd("ZREM").arg(self.keys.index()).arg(removed).ignore();
         }
-        self.enter(&mut pipe, &entered.difference(&removed).cloned().collect::<Vec<_>>());
+        let added: Vec<Entry> = new_entries.difference(&old_entries).cloned().collect();
+        self.add_index_entries(&mut pipe, &added);
+
         self.send(&pipe).await
     }
 
@@ -120,6 +128,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
+    // RENAME: write_blobs
     pub async fn blobs(&self, blobs: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
         for (name, bytes) in blobs {
@@ -132,6 +141,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
+    // RENAME: delete_blobs
     pub async fn forget_blobs(&self, names: &[String]) -> Result<()> {
         let mut pipe = redis::pipe();
         for name in names {
@@ -144,6 +154,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
+    // RENAME: append_events
     pub async fn log(&self, events: &[Event]) -> Result<()> {
         let mut pipe = redis::pipe();
         for event in events {
@@ -151,7 +162,7 @@ impl FailbackWriter {
             pipe.cmd("XADD")
                 .arg(self.keys.events())
                 .arg(format!("{}-0", event.csn))
-                .arg(EVENT)
+                .arg(EVENT_FIELD)
                 .arg(bytes)
                 .ignore();
         }
@@ -162,9 +173,10 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
+    // RENAME: write_state
     pub async fn state(&self, bytes: &[u8]) -> Result<()> {
         let mut pipe = redis::pipe();
-        pipe.hset(self.keys.hot(), STATE, bytes).ignore();
+        pipe.hset(self.keys.hot(), STATE_FIELD, bytes).ignore();
         self.send(&pipe).await
     }
 
@@ -175,26 +187,42 @@ impl FailbackWriter {
     /// # Errors
     /// `Unavailable` if the request to Redis fails, in which case some keys may remain, or any error from
     /// `are_left_over`.
+    // RENAME: delete_other_generations
     pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
-        let is_meant = |key: &str| self.keys.is_of_another_generation(key);
-        sweep(&self.live, all(&self.namespace)?, is_meant, || async {
-            are_left_over()
-        })
-        .await
-        .map(drop)
+        let pattern = keys::all(&self.namespace)?;
+        let is_other = |key: &str| self.keys.is_in_other_generation(key);
+
+        delete_matching(&self.conn, pattern, is_other, || async { are_left_over() }).await?;
+        Ok(())
     }
 
     /// Deletes everything written so far. Call this to abandon the generation.
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails. Some keys may remain.
+    // RENAME: discard
     pub async fn forget(&self) -> Result<()> {
-        sweep(&self.live, self.keys.pattern(), |_| true, || async { Ok(true) })
-            .await
-            .map(drop)
+        delete_matching(&self.conn, self.keys.pattern(), |_| true, || async { Ok(true) }).await?;
+        Ok(())
     }
 
-    fn put(&self, pipe: &mut Pipeline, table: Table, key: &str, bytes: &[u8]) {
+    fn get_record(&self, pipe: &mut Pipeline, table: Table, key: &str) {
+        if table.is_hot() {
+            pipe.hget(self.keys.hot(), Keys::field(table, key));
+        } else {
+            pipe.get(self.keys.record(table, key));
+        }
+    }
+
+    fn delete_record(&self, pipe: &mut Pipeline, table: Table, key: &str) {
+        if table.is_hot() {
+            pipe.hdel(self.keys.hot(), Keys::field(table, key)).ignore();
+        } else {
+            pipe.del(self.keys.record(table, key)).ignore();
+        }
+    }
+
+    fn put_record(&self, pipe: &mut Pipeline, table: Table, key: &str, bytes: &[u8]) {
         if table.is_hot() {
             pipe.hset(self.keys.hot(), Keys::field(table, key), bytes).ignore();
         } else {
@@ -202,7 +230,7 @@ impl FailbackWriter {
         }
     }
 
-    fn enter(&self, pipe: &mut Pipeline, entries: &[Entry]) {
+    fn add_index_entries(&self, pipe: &mut Pipeline, entries: &[Entry]) {
         if !entries.is_empty() {
             let members: Vec<(u8, &[u8])> = entries.iter().map(|entry| (0, entry.0.as_slice())).collect();
             pipe.zadd_multiple(self.keys.index(), &members).ignore();
@@ -214,10 +242,10 @@ impl FailbackWriter {
         if pipe.is_empty() {
             return Ok(());
         }
-        self.live
-            .page::<Value>(pipe)
+        self.conn
+            .send_page::<Value>(pipe)
             .await
             .map(drop)
-            .map_err(Fault::without_epoch)
+            .map_err(Fault::into_error)
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Keys {
 
 /// What a key holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Stored {
+pub(crate) enum KeyKind {
     /// A record, by table name and key. The table name may come from an earlier release.
     Record(String, String),
     /// A blob, by name.
@@ -25,57 +25,59 @@ pub(crate) enum Stored {
 }
 
 /// Returns a key that doesn't belong to any generation.
-fn key(namespace: &str, name: &str) -> Result<String> {
-    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    if namespace.is_empty() || namespace.len() > 128 || !namespace.chars().all(plain) {
+fn namespace_key(namespace: &str, name: &str) -> Result<String> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    if namespace.is_empty() || namespace.len() > 128 || !namespace.chars().all(is_allowed) {
         return Err(Error::invalid(
             "namespace",
             namespace,
             "1 to 128 letters, digits, dots, hyphens and underscores",
         ));
     }
+
     Ok(format!("ac:{{{namespace}}}:{name}"))
 }
 
 /// Returns the key of the meta record, which identifies the active generation.
 pub(crate) fn meta(namespace: &str) -> Result<String> {
-    key(namespace, "meta")
+    namespace_key(namespace, "meta")
 }
 
 /// Returns the key that [`probe_server`](crate::probe_server) writes.
 pub(crate) fn probe(namespace: &str) -> Result<String> {
-    key(namespace, "probe")
+    namespace_key(namespace, "probe")
 }
 
 /// Returns the lock key that a machine holds while it converts the namespace from an earlier release's format.
 pub(crate) fn upgrade(namespace: &str) -> Result<String> {
-    key(namespace, "upgrade")
+    namespace_key(namespace, "upgrade")
 }
 
 /// Given the meta record's key, returns the key that stores a substitute run ID for a server that hides its own.
-pub(crate) fn run(meta: &str) -> String {
-    format!("{}run", meta.trim_end_matches("meta"))
+pub(crate) fn run_id(meta_key: &str) -> String {
+    format!("{}run", meta_key.trim_end_matches("meta"))
 }
 
 /// Returns the key that records which namespace a repository's clones use.
-pub(crate) fn repository(first_commit: &str) -> Result<String> {
-    key(first_commit, "namespace")
+pub(crate) fn namespace_of(first_commit: &str) -> Result<String> {
+    namespace_key(first_commit, "namespace")
 }
 
+/// Returns the key that records which repository a namespace belongs to.
 pub(crate) fn repository_of(namespace: &str) -> Result<String> {
-    key(namespace, "repository")
+    namespace_key(namespace, "repository")
 }
 
 /// Returns a pattern that matches all of a namespace's keys, in every generation.
 pub(crate) fn all(namespace: &str) -> Result<String> {
-    key(namespace, "*")
+    namespace_key(namespace, "*")
 }
 
 impl Keys {
     pub(crate) fn new(namespace: &str, generation: &str) -> Result<Self> {
         Ok(Self {
-            prefix: key(namespace, "")?,
-            root: key(namespace, generation)?,
+            prefix: namespace_key(namespace, "")?,
+            root: namespace_key(namespace, generation)?,
         })
     }
 
@@ -83,7 +85,7 @@ impl Keys {
         format!("{}meta", self.prefix)
     }
 
-    /// Returns the key of the hash that holds the shared state, replay slots and pulses.
+    /// Returns the key of the hash that holds the shared state, replay slots and heartbeats.
     pub(crate) fn hot(&self) -> String {
         format!("{}:hot", self.root)
     }
@@ -97,7 +99,7 @@ impl Keys {
     }
 
     /// Returns the keys passed to every script, in the order that the prelude expects.
-    pub(crate) fn of_script(&self) -> [String; 5] {
+    pub(crate) fn script_keys(&self) -> [String; 5] {
         [self.meta(), self.hot(), self.index(), self.events(), self.root.clone()]
     }
 
@@ -115,12 +117,12 @@ impl Keys {
     }
 
     /// Returns whether one of the namespace's keys belongs to another generation. Keys without a generation don't.
-    pub(crate) fn is_of_another_generation(&self, key: &str) -> bool {
-        let rest = key.strip_prefix(&self.prefix);
-        let generation = rest
-            .and_then(|rest| rest.split_once(':'))
-            .map(|(generation, _)| generation);
-        let is_generation = generation.is_some_and(|g| !g.is_empty() && g.bytes().all(|b| b.is_ascii_digit()));
+    pub(crate) fn is_in_other_generation(&self, key: &str) -> bool {
+        let Some((generation, _)) = key.strip_prefix(&self.prefix).and_then(|rest| rest.split_once(':')) else {
+            return false;
+        };
+
+        let is_generation = !generation.is_empty() && generation.bytes().all(|byte| byte.is_ascii_digit());
         is_generation && !key.starts_with(&format!("{}:", self.root))
     }
 
@@ -128,11 +130,11 @@ impl Keys {
         format!("{}:*", self.root)
     }
 
-    pub(crate) fn parse(&self, key: &str) -> Option<Stored> {
+    pub(crate) fn parse(&self, key: &str) -> Option<KeyKind> {
         let (kind, name) = key.strip_prefix(&self.root)?.strip_prefix(':')?.split_once(':')?;
         match kind {
-            "blob" => Some(Stored::Blob(name.to_owned())),
-            table => Some(Stored::Record(table.to_owned(), name.to_owned())),
+            "blob" => Some(KeyKind::Blob(name.to_owned())),
+            table => Some(KeyKind::Record(table.to_owned(), name.to_owned())),
         }
     }
 
@@ -153,74 +155,75 @@ impl Keys {
 }
 
 /// The field of the hot hash that holds the shared state.
-pub(crate) const STATE: &str = "state";
+pub(crate) const STATE_FIELD: &str = "state";
 /// The field of the hot hash that marks a generation from its first write until it becomes active.
-pub(crate) const BEGUN: &str = "begun";
+pub(crate) const BEGUN_FIELD: &str = "begun";
 /// The field of a stream entry that holds the event.
-pub(crate) const EVENT: &str = "e";
+pub(crate) const EVENT_FIELD: &str = "e";
 /// The field of a stream entry that holds the state after the event.
-pub(crate) const EVENT_STATE: &str = "s";
+pub(crate) const EVENT_STATE_FIELD: &str = "s";
 /// The fields of the meta record, in the order of [`crate::Meta`].
 pub(crate) const META_FIELDS: [&str; 7] = ["epoch", "instance", "generation", "owner", "schema", "closed", "run"];
 /// The fields of the meta record that every call checks.
 pub(crate) const FENCE_FIELDS: [&str; 3] = ["epoch", "instance", "closed"];
 /// The field of the meta record that tests use to freeze the wall clock.
-pub(crate) const FREEZE_WALL: &str = "freeze_wall";
+pub(crate) const FREEZE_WALL_FIELD: &str = "freeze_wall";
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn all_keys_carry_the_hash_tag() {
+    fn all_keys_have_the_hash_tag() {
         let keys = Keys::new("shop", "1").expect("a namespace");
-        for key in keys
-            .of_script()
-            .into_iter()
-            .chain([keys.record(Table::Lock, "7"), keys.blob("task/x/payload")])
-        {
+        let data_keys = [keys.record(Table::Lock, "7"), keys.blob("task/x/payload")];
+
+        for key in keys.script_keys().into_iter().chain(data_keys) {
             assert!(key.starts_with("ac:{shop}:"), "{key}");
         }
     }
 
     #[test]
-    fn keys_are_read_back_as_they_were_written() {
+    fn keys_round_trip() {
         let keys = Keys::new("shop", "1").expect("a namespace");
         let record = keys.record(Table::Key, "task/a:b");
+
         assert_eq!(
             keys.parse(&record),
-            Some(Stored::Record("key".to_owned(), "task/a:b".to_owned()))
+            Some(KeyKind::Record("key".to_owned(), "task/a:b".to_owned()))
         );
         assert_eq!(
             keys.parse(&keys.blob("task/x/payload")),
-            Some(Stored::Blob("task/x/payload".to_owned()))
+            Some(KeyKind::Blob("task/x/payload".to_owned()))
         );
         assert_eq!(keys.parse(&keys.hot()), None);
         assert_eq!(
             Keys::parse_field(&Keys::field(Table::Ring, "c/7")),
             Some(("ring".to_owned(), "c/7".to_owned()))
         );
-        assert_eq!(Keys::parse_field(STATE), None);
+        assert_eq!(Keys::parse_field(STATE_FIELD), None);
     }
 
     #[test]
-    fn keys_of_other_generations_are_told_from_all_others() {
+    fn keys_of_other_generations_are_recognized() {
         let keys = Keys::new("shop", "12").expect("a namespace");
         let other = Keys::new("shop", "1").expect("a namespace");
-        assert!(keys.is_of_another_generation(&other.hot()));
-        assert!(other.is_of_another_generation(&keys.index()));
+
+        assert!(keys.is_in_other_generation(&other.hot()));
+        assert!(other.is_in_other_generation(&keys.index()));
+
         for kept in [
             keys.hot(),
             keys.meta(),
             probe("shop").expect("a name"),
             "ac:{shop2}:1:hot".to_owned(),
         ] {
-            assert!(!keys.is_of_another_generation(&kept), "{kept}");
+            assert!(!keys.is_in_other_generation(&kept), "{kept}");
         }
     }
 
     #[test]
-    fn a_namespace_cannot_break_out_of_its_hash_tag() {
+    fn namespace_cannot_escape_its_hash_tag() {
         for name in ["", "a}b", "a{b", "a:b", "a b", "a\0b"] {
             assert!(
                 matches!(Keys::new(name, "1"), Err(Error::Invalid { field: "namespace", .. })),

@@ -2,13 +2,14 @@
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::replica::Logged;
-use redis::{Pipeline, Value, from_redis_value};
+use redis::{Pipeline, Value};
 
 use crate::error::Fault;
-use crate::keys::{EVENT, EVENT_STATE, Keys};
+use crate::keys::{EVENT_FIELD, EVENT_STATE_FIELD, Keys};
+use crate::wire::convert_reply;
 
 /// The maximum number of events returned with a read. After a full page, the caller fetches the rest.
-pub(crate) const PAGE: usize = 256;
+pub(crate) const PAGE_SIZE: usize = 256;
 
 /// Adds a command to the pipeline that reads the events following `after`.
 pub(crate) fn add_read(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usize) {
@@ -20,33 +21,39 @@ pub(crate) fn add_read(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usiz
         .arg(limit);
 }
 
-pub(crate) fn entries(value: Value) -> Result<Vec<Logged>, Fault> {
-    type Entry = (String, Vec<(String, Vec<u8>)>);
-    let entries: Vec<Entry> = from_redis_value(value).map_err(|e| Fault::calling(e.into()))?;
-    entries.into_iter().map(logged).collect()
+/// An entry of a Redis stream: its ID and its fields.
+type StreamEntry = (String, Vec<(String, Vec<u8>)>);
+
+/// Decodes the reply to the command from [`add_read`].
+pub(crate) fn decode_events(reply: Value) -> Result<Vec<Logged>, Fault> {
+    let entries: Vec<StreamEntry> = convert_reply(reply)?;
+    entries.into_iter().map(decode_event).collect()
 }
 
-fn logged((id, fields): (String, Vec<(String, Vec<u8>)>)) -> Result<Logged, Fault> {
-    let bad = |what: &str| Fault::Corrupt {
+fn decode_event((id, fields): StreamEntry) -> Result<Logged, Fault> {
+    let corrupt = |detail: &str| Fault::Corrupt {
         key: format!("event {id}"),
-        detail: what.to_owned(),
+        detail: detail.to_owned(),
     };
     let csn = id
         .split('-')
         .next()
         .and_then(|n| n.parse().ok())
-        .ok_or_else(|| bad("its number is unreadable"))?;
-    let (mut event, mut state) = (None, Vec::new());
+        .ok_or_else(|| corrupt("its number is unreadable"))?;
+
+    let mut event = None;
+    let mut state = Vec::new();
     for (name, bytes) in fields {
         match name.as_str() {
-            EVENT => event = Some(bytes),
-            EVENT_STATE => state = bytes,
+            EVENT_FIELD => event = Some(bytes),
+            EVENT_STATE_FIELD => state = bytes,
             _ => {}
         }
     }
+
     Ok(Logged {
         csn: Csn(csn),
-        event: event.ok_or_else(|| bad("it has no body"))?,
+        event: event.ok_or_else(|| corrupt("it has no body"))?,
         state,
     })
 }
@@ -55,23 +62,26 @@ fn logged((id, fields): (String, Vec<(String, Vec<u8>)>)) -> Result<Logged, Faul
 type Tail = (Csn, Vec<Logged>);
 
 /// Decodes a script's reply and the events returned with it.
-pub(crate) fn answer(value: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
-    let read = |value| from_redis_value::<Vec<u8>>(value).map_err(|e| Fault::calling(e.into()));
-    let Value::Array(values) = value else {
-        return Ok((read(value)?, None));
+pub(crate) fn decode_script_reply(reply: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
+    let Value::Array(values) = reply else {
+        return Ok((convert_reply(reply)?, None));
     };
+
     let mut values = values.into_iter();
-    let answer = read(values.next().unwrap_or(Value::Nil))?;
-    let after: u64 = from_redis_value(values.next().unwrap_or(Value::Nil)).map_err(|e| Fault::calling(e.into()))?;
-    let (mut events, mut csn) = (Vec::new(), after);
+    let answer = convert_reply(values.next().unwrap_or(Value::Nil))?;
+    let after: u64 = convert_reply(values.next().unwrap_or(Value::Nil))?;
+
+    let mut events = Vec::new();
+    let mut csn = after;
     while let (Some(event), Some(state)) = (values.next(), values.next()) {
         // These events are consecutive, so the script doesn't send their numbers.
         csn += 1;
         events.push(Logged {
             csn: Csn(csn),
-            event: read(event)?,
-            state: read(state)?,
+            event: convert_reply(event)?,
+            state: convert_reply(state)?,
         });
     }
+
     Ok((answer, Some((Csn(after), events))))
 }

@@ -16,62 +16,68 @@ use tokio::net::{TcpStream, lookup_host};
 /// should fall back to libc.
 #[must_use]
 pub fn by_system(host: &str) -> Vec<IpAddr> {
-    if !needs_system(host) {
+    if !needs_getent(host) {
         return Vec::new();
     }
-    let found = Command::new("getent")
+
+    let output = Command::new("getent")
         .args(["ahosts", "--", host])
         .stdin(Stdio::null())
         .output();
-    found
-        .map(|found| addresses_in(&String::from_utf8_lossy(&found.stdout)))
-        .unwrap_or_default()
+    match output {
+        Ok(output) => parse_getent_output(&String::from_utf8_lossy(&output.stdout)),
+        Err(_) => Vec::new(),
+    }
 }
 
-fn needs_system(host: &str) -> bool {
+fn needs_getent(host: &str) -> bool {
     cfg!(target_env = "musl") && host != "localhost" && host.parse::<IpAddr>().is_err()
 }
 
 /// Parses the output of `getent ahosts`, which has several lines per address, such as `192.168.1.7 STREAM nas.local`.
-fn addresses_in(printed: &str) -> Vec<IpAddr> {
-    let streams = printed.lines().filter(|line| line.contains("STREAM"));
-    streams
+fn parse_getent_output(output: &str) -> Vec<IpAddr> {
+    output
+        .lines()
+        .filter(|line| line.contains("STREAM"))
         .filter_map(|line| line.split_whitespace().next()?.parse().ok())
         .collect()
 }
 
 /// Connects to a server.
 pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    TcpStream::connect(addresses(host, port).await?.as_slice()).await
+    TcpStream::connect(resolve_host(host, port).await?.as_slice()).await
 }
 
 /// Returns the address where a server accepts connections, for a client that would only resolve names through libc.
-pub(crate) async fn answering(host: &str, port: u16) -> Option<IpAddr> {
-    if !needs_system(host) {
+pub(crate) async fn find_reachable_address(host: &str, port: u16) -> Option<IpAddr> {
+    if !needs_getent(host) {
         return None;
     }
-    Some(connect(host, port).await.ok()?.peer_addr().ok()?.ip())
+
+    let socket = connect(host, port).await.ok()?;
+    Some(socket.peer_addr().ok()?.ip())
 }
 
 /// The resolver used by the `redis` crate.
-pub(crate) struct Names;
+pub(crate) struct Resolver;
 
-impl AsyncDNSResolver for Names {
+impl AsyncDNSResolver for Resolver {
     fn resolve<'a, 'b: 'a>(
         &'a self,
         host: &'b str,
         port: u16,
     ) -> RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
         Box::pin(async move {
-            let found: Box<dyn Iterator<Item = SocketAddr> + Send> = Box::new(addresses(host, port).await?.into_iter());
-            Ok(found)
+            let addresses: Box<dyn Iterator<Item = SocketAddr> + Send> =
+                Box::new(resolve_host(host, port).await?.into_iter());
+            Ok(addresses)
         })
     }
 }
 
 #[boxed]
-async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let found = if needs_system(host) {
+async fn resolve_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let addresses = if needs_getent(host) {
         let host = host.to_owned();
         tokio::task::spawn_blocking(move || by_system(&host))
             .await
@@ -79,10 +85,11 @@ async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     } else {
         Vec::new()
     };
-    if found.is_empty() {
+
+    if addresses.is_empty() {
         return Ok(lookup_host((host, port)).await?.collect());
     }
-    Ok(found
+    Ok(addresses
         .into_iter()
         .map(|address| SocketAddr::new(address, port))
         .collect())
@@ -93,12 +100,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_address_is_read_once_from_what_getent_prints() {
-        let printed = "::1 STREAM nas.local\n::1 DGRAM\nfe80::1%eth0 STREAM\n192.168.1.7 STREAM\n192.168.1.7 RAW\n";
+    fn getent_output_yields_each_address_once() {
+        let output = "::1 STREAM nas.local\n::1 DGRAM\nfe80::1%eth0 STREAM\n192.168.1.7 STREAM\n192.168.1.7 RAW\n";
         assert_eq!(
-            addresses_in(printed),
+            parse_getent_output(output),
             [IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]), IpAddr::from([192, 168, 1, 7])]
         );
-        assert!(addresses_in("").is_empty());
+        assert!(parse_getent_output("").is_empty());
     }
 }

@@ -13,10 +13,10 @@ use agentcoord_core::{Error, Result, boxed, script};
 use redis::{FromRedisValue, RedisResult, Value};
 
 use crate::config::{Deadlines, RedisUrl};
-use crate::error::{Fault, SERVER};
-use crate::keys::{self, BEGUN, Keys};
+use crate::error::{Fault, SERVER_POLICY};
+use crate::keys::{self, BEGUN_FIELD, Keys};
 use crate::risk::Risk;
-use crate::wire::{Live, in_time, with_server};
+use crate::wire::{ServerConnection, with_server, with_timeout};
 
 /// The TTL of the key that [`probe_server`] writes.
 const PROBE_TTL: Duration = Duration::from_secs(60);
@@ -48,6 +48,7 @@ pub struct ServerInfo {
 impl ServerInfo {
     /// Returns the facts that determine the active backend.
     #[must_use]
+    // RENAME: to_found
     pub fn found(&self) -> Found {
         let meta = self.meta.as_ref().map(|meta| FoundMeta {
             epoch: meta.epoch,
@@ -57,6 +58,7 @@ impl ServerInfo {
             run: meta.run.clone(),
             generation: meta.generation.parse().unwrap_or(1),
         });
+
         Found {
             run_id: self.run_id.clone(),
             meta,
@@ -91,12 +93,11 @@ impl Meta {
         generation: impl Into<String>,
         owner: impl Into<String>,
     ) -> Self {
-        let (instance, generation, owner) = (instance.into(), generation.into(), owner.into());
         Self {
             epoch,
-            instance,
-            generation,
-            owner,
+            instance: instance.into(),
+            generation: generation.into(),
+            owner: owner.into(),
             schema: SCHEMA,
             closed: false,
             run: String::new(),
@@ -105,21 +106,23 @@ impl Meta {
 
     /// Parses fields given in [`keys::META_FIELDS`] order. Returns `None` if they're all empty.
     pub(crate) fn from_fields(key: &str, fields: &[Option<String>]) -> Result<Option<Self>, Fault> {
-        let field = |at: usize| fields.get(at).cloned().flatten().unwrap_or_default();
         // The server returns empty fields if the key doesn't exist.
-        if fields.iter().all(|f| f.as_deref().unwrap_or_default().is_empty()) {
+        if fields.iter().flatten().all(String::is_empty) {
             return Ok(None);
         }
-        let bad = |what: &str| Fault::Corrupt {
+
+        let field = |index: usize| fields.get(index).cloned().flatten().unwrap_or_default();
+        let corrupt = |name: &str| Fault::Corrupt {
             key: key.to_owned(),
-            detail: format!("field {what} is unreadable"),
+            detail: format!("field {name} is unreadable"),
         };
+
         Ok(Some(Self {
-            epoch: Epoch(field(0).parse().map_err(|_| bad("epoch"))?),
+            epoch: Epoch(field(0).parse().map_err(|_| corrupt("epoch"))?),
             instance: field(1),
             generation: field(2),
             owner: field(3),
-            schema: field(4).parse().map_err(|_| bad("schema"))?,
+            schema: field(4).parse().map_err(|_| corrupt("schema"))?,
             closed: field(5) == "1",
             run: field(6),
         }))
@@ -130,11 +133,14 @@ impl Meta {
 #[derive(Debug)]
 pub enum ProbeResult {
     /// Redis or Valkey is responding and accepts writes.
+    // RENAME: Ready
     There(ServerInfo),
     /// Nothing is listening at the address.
+    // RENAME: Down
     Gone(Error),
     /// The server timed out or isn't accepting writes, for example because it's loading its data or out of memory.
     /// There's no telling how long that will last.
+    // RENAME: Unresponsive
     Away(Error),
     /// The server is a replica. If the workspace has used it before, a Redis failover is under way and this is
     /// temporary. On first contact, it means that the address is wrong.
@@ -148,6 +154,7 @@ impl ProbeResult {
     ///
     /// # Errors
     /// The error that the probe ran into, which is `Refused` if retrying won't help.
+    // RENAME: into_server_info
     pub fn server(self) -> Result<ServerInfo> {
         match self {
             Self::There(server) => Ok(server),
@@ -162,25 +169,25 @@ impl ProbeResult {
 /// # Errors
 /// `Invalid` if the namespace name is invalid, and `Corrupt` if the meta record is unreadable.
 pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ProbeResult> {
-    let (meta, probe) = (keys::meta(namespace)?, keys::probe(namespace)?);
-    let (meta, probe) = (&meta, &probe);
-    let exchange = |live: Live| async move {
-        let server_info = inspect(&live, meta).await?;
+    let meta_key = &keys::meta(namespace)?;
+    let probe_key = &keys::probe(namespace)?;
+    let exchange = |conn: ServerConnection| async move {
+        let server_info = inspect_server(&conn, meta_key).await?;
         if server_info.role == Role::Primary {
-            try_write(&live, probe, &server_info.version).await?;
+            try_write(&conn, probe_key, &server_info.version).await?;
         }
         Ok(server_info)
     };
-    let found = with_server(url, deadlines, exchange).await;
-    Ok(match found {
-        Ok(server_info) if server_info.role == Role::Replica => replica(url),
+
+    Ok(match with_server(url, deadlines, exchange).await {
+        Ok(server_info) if server_info.role == Role::Replica => classify_replica(url),
         // Some managed services hide the server's role, so only the test write reveals it.
-        Err(Fault::Refused { code, .. }) if code == "READONLY" => replica(url),
+        Err(Fault::Refused { code, .. }) if code == "READONLY" => classify_replica(url),
         Ok(server_info) => ProbeResult::There(server_info),
         Err(fault) => {
             // During a Sentinel failover the old primary refuses connections, but that doesn't mean Redis is gone.
             let is_gone = url.sentinels().is_none() && fault.is_connection_refused();
-            match fault.without_epoch() {
+            match fault.into_error() {
                 error @ Error::Corrupt { .. } => return Err(error),
                 error if is_gone => ProbeResult::Gone(error),
                 error if error.disposition() == Disposition::Permanent => ProbeResult::Unusable(error),
@@ -190,7 +197,7 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
     })
 }
 
-fn replica(url: &RedisUrl) -> ProbeResult {
+fn classify_replica(url: &RedisUrl) -> ProbeResult {
     let error = Error::unavailable(format!("{url} is a replica: use the primary's address"));
     // Sentinels announce the new primary before its promotion is complete.
     if url.sentinels().is_some() {
@@ -205,126 +212,146 @@ fn replica(url: &RedisUrl) -> ProbeResult {
 /// # Errors
 /// `Unavailable` if the server is unreachable, and `Refused` if it isn't Redis 7.0 or newer, or Valkey.
 pub async fn server_info(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<ServerInfo> {
-    let meta = &keys::meta(namespace)?;
-    let exchange = |live| async move { inspect(&live, meta).await };
-    with_server(url, deadlines, exchange)
-        .await
-        .map_err(Fault::without_epoch)
+    let meta_key = &keys::meta(namespace)?;
+    let exchange = |conn| async move { inspect_server(&conn, meta_key).await };
+    with_server(url, deadlines, exchange).await.map_err(Fault::into_error)
 }
 
 /// Implements [`server_info`] on an open connection.
 #[boxed]
-pub(crate) async fn inspect(live: &Live, meta: &str) -> Result<ServerInfo, Fault> {
-    let (url, mut connection) = (&live.server, live.connection.clone());
+pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> Result<ServerInfo, Fault> {
+    type Hello = HashMap<String, Value>;
+    type MetaFields = RedisResult<Vec<Option<String>>>;
+    type Section = RedisResult<String>;
+    type Replies = (Hello, MetaFields, Section, Section, Section, Section);
+
     let mut pipe = redis::pipe();
-    pipe.cmd("HELLO").cmd("HMGET").arg(meta).arg(&keys::META_FIELDS);
+    pipe.cmd("HELLO").cmd("HMGET").arg(meta_key).arg(&keys::META_FIELDS);
     // Some servers accept only one section per call, and some hide sections.
     for section in ["server", "memory", "persistence", "replication"] {
         pipe.cmd("INFO").arg(section);
     }
     pipe.ignore_errors();
-    type Info = RedisResult<String>;
-    type Answers = (
-        HashMap<String, Value>,
-        RedisResult<Vec<Option<String>>>,
-        Info,
-        Info,
-        Info,
-        Info,
-    );
-    let (hello, fields, server, memory, persistence, replication): Answers =
-        in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
-    let fact = |name: &str| {
-        let value = hello
-            .get(name)
-            .and_then(|value| String::from_redis_value_ref(value).ok());
-        value.unwrap_or_default()
-    };
-    let (name, version) = (fact("server"), fact("version"));
-    let major: u32 = version.split('.').next().and_then(|n| n.parse().ok()).unwrap_or(0);
-    let name = match name.as_str() {
-        "redis" => "Redis",
-        "valkey" => "Valkey",
-        other => other,
-    };
-    let version = format!("{name} {version}");
-    // Steps run as Redis functions, which were added in 7.0.
-    if major < 7 {
-        return Err(Fault::wrong_server(format!("{url} is {version}")));
-    }
-    if fact("mode") == "sentinel" {
+
+    let mut connection = conn.connection.clone();
+    let (hello, fields, server, memory, persistence, replication): Replies =
+        with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection)).await?;
+
+    let url = &conn.server;
+    let version = check_version(url, &hello)?;
+    if hello_field(&hello, "mode") == "sentinel" {
         let form = "redis+sentinel://HOST:PORT/NAME-OF-THE-PRIMARY";
         return Err(Fault::wrong_address(format!("{url} is a sentinel: use {form}")));
     }
-    let fields = fields.map_err(|error| match Fault::calling(error) {
+
+    let fields = fields.map_err(|error| match Fault::from_call(error) {
         Fault::Corrupt { detail, .. } => Fault::Corrupt {
-            key: meta.to_owned(),
+            key: meta_key.to_owned(),
             detail,
         },
         other => other,
     })?;
-    // Some managed services hide the role. In that case, the test write in [`probe_server`] determines it.
-    let role = if ["replica", "slave"].contains(&fact("role").as_str()) {
-        Role::Replica
-    } else {
-        Role::Primary
+
+    // Some managed services hide the role. In that case, the test write in `probe_server` determines it.
+    let role = match hello_field(&hello, "role").as_str() {
+        "replica" | "slave" => Role::Replica,
+        _ => Role::Primary,
     };
+
     let server = server.unwrap_or_default();
     let run_id = match server.lines().find_map(|line| line.strip_prefix("run_id:")) {
-        None if role == Role::Primary => marked_run(live, meta).await?,
+        None if role == Role::Primary => substitute_run_id(conn, meta_key).await?,
         run_id => run_id.unwrap_or_default().trim().to_owned(),
     };
-    let settings: String = [memory, persistence, replication]
-        .into_iter()
-        .flatten()
-        .chain([server])
-        .collect();
+
+    let mut info: String = [memory, persistence, replication].into_iter().flatten().collect();
+    info.push_str(&server);
+
     Ok(ServerInfo {
         run_id,
         role,
         version,
-        risks: Risk::of(&settings),
-        meta: Meta::from_fields(meta, &fields)?,
+        risks: Risk::find_in(&info),
+        meta: Meta::from_fields(meta_key, &fields)?,
     })
+}
+
+/// Returns a field of the reply to HELLO, or an empty string if it's missing.
+fn hello_field(hello: &HashMap<String, Value>, name: &str) -> String {
+    hello
+        .get(name)
+        .and_then(|value| String::from_redis_value_ref(value).ok())
+        .unwrap_or_default()
+}
+
+/// Checks that the server is new enough, and returns its name and version, such as `Valkey 8.0.1`.
+fn check_version(url: &RedisUrl, hello: &HashMap<String, Value>) -> Result<String, Fault> {
+    let server = hello_field(hello, "server");
+    let name = match server.as_str() {
+        "redis" => "Redis",
+        "valkey" => "Valkey",
+        other => other,
+    };
+    let number = hello_field(hello, "version");
+    let version = format!("{name} {number}");
+
+    // Steps run as Redis functions, which were added in 7.0.
+    let major: u32 = number.split('.').next().and_then(|n| n.parse().ok()).unwrap_or(0);
+    if major < 7 {
+        return Err(Fault::wrong_server(format!("{url} is {version}")));
+    }
+    Ok(version)
 }
 
 /// Returns a substitute run ID for a server that hides its own: the hash of a script in its script cache. This works
 /// because a restart empties the cache, and replicas don't share it.
-async fn marked_run(live: &Live, meta: &str) -> Result<String, Fault> {
-    let key = keys::run(meta);
-    let known: Option<String> = live.look(redis::cmd("GET").arg(&key)).await?;
-    let known = known.unwrap_or_default();
-    let exists: Vec<bool> = live.look(redis::cmd("SCRIPT").arg("EXISTS").arg(&known)).await?;
+async fn substitute_run_id(conn: &ServerConnection, meta_key: &str) -> Result<String, Fault> {
+    let key = keys::run_id(meta_key);
+    let stored_id: Option<String> = conn.query(redis::cmd("GET").arg(&key)).await?;
+    let stored_id = stored_id.unwrap_or_default();
+
+    let exists: Vec<bool> = conn.query(redis::cmd("SCRIPT").arg("EXISTS").arg(&stored_id)).await?;
     if exists == [true] {
-        return Ok(known);
+        return Ok(stored_id);
     }
+
     let script = format!("return '{}'", Id::random());
-    let mark: String = live.look(redis::cmd("SCRIPT").arg("LOAD").arg(script)).await?;
+    let new_id: String = conn.query(redis::cmd("SCRIPT").arg("LOAD").arg(script)).await?;
+
     // Machines that race to do this end up with the same ID.
-    let mut agree = redis::cmd("EVAL");
-    agree.arg(script::MARK).arg(1).arg(key).arg(known).arg(mark);
-    live.look(&agree).await
+    let mut compare_and_set = redis::cmd("EVAL");
+    compare_and_set
+        .arg(script::MARK)
+        .arg(1)
+        .arg(key)
+        .arg(stored_id)
+        .arg(new_id);
+    conn.query(&compare_and_set).await
 }
 
 /// Writes a small key, then calls a nonexistent function to check that the server supports `FCALL` at all.
 #[boxed]
-async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault> {
+async fn try_write(conn: &ServerConnection, probe_key: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
     // The key expires, so nothing has to delete it.
     pipe.cmd("SET")
-        .arg(probe)
+        .arg(probe_key)
         .arg(1)
         .arg("PX")
         .arg(PROBE_TTL.as_millis() as u64);
-    pipe.cmd("FCALL").arg("none").arg(1).arg(probe).ignore_errors();
-    let mut connection = live.connection.clone();
-    let answers = in_time(live.deadlines.connect, pipe.query_async(&mut connection)).await?;
-    let (written, called): (RedisResult<()>, RedisResult<()>) = answers;
-    written.map_err(Fault::calling)?;
-    match called.map_err(Fault::calling) {
-        Err(Fault::Unusable { policy: SERVER, .. }) => Err(Fault::wrong_server(format!(
+    pipe.cmd("FCALL").arg("none").arg(1).arg(probe_key).ignore_errors();
+
+    let mut connection = conn.connection.clone();
+    let (written, called): (RedisResult<()>, RedisResult<()>) =
+        with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection)).await?;
+
+    written.map_err(Fault::from_call)?;
+    match called.map_err(Fault::from_call) {
+        Err(Fault::Unusable {
+            policy: SERVER_POLICY, ..
+        }) => Err(Fault::wrong_server(format!(
             "{} is {version} without functions",
-            live.server
+            conn.server
         ))),
         Err(fault @ Fault::Unusable { .. }) => Err(fault),
         _ => Ok(()),
@@ -336,65 +363,45 @@ async fn try_write(live: &Live, probe: &str, version: &str) -> Result<(), Fault>
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
-pub async fn found(url: &RedisUrl, namespace: &str, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let Meta {
-        epoch,
-        instance,
-        generation,
-        owner,
-        schema,
-        run,
-        ..
-    } = wanted;
+// RENAME: create_namespace
+pub async fn found(url: &RedisUrl, namespace: &str, desired: &Meta, deadlines: Deadlines) -> Result<Meta> {
+    let keys = [keys::meta(namespace)?];
     let arguments = [
-        &epoch.to_string(),
-        instance,
-        generation,
-        owner,
-        &schema.to_string(),
-        run,
+        &desired.epoch.to_string(),
+        &desired.instance,
+        &desired.generation,
+        &desired.owner,
+        &desired.schema.to_string(),
+        &desired.run,
     ];
-    eval(
-        url,
-        script::FOUND,
-        &[keys::meta(namespace)?],
-        &arguments,
-        None,
-        deadlines,
-    )
-    .await
+
+    run_meta_script(url, script::FOUND, &keys, &arguments, None, deadlines).await
 }
 
-/// Raises a namespace's epoch and sets its generation and owner, provided that the namespace still matches `seen` and
-/// the server's run ID matches `wanted`. Returns the current meta record.
+/// Raises a namespace's epoch and sets its generation and owner, provided that the namespace still matches `expected`
+/// and the server's run ID matches `desired`. Returns the current meta record.
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
-pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, deadlines: Deadlines) -> Result<Meta> {
-    let Meta {
-        epoch,
-        generation,
-        owner,
-        run,
-        ..
-    } = wanted;
+// RENAME: raise_epoch
+pub async fn raise(
+    url: &RedisUrl,
+    namespace: &str,
+    expected: &Meta,
+    desired: &Meta,
+    deadlines: Deadlines,
+) -> Result<Meta> {
+    let keys = [keys::meta(namespace)?];
     let arguments = [
-        &seen.instance,
-        &seen.epoch.to_string(),
-        &epoch.to_string(),
-        generation,
-        owner,
-        run,
+        &expected.instance,
+        &expected.epoch.to_string(),
+        &desired.epoch.to_string(),
+        &desired.generation,
+        &desired.owner,
+        &desired.run,
     ];
-    eval(
-        url,
-        script::RAISE,
-        &[keys::meta(namespace)?],
-        &arguments,
-        Some(run),
-        deadlines,
-    )
-    .await
+
+    run_meta_script(url, script::RAISE, &keys, &arguments, Some(&desired.run), deadlines).await
 }
 
 /// Closes a namespace so that no step can run in it, provided that it's empty or this owner left it in an earlier
@@ -402,30 +409,24 @@ pub async fn raise(url: &RedisUrl, namespace: &str, seen: &Meta, wanted: &Meta, 
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived.
-pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64, deadlines: Deadlines) -> Result<Meta> {
-    let Meta {
-        epoch,
-        instance,
-        owner,
-        schema,
-        ..
-    } = wanted;
+// RENAME: close_namespace
+pub async fn close(
+    url: &RedisUrl,
+    namespace: &str,
+    desired: &Meta,
+    attempt: u64,
+    deadlines: Deadlines,
+) -> Result<Meta> {
+    let keys = [keys::meta(namespace)?];
     let arguments = [
-        &epoch.to_string(),
-        instance,
-        owner,
-        &schema.to_string(),
+        &desired.epoch.to_string(),
+        &desired.instance,
+        &desired.owner,
+        &desired.schema.to_string(),
         &attempt.to_string(),
     ];
-    eval(
-        url,
-        script::CLOSE,
-        &[keys::meta(namespace)?],
-        &arguments,
-        None,
-        deadlines,
-    )
-    .await
+
+    run_meta_script(url, script::CLOSE, &keys, &arguments, None, deadlines).await
 }
 
 /// Opens a generation so that steps can run in it. The namespace must have been closed by this attempt, the server must
@@ -435,66 +436,58 @@ pub async fn close(url: &RedisUrl, namespace: &str, wanted: &Meta, attempt: u64,
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived.
+// RENAME: reopen_namespace
 pub async fn reopen(
     url: &RedisUrl,
     namespace: &str,
-    wanted: &Meta,
+    desired: &Meta,
     attempt: u64,
     deadlines: Deadlines,
 ) -> Result<Meta> {
-    let Meta {
-        epoch, generation, run, ..
-    } = wanted;
+    let keys = Keys::new(namespace, &desired.generation)?;
+    let keys = [keys.meta(), keys.hot()];
     let arguments = [
-        &epoch.to_string(),
+        &desired.epoch.to_string(),
         &attempt.to_string(),
-        generation,
-        run,
-        &BEGUN.to_owned(),
+        &desired.generation,
+        &desired.run,
+        &BEGUN_FIELD.to_owned(),
     ];
-    let keys = Keys::new(namespace, generation)?;
-    eval(
-        url,
-        script::OPEN,
-        &[keys.meta(), keys.hot()],
-        &arguments,
-        Some(run),
-        deadlines,
-    )
-    .await
+
+    run_meta_script(url, script::OPEN, &keys, &arguments, Some(&desired.run), deadlines).await
 }
 
-/// Runs a script that takes the meta record's key first and returns that record. If `run` is given and the server has a
-/// different run ID, skips the script and returns the record unchanged.
+/// Runs a script that takes the meta record's key first and returns that record. If `run_id` is given and the server
+/// has a different run ID, skips the script and returns the record unchanged.
 ///
 /// The server can't restart between the check and the script, because that would drop the connection. The script can't
 /// do the check itself, because some servers hide the run ID.
 #[boxed]
-async fn eval(
+async fn run_meta_script(
     url: &RedisUrl,
     script: &str,
     keys: &[String],
     arguments: &[&String],
-    run: Option<&str>,
+    run_id: Option<&str>,
     deadlines: Deadlines,
 ) -> Result<Meta> {
-    let meta = &keys[0];
-    let exchange = |live: Live| async move {
-        if let Some(run) = run {
-            let server = inspect(&live, meta).await?;
+    let meta_key = &keys[0];
+    let exchange = |conn: ServerConnection| async move {
+        if let Some(run_id) = run_id {
+            let server = inspect_server(&conn, meta_key).await?;
             // After a restart, the data behind this decision may be gone.
-            if server.run_id != run {
+            if server.run_id != run_id {
                 return Ok(server.meta);
             }
         }
+
         // Use EVAL, because the server may not have the function library yet.
-        let fields: Vec<Option<String>> = live
-            .call(redis::cmd("EVAL").arg(script).arg(keys.len()).arg(keys).arg(arguments))
-            .await?;
-        Meta::from_fields(meta, &fields)
+        let mut command = redis::cmd("EVAL");
+        command.arg(script).arg(keys.len()).arg(keys).arg(arguments);
+        let fields: Vec<Option<String>> = conn.call(&command).await?;
+        Meta::from_fields(meta_key, &fields)
     };
-    let found = with_server(url, deadlines, exchange)
-        .await
-        .map_err(Fault::without_epoch)?;
-    found.ok_or_else(|| Error::unavailable(format!("{meta} does not exist on {url}")))
+
+    let meta = with_server(url, deadlines, exchange).await.map_err(Fault::into_error)?;
+    meta.ok_or_else(|| Error::unavailable(format!("{meta_key} does not exist on {url}")))
 }

@@ -24,32 +24,27 @@ impl Founder {
     /// Returns whether both clones are on the same machine. Either ID may match, because containers on one machine
     /// share the boot ID, while the machine ID survives a reboot.
     #[must_use]
+    // RENAME: is_on_same_machine
     pub fn is_beside(&self, other: &Self) -> bool {
-        let same = |a: &str, b: &str| !a.is_empty() && a == b;
-        same(&self.machine, &other.machine) || same(&self.boot, &other.boot)
+        let ids_match = |a: &str, b: &str| !a.is_empty() && a == b;
+        ids_match(&self.machine, &other.machine) || ids_match(&self.boot, &other.boot)
     }
 
-    fn spell(&self) -> String {
-        let Self {
-            namespace,
-            host,
-            machine,
-            boot,
-        } = self;
+    fn encode(&self) -> String {
         // Fields are separated by spaces.
-        [namespace, host, machine, boot]
-            .map(|word| word.replace(char::is_whitespace, "_"))
+        [&self.namespace, &self.host, &self.machine, &self.boot]
+            .map(|field| field.replace(char::is_whitespace, "_"))
             .join(" ")
     }
 
     fn parse(text: &str) -> Self {
-        let mut words = text.split(' ').map(ToOwned::to_owned);
-        let mut word = || words.next().unwrap_or_default();
+        let mut fields = text.split(' ').map(ToOwned::to_owned);
+        let mut field = || fields.next().unwrap_or_default();
         Self {
-            namespace: word(),
-            host: word(),
-            machine: word(),
-            boot: word(),
+            namespace: field(),
+            host: field(),
+            machine: field(),
+            boot: field(),
         }
     }
 }
@@ -59,14 +54,16 @@ impl Founder {
 ///
 /// # Errors
 /// `Unavailable` if the server doesn't respond.
+// RENAME: find_founder
 pub async fn founder(
     url: &RedisUrl,
     repository: &str,
     own: Option<&Founder>,
     deadlines: Deadlines,
 ) -> Result<Option<Founder>> {
-    let known = first(url, keys::repository(repository)?, own.map(Founder::spell), deadlines).await?;
-    Ok(known.map(|text| Founder::parse(&text)))
+    let key = keys::namespace_of(repository)?;
+    let value = get_or_set(url, key, own.map(Founder::encode), deadlines).await?;
+    Ok(value.map(|text| Founder::parse(&text)))
 }
 
 /// Returns the first commit of the repository that a namespace belongs to. If none is recorded yet and `own` is given,
@@ -80,18 +77,13 @@ pub async fn repository_of(
     own: Option<&str>,
     deadlines: Deadlines,
 ) -> Result<Option<String>> {
-    first(
-        url,
-        keys::repository_of(namespace)?,
-        own.map(ToOwned::to_owned),
-        deadlines,
-    )
-    .await
+    let key = keys::repository_of(namespace)?;
+    get_or_set(url, key, own.map(ToOwned::to_owned), deadlines).await
 }
 
 /// Returns a key's value, setting it to `own` first if the key doesn't exist.
 #[boxed]
-async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Deadlines) -> Result<Option<String>> {
+async fn get_or_set(url: &RedisUrl, key: String, own: Option<String>, deadlines: Deadlines) -> Result<Option<String>> {
     let read = redis::cmd("GET").arg(&key).take();
     let Some(own) = own else {
         return Ok(call_server(url, &read, deadlines).await?.0);
@@ -99,16 +91,17 @@ async fn first(url: &RedisUrl, key: String, own: Option<String>, deadlines: Dead
 
     // Use a single command, so that two clones racing to be first agree on the winner.
     let write = redis::cmd("SET").arg(key).arg(&own).arg("NX").arg("GET").take();
-    let earlier = match call_server::<Option<String>>(url, &write, deadlines).await {
+    let previous = match call_server::<Option<String>>(url, &write, deadlines).await {
         // A full server refuses the command even if it wouldn't have written anything.
         Err(error) if is_out_of_memory(&error) => {
-            let (earlier, _) = call_server::<Option<String>>(url, &read, deadlines).await?;
-            Some(earlier.ok_or(error)?)
+            let (previous, _) = call_server::<Option<String>>(url, &read, deadlines).await?;
+            Some(previous.ok_or(error)?)
         }
         written => written?.0,
     };
+
     // If there was no previous value, this call wrote its own.
-    Ok(earlier.or(Some(own)))
+    Ok(previous.or(Some(own)))
 }
 
 #[cfg(test)]
@@ -116,31 +109,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn founder_survives_its_spelling_and_knows_its_machine() {
-        let word = ToOwned::to_owned;
-        let here = Founder {
+    fn founder_round_trips_and_recognizes_its_machine() {
+        let founder = Founder {
             namespace: "a1".into(),
             host: "my host".into(),
             machine: String::new(),
-            boot: word("b"),
+            boot: "b".into(),
         };
-        assert_eq!(
-            Founder::parse(&here.spell()),
-            Founder {
-                host: word("my_host"),
-                ..here.clone()
-            }
-        );
-        assert!(here.is_beside(&Founder {
-            machine: word("m"),
-            ..here.clone()
-        }));
-        assert!(
-            !here.is_beside(&Founder {
-                boot: word("c"),
-                ..here.clone()
-            }),
-            "no machine has no id"
-        );
+
+        let expected = Founder {
+            host: "my_host".into(),
+            ..founder.clone()
+        };
+        assert_eq!(Founder::parse(&founder.encode()), expected);
+
+        let same_boot = Founder {
+            machine: "m".into(),
+            ..founder.clone()
+        };
+        assert!(founder.is_beside(&same_boot));
+
+        let other_boot = Founder {
+            boot: "c".into(),
+            ..founder.clone()
+        };
+        assert!(!founder.is_beside(&other_boot), "empty machine IDs shouldn't match");
     }
 }

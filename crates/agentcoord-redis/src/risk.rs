@@ -16,25 +16,32 @@ pub enum Risk {
 
 impl Risk {
     /// Finds the risks in the output of INFO. A missing field doesn't count as a risk.
-    pub(crate) fn of(info: &str) -> Vec<Self> {
-        let has = |fact: &str| info.lines().any(|line| line.trim_end() == fact);
+    pub(crate) fn find_in(info: &str) -> Vec<Self> {
+        let has_line = |expected: &str| info.lines().any(|line| line.trim_end() == expected);
+
         // MemoryDB has its own log, shared by its replicas. ElastiCache has no log, and no way to enable one.
-        let (is_memory_db, is_elasticache) = (has("os:Amazon MemoryDB"), has("os:Amazon ElastiCache"));
-        let is_unsaved = has("aof_enabled:0") && !is_memory_db && !is_elasticache;
+        let is_memory_db = has_line("os:Amazon MemoryDB");
+        let is_elasticache = has_line("os:Amazon ElastiCache");
+        let is_unsaved = has_line("aof_enabled:0") && !is_memory_db && !is_elasticache;
+
         // The other policies only evict keys with a TTL, which AgentCoord's data doesn't have.
-        let evicts = info.contains("maxmemory_policy:allkeys-") && !has("maxmemory:0");
-        let has_replicas = info.contains("connected_slaves:") && !has("connected_slaves:0");
+        let evicts = info.contains("maxmemory_policy:allkeys-") && !has_line("maxmemory:0");
+
+        let has_replicas = info.contains("connected_slaves:") && !has_line("connected_slaves:0");
         // The server only reports this field if `min-replicas-to-write` is set.
         let splits = has_replicas && !info.contains("min_slaves_good_slaves:") && !is_memory_db;
-        let risks = [
-            (evicts, Self::Evicts),
-            (is_unsaved, Self::Unsaved),
-            (splits, Self::Splits),
-        ];
+
+        let mut risks = Vec::new();
+        if evicts {
+            risks.push(Self::Evicts);
+        }
+        if is_unsaved {
+            risks.push(Self::Unsaved);
+        }
+        if splits {
+            risks.push(Self::Splits);
+        }
         risks
-            .into_iter()
-            .filter_map(|(is_there, risk)| is_there.then_some(risk))
-            .collect()
     }
 
     /// Returns the setting that removes the risk.
@@ -85,7 +92,7 @@ mod tests {
             ("os:Amazon MemoryDB\r\naof_enabled:0\r\nconnected_slaves:1\r\n", &[]),
             ("", &[]),
         ] {
-            assert_eq!(Risk::of(info), risks, "{info}");
+            assert_eq!(Risk::find_in(info), risks, "{info}");
         }
     }
 }

@@ -16,15 +16,17 @@ use crate::names;
 use crate::tls::Certificates;
 
 /// Given the `error` from a plaintext connection, returns a fault if it turns out that the server expects TLS.
-pub(crate) async fn expects_tls(url: &RedisUrl, error: &RedisError, deadline: Duration) -> Option<Fault> {
+pub(crate) async fn detect_tls_server(url: &RedisUrl, error: &RedisError, timeout: Duration) -> Option<Fault> {
     if !error.is_connection_dropped() || error.is_connection_refusal() {
         return None;
     }
-    let (host, port) = url.server();
+
+    let (host, port) = url.host_and_port();
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let connector = TlsConnector::from(Arc::new(Certificates::default().load().ok()?));
-    let greeting = async { connector.connect(name, names::connect(host, port).await?).await };
-    let has_tls = match tokio::time::timeout(deadline, greeting).await.ok()? {
+
+    let handshake = async { connector.connect(name, names::connect(host, port).await?).await };
+    let has_tls = match tokio::time::timeout(timeout, handshake).await.ok()? {
         Ok(_) => true,
         // These errors show that the server speaks TLS, even if this client doesn't trust it.
         Err(error) => matches!(
@@ -32,21 +34,28 @@ pub(crate) async fn expects_tls(url: &RedisUrl, error: &RedisError, deadline: Du
             Some(TlsError::InvalidCertificate(_) | TlsError::AlertReceived(_))
         ),
     };
-    has_tls.then(|| Fault::wrong_address(format!("{url} expects TLS: start the URL with `rediss`, not `redis`")))
+    if !has_tls {
+        return None;
+    }
+
+    let reason = format!("{url} expects TLS: start the URL with `rediss`, not `redis`");
+    Some(Fault::wrong_address(reason))
 }
 
-/// Returns a fault if the URL asks for TLS but the server speaks plaintext. Waits for `patience` first, by which time
+/// Returns a fault if the URL asks for TLS but the server speaks plaintext. Waits for `delay` first, by which time
 /// most servers have completed the handshake and don't need probing.
-pub(crate) async fn has_no_tls(url: &RedisUrl, patience: Duration) -> Option<Fault> {
-    tokio::time::sleep(patience).await;
-    let (host, port) = url.server();
+pub(crate) async fn detect_plaintext_server(url: &RedisUrl, delay: Duration) -> Option<Fault> {
+    tokio::time::sleep(delay).await;
+
+    let (host, port) = url.host_and_port();
     let mut socket = names::connect(host, port).await.ok()?;
     socket.write_all(b"PING\r\n").await.ok()?;
+
     // Either a reply or an error, such as "authentication required".
-    let is_answer = matches!(socket.read_u8().await.ok()?, b'+' | b'-');
-    is_answer.then(|| {
-        Fault::wrong_address(format!(
-            "{url} does not use TLS: start the URL with `redis`, not `rediss`"
-        ))
-    })
+    if !matches!(socket.read_u8().await.ok()?, b'+' | b'-') {
+        return None;
+    }
+
+    let reason = format!("{url} does not use TLS: start the URL with `redis`, not `rediss`");
+    Some(Fault::wrong_address(reason))
 }

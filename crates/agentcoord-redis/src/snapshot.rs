@@ -14,11 +14,11 @@ use serde_bytes::ByteBuf;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
-use crate::keys::{Keys, STATE, Stored};
-use crate::wire::{Live, with_server};
+use crate::keys::{KeyKind, Keys, STATE_FIELD};
+use crate::wire::{ServerConnection, with_server};
 
 /// The number of keys per SCAN, and of values per pipeline.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 /// Returns everything in a generation except the event log, in the current format. Raise the epoch first, so that no
 /// step can write in the meantime.
@@ -32,21 +32,21 @@ pub async fn read_snapshot(
     deadlines: Deadlines,
 ) -> Result<Snapshot> {
     let keys = &Keys::new(namespace, generation)?;
-    let read = |live: Live| async move { read_all(&live, keys).await };
-    with_server(url, deadlines, read)
-        .await
-        .map_err(Fault::without_epoch)?
-        .into_snapshot()
+    let exchange = |conn: ServerConnection| async move { read_all(&conn, keys).await };
+
+    let raw = with_server(url, deadlines, exchange).await.map_err(Fault::into_error)?;
+    raw.into_snapshot()
 }
 
+/// A generation's contents as they're stored, which may be in an earlier release's format.
 #[derive(Default)]
-struct Raw {
+struct RawSnapshot {
     state: Option<Vec<u8>>,
     records: BTreeMap<(String, String), Vec<u8>>,
     blobs: BTreeMap<String, Vec<u8>>,
 }
 
-impl Raw {
+impl RawSnapshot {
     fn into_snapshot(self) -> Result<Snapshot> {
         let Self { state, records, blobs } = self;
         let snapshot = match state {
@@ -64,10 +64,10 @@ impl Raw {
             }
             .upgrade()?,
             Some(state) => {
-                let known = |((table, key), bytes): ((String, String), Vec<u8>)| {
+                let parse_record = |((table, key), bytes): ((String, String), Vec<u8>)| {
                     Some((Table::parse(&table)?, key, ByteBuf::from(bytes)))
                 };
-                let records = records.into_iter().filter_map(known).collect();
+                let records = records.into_iter().filter_map(parse_record).collect();
                 Snapshot {
                     state: decode(&state, "shared state")?,
                     records,
@@ -75,6 +75,7 @@ impl Raw {
                 }
             }
         };
+
         Ok(Snapshot {
             blobs: blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect(),
             ..snapshot
@@ -83,61 +84,76 @@ impl Raw {
 }
 
 #[boxed]
-async fn read_all(live: &Live, keys: &Keys) -> Result<Raw, Fault> {
-    let mut raw = Raw::default();
-    let (fields,): (Vec<(String, Vec<u8>)>,) = live.page(redis::pipe().hgetall(keys.hot())).await?;
+async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, Fault> {
+    let mut raw = RawSnapshot::default();
+
+    let (fields,): (Vec<(String, Vec<u8>)>,) = conn.send_page(redis::pipe().hgetall(keys.hot())).await?;
     for (field, bytes) in fields {
-        match Keys::parse_field(&field) {
-            Some(record) => drop(raw.records.insert(record, bytes)),
-            None if field == STATE => raw.state = Some(bytes),
-            None => {}
+        if let Some(record) = Keys::parse_field(&field) {
+            raw.records.insert(record, bytes);
+        } else if field == STATE_FIELD {
+            raw.state = Some(bytes);
         }
     }
-    let mut cursor = Cursor::over(keys.pattern());
-    while let Some(names) = cursor.next(live).await? {
-        let stored: Vec<(String, Stored)> = names
+
+    let mut cursor = Cursor::new(keys.pattern());
+    while let Some(names) = cursor.next(conn).await? {
+        let stored: Vec<(String, KeyKind)> = names
             .into_iter()
             .filter_map(|name| keys.parse(&name).map(|stored| (name, stored)))
             .collect();
         if stored.is_empty() {
             continue;
         }
+
         let mut pipe = redis::pipe();
         for (name, _) in &stored {
             pipe.get(name);
         }
-        let values: Vec<Option<Vec<u8>>> = live.page(&pipe).await?;
+        let values: Vec<Option<Vec<u8>>> = conn.send_page(&pipe).await?;
+
         for ((_, stored), bytes) in stored.into_iter().zip(values) {
             // The key was deleted after SCAN found it.
             let Some(bytes) = bytes else { continue };
             match stored {
-                Stored::Record(table, key) => drop(raw.records.insert((table, key), bytes)),
-                Stored::Blob(name) => drop(raw.blobs.insert(name, bytes)),
-            }
+                KeyKind::Record(table, key) => raw.records.insert((table, key), bytes),
+                KeyKind::Blob(name) => raw.blobs.insert(name, bytes),
+            };
         }
     }
+
     Ok(raw)
 }
 
 /// Iterates over the keys of a generation with SCAN.
 pub(crate) struct Cursor {
     pattern: String,
-    at: Option<u64>,
+    position: Option<u64>,
 }
 
 impl Cursor {
     /// Creates a cursor over all keys that match a pattern.
-    pub(crate) fn over(pattern: String) -> Self {
-        Self { pattern, at: Some(0) }
+    pub(crate) fn new(pattern: String) -> Self {
+        Self {
+            pattern,
+            position: Some(0),
+        }
     }
 
     /// Returns the next batch of keys, which may be empty, or `None` once the scan is complete.
-    pub(crate) async fn next(&mut self, live: &Live) -> Result<Option<Vec<String>>, Fault> {
-        let Some(at) = self.at else { return Ok(None) };
+    pub(crate) async fn next(&mut self, conn: &ServerConnection) -> Result<Option<Vec<String>>, Fault> {
+        let Some(position) = self.position else { return Ok(None) };
+
         let mut command = redis::cmd("SCAN");
-        command.arg(at).arg("MATCH").arg(&self.pattern).arg("COUNT").arg(PAGE);
-        let (next, names): (u64, Vec<String>) = live.call(&command).await?;
-        self.at = (next != 0).then_some(next);
+        command
+            .arg(position)
+            .arg("MATCH")
+            .arg(&self.pattern)
+            .arg("COUNT")
+            .arg(PAGE_SIZE);
+        let (next, names): (u64, Vec<String>) = conn.call(&command).await?;
+
+        self.position = (next != 0).then_some(next);
         Ok(Some(names))
     }
 }

@@ -12,14 +12,14 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
-use crate::certificate::OrAuthority;
+use crate::certificate::SelfSignedVerifier;
 use crate::error::Fault;
 
 /// The URL parameters that specify certificate files. They're named after redis-cli's options.
-pub(crate) const PARAMETERS: [&str; 3] = ["cacert", "cert", "key"];
+pub(crate) const CERTIFICATE_PARAMETERS: [&str; 3] = ["cacert", "cert", "key"];
 
 /// The CAs that this machine trusts.
-static SYSTEM: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     // A machine without any can still use a private CA.
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -32,29 +32,15 @@ pub(crate) struct Certificates {
     /// The CAs to trust instead of the system's.
     authorities: Option<PathBuf>,
     /// The client certificate and its key.
-    own: Option<(PathBuf, PathBuf)>,
+    identity: Option<(PathBuf, PathBuf)>,
 }
 
 impl Certificates {
     /// Reads the parameters of a URL.
-    pub(crate) fn of(url: &Url) -> Result<Self> {
-        let [authorities, cert, key] = PARAMETERS.map(|name| {
-            let path = url
-                .query_pairs()
-                .find(|(given, _)| given == name)
-                .map(|(_, path)| path.into_owned());
-            // The URL is saved, and later commands may run in other directories.
-            let absolute = |path: String| match Path::new(&path) {
-                file if file.is_absolute() => Ok(file.to_owned()),
-                _ => Err(Error::invalid(
-                    "certificate file in the redis url",
-                    path,
-                    "an absolute path",
-                )),
-            };
-            path.map(absolute).transpose()
-        });
-        let own = match (cert?, key?) {
+    pub(crate) fn from_url(url: &Url) -> Result<Self> {
+        let [authorities, cert, key] = CERTIFICATE_PARAMETERS.map(|name| path_parameter(url, name));
+
+        let identity = match (cert?, key?) {
             (Some(cert), Some(key)) => Some((cert, key)),
             (None, None) => None,
             _ => {
@@ -65,16 +51,18 @@ impl Certificates {
                 ));
             }
         };
+
         Ok(Self {
             authorities: authorities?,
-            own,
+            identity,
         })
     }
 
     /// Loads the files and builds the client configuration.
     pub(crate) fn load(&self) -> Result<ClientConfig, Fault> {
-        let wrong =
+        let tls_fault =
             |error: &dyn Display| Fault::tls(format!("could not use the certificates in the Redis URL: {error}"));
+
         // This only warns in users' builds, which may pick a newer rustls than our lock file does.
         #[allow(
             deprecated,
@@ -83,42 +71,64 @@ impl Certificates {
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
-            .map_err(|error| wrong(&error))?;
+            .map_err(|error| tls_fault(&error))?;
+
         let config = match &self.authorities {
             Some(file) => {
-                let (mut roots, authorities) = (RootCertStore::empty(), chain(file)?);
+                let authorities = read_certificates(file)?;
+                let mut roots = RootCertStore::empty();
                 for authority in &authorities {
-                    roots.add(authority.clone()).map_err(|error| wrong(&error))?;
+                    roots.add(authority.clone()).map_err(|error| tls_fault(&error))?;
                 }
-                let issued = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
-                let issued = issued.map_err(|error| wrong(&error))?;
+
+                let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
+                let inner = inner.map_err(|error| tls_fault(&error))?;
                 config
                     .dangerous()
-                    .with_custom_certificate_verifier(Arc::new(OrAuthority { issued, authorities }))
+                    .with_custom_certificate_verifier(Arc::new(SelfSignedVerifier { inner, authorities }))
             }
-            None => config.with_root_certificates(Arc::clone(&SYSTEM)),
+            None => config.with_root_certificates(Arc::clone(&SYSTEM_ROOTS)),
         };
-        match &self.own {
+
+        match &self.identity {
             Some((cert, key)) => {
-                let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
+                let private_key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable_file(key, &error))?;
                 config
-                    .with_client_auth_cert(chain(cert)?, secret)
-                    .map_err(|error| wrong(&error))
+                    .with_client_auth_cert(read_certificates(cert)?, private_key)
+                    .map_err(|error| tls_fault(&error))
             }
             None => Ok(config.with_no_client_auth()),
         }
     }
 }
 
-fn chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, Fault> {
+/// Returns the path in one of the URL's query parameters.
+fn path_parameter(url: &Url, name: &str) -> Result<Option<PathBuf>> {
+    let Some((_, path)) = url.query_pairs().find(|(key, _)| key == name) else {
+        return Ok(None);
+    };
+    let path = path.into_owned();
+
+    // The URL is saved, and later commands may run in other directories.
+    if !Path::new(&path).is_absolute() {
+        return Err(Error::invalid(
+            "certificate file in the redis url",
+            path,
+            "an absolute path",
+        ));
+    }
+    Ok(Some(path.into()))
+}
+
+fn read_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, Fault> {
     let certificates = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     match certificates {
-        Ok(certificates) if certificates.is_empty() => Err(unreadable(file, &pem::Error::NoItemsFound)),
-        other => other.map_err(|error| unreadable(file, &error)),
+        Ok(certificates) if certificates.is_empty() => Err(unreadable_file(file, &pem::Error::NoItemsFound)),
+        other => other.map_err(|error| unreadable_file(file, &error)),
     }
 }
 
-fn unreadable(file: &Path, error: &pem::Error) -> Fault {
+fn unreadable_file(file: &Path, error: &pem::Error) -> Fault {
     let reason = match error {
         pem::Error::Io(error) => error.to_string(),
         pem::Error::NoItemsFound => "no certificate or key in PEM format was found".to_owned(),

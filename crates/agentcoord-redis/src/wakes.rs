@@ -40,12 +40,12 @@ impl Channels {
         self.names.lock().remove(name);
     }
 
-    pub(crate) fn known(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.names.lock().iter().cloned().collect()
     }
 
     /// Wakes everything, because wake-ups may have been missed.
-    pub(crate) fn wake(&self) {
+    pub(crate) fn wake_all(&self) {
         if let Some(sink) = &self.sink {
             sink(Wake::Everything);
         }
@@ -53,24 +53,24 @@ impl Channels {
 }
 
 /// Receives the server's push messages. It's dropped when its connection closes, for whatever reason.
-pub(crate) struct Receiver {
+pub(crate) struct PushReceiver {
     sink: Option<WakeSink>,
     is_subscribed: AtomicBool,
     /// Set on drop.
-    has_ended: Arc<AtomicBool>,
+    is_closed: Arc<AtomicBool>,
 }
 
-impl Receiver {
-    pub(crate) fn new(sink: Option<WakeSink>, has_ended: Arc<AtomicBool>) -> Self {
+impl PushReceiver {
+    pub(crate) fn new(sink: Option<WakeSink>, is_closed: Arc<AtomicBool>) -> Self {
         Self {
             sink,
             is_subscribed: AtomicBool::new(false),
-            has_ended,
+            is_closed,
         }
     }
 }
 
-impl AsyncPushSender for Receiver {
+impl AsyncPushSender for PushReceiver {
     fn send(&self, push: PushInfo) -> Result<(), SendError> {
         if push.kind == PushKind::Subscribe {
             self.is_subscribed.store(true, Ordering::Relaxed);
@@ -82,11 +82,13 @@ impl AsyncPushSender for Receiver {
     }
 }
 
-impl Drop for Receiver {
+impl Drop for PushReceiver {
     fn drop(&mut self) {
-        self.has_ended.store(true, Ordering::Release);
+        self.is_closed.store(true, Ordering::Release);
         // Without a subscription, nothing relies on this connection's wake-ups.
-        if let Some(sink) = self.sink.as_ref().filter(|_| *self.is_subscribed.get_mut()) {
+        if *self.is_subscribed.get_mut()
+            && let Some(sink) = &self.sink
+        {
             sink(Wake::Everything);
         }
     }
