@@ -1,4 +1,5 @@
-//! Runs the conformance cases on the engine and compares it with the machine, on a new server for each case.
+//! Runs the conformance cases against Redis, and compares its scripts with the Rust state machine. Each case gets a new
+//! server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +14,8 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{conformance, differential, lock_model, size};
 use async_trait::async_trait;
 
-/// Long deadlines, because these tests are not about time and the machine may be busy.
-const PATIENT: Deadlines = Deadlines {
+/// Generous timeouts, so that tests don't fail on a busy machine.
+const DEADLINES: Deadlines = Deadlines {
     connect: Duration::from_secs(10),
     call: Duration::from_secs(20),
 };
@@ -30,10 +31,10 @@ struct RedisHarness {
 impl RedisHarness {
     fn open(server: &RedisServer, admission: &Admission, clock: &Arc<ManualClock>) -> Arc<dyn Engine> {
         let url = RedisUrl::parse(&server.url()).unwrap();
-        Arc::new(RedisEngine::new(url, NAMESPACE, admission.clone(), PATIENT, clock.clone()).unwrap())
+        Arc::new(RedisEngine::new(url, NAMESPACE, admission.clone(), DEADLINES, clock.clone()).unwrap())
     }
 
-    fn freeze(&self) {
+    fn freeze_server_clock(&self) {
         let wall = self.clock.read().wall.to_string();
         self.server
             .command(&["HSET", &format!("ac:{{{NAMESPACE}}}:meta"), "freeze_wall", &wall]);
@@ -49,23 +50,18 @@ impl Harness for RedisHarness {
     async fn start(variant: &str) -> Self {
         let server = RedisServer::start_with(variant, &[]);
         let url = RedisUrl::parse(&server.url()).unwrap();
+
         let meta = Meta::new(Epoch(1), Id::random().to_string(), "1", "owner");
-        let meta = found(&url, NAMESPACE, &meta, PATIENT).await.unwrap();
-        let run_id = server_info(&url, NAMESPACE, PATIENT).await.unwrap().run_id;
-        let Meta {
-            instance,
-            epoch,
-            generation,
-            owner,
-            ..
-        } = meta;
+        let meta = found(&url, NAMESPACE, &meta, DEADLINES).await.unwrap();
+        let run_id = server_info(&url, NAMESPACE, DEADLINES).await.unwrap().run_id;
         let admission = Admission {
             run_id,
-            instance,
-            epoch,
-            generation,
-            owner,
+            instance: meta.instance,
+            epoch: meta.epoch,
+            generation: meta.generation,
+            owner: meta.owner,
         };
+
         let clock = Arc::new(ManualClock::default());
         let engine = Self::open(&server, &admission, &clock);
         let harness = Self {
@@ -74,7 +70,7 @@ impl Harness for RedisHarness {
             clock,
             engine,
         };
-        harness.freeze();
+        harness.freeze_server_clock();
         harness
     }
 
@@ -83,7 +79,7 @@ impl Harness for RedisHarness {
     }
 
     async fn clock_moved(&self) {
-        self.freeze();
+        self.freeze_server_clock();
     }
 
     fn engine(&self) -> Arc<dyn Engine> {
@@ -103,13 +99,14 @@ fn scripts_agree_with_the_lock_model() {
 }
 
 #[test]
-fn the_scripts_and_the_machine_are_one_meaning() {
+fn scripts_agree_with_the_state_machine() {
     block_on(async {
         for (seed, variant) in (1..).zip(RedisHarness::variants()) {
             for (seed, operations) in differential::sequences(seed) {
                 let harness = RedisHarness::start(&variant).await;
-                let moved = async || harness.clock_moved().await;
-                let run = differential::run(harness.engine(), harness.clock(), moved, seed, operations);
+                let on_clock_moved = async || harness.clock_moved().await;
+
+                let run = differential::run(harness.engine(), harness.clock(), on_clock_moved, seed, operations);
                 let report = run.await.unwrap_or_else(|difference| panic!("{variant}: {difference}"));
                 assert!(
                     report.done * 2 > report.operations,

@@ -1,5 +1,5 @@
-//! Tests of the cost of steps on tasks, in commands of the server. The cost does not grow with the number of waiting or
-//! overdue tasks. The cost of identifying the caller is tested as well.
+//! Tests how many Redis commands it takes to work on tasks and to identify the caller. The cost must not grow with the
+//! number of waiting or overdue tasks.
 
 use std::sync::Arc;
 
@@ -14,171 +14,192 @@ use agentcoord_core::task::{
     Claim, ClaimRef, ClaimTask, CompleteTask, CreateTasks, EndTask, NewTask, NextTasks, TurnTasks,
 };
 
-use crate::server::{Desk, Server, acquire, register};
+use crate::server::{Client, Server, acquire, register};
 
-fn tagged(title: &str, tag: &str) -> NewTask {
+fn tagged_task(title: &str, tag: &str) -> NewTask {
     NewTask {
         tags: vec![tag.to_owned()],
         ..NewTask::titled(title)
     }
 }
 
-fn claim(tags: &[&str]) -> ClaimTask {
+fn claim_request(tags: &[&str]) -> ClaimTask {
     ClaimTask {
         wait: Some(0),
         ..ClaimTask::new(tags.iter().map(|tag| (*tag).to_owned()).collect())
     }
 }
 
-fn claimed(claim: Claim) -> ClaimRef {
+fn expect_claimed(claim: Claim) -> ClaimRef {
     match claim {
         Claim::Claimed(claim) => claim,
-        other => panic!("nothing: {other:?}"),
+        other => panic!("expected a claim, got {other:?}"),
     }
 }
 
-async fn create(desk: &Desk, tasks: Vec<NewTask>) {
+async fn create_tasks(client: &Client, tasks: Vec<NewTask>) {
     for chunk in tasks.chunks(100) {
-        desk.send(&Actor::System, CreateTasks::new(chunk.to_vec()))
+        client
+            .send(&Actor::System, CreateTasks::new(chunk.to_vec()))
             .await
             .unwrap();
     }
 }
 
-async fn id_of(desk: &Desk, key: &str) -> Id {
-    let bytes = desk
-        .engine
-        .fetch(Table::Task, &[key.to_owned()])
-        .await
-        .unwrap()
-        .remove(0)
-        .unwrap();
+async fn task_id(client: &Client, key: &str) -> Id {
+    let mut records = client.engine.fetch(Table::Task, &[key.to_owned()]).await.unwrap();
+    let bytes = records.remove(0).unwrap();
     decode::<TaskRecord>(&bytes, "task").unwrap().id
 }
 
-/// Returns the cost of a claim, and its result.
-async fn cost(server: &Server, desk: &Desk, actor: &Actor, body: ClaimTask) -> (u64, Claim) {
-    let before = server.calls().await;
-    let outcome = desk.send(actor, body).await.unwrap();
-    (server.calls().await - before, outcome)
+/// Claims a task, and returns the number of commands along with the result.
+async fn measure_claim(server: &Server, client: &Client, actor: &Actor, body: ClaimTask) -> (u64, Claim) {
+    let before = server.command_count().await;
+    let outcome = client.send(actor, body).await.unwrap();
+    (server.command_count().await - before, outcome)
 }
 
-async fn complete(desk: &Desk, actor: &Actor, claim: ClaimRef) {
-    let id = id_of(desk, &claim.key).await;
-    desk.send(actor, CompleteTask::new(claim.key, id, claim.token, None))
+async fn complete(client: &Client, actor: &Actor, claim: ClaimRef) {
+    let id = task_id(client, &claim.key).await;
+    client
+        .send(actor, CompleteTask::new(claim.key, id, claim.token, None))
         .await
         .unwrap();
 }
 
-/// Returns the cost of a turn that completes tasks and claims as many.
-async fn turn(server: &Server, desk: &Desk, actor: &Actor, claims: &mut Vec<ClaimRef>) -> u64 {
+/// Completes the claimed tasks and claims as many new ones in a single step. Returns the number of commands.
+async fn measure_turn(server: &Server, client: &Client, actor: &Actor, claims: &mut Vec<ClaimRef>) -> u64 {
     let mut ends = Vec::new();
     for claim in claims.drain(..) {
-        let id = id_of(desk, &claim.key).await;
+        let id = task_id(client, &claim.key).await;
         ends.push(EndTask::Complete(CompleteTask::new(claim.key, id, claim.token, None)));
     }
     let claim = Some(NextTasks::new(vec!["backend".to_owned()], ends.len()));
-    let before = server.calls().await;
-    let turned = desk.send(actor, TurnTasks { ends, claim }).await.unwrap();
-    let calls = server.calls().await - before;
-    assert!(turned.ends.iter().all(Result::is_ok));
-    *claims = turned.claims;
+
+    let before = server.command_count().await;
+    let reply = client.send(actor, TurnTasks { ends, claim }).await.unwrap();
+    let calls = server.command_count().await - before;
+
+    assert!(reply.ends.iter().all(Result::is_ok));
+    *claims = reply.claims;
     calls
 }
 
 #[tokio::test]
-async fn a_turn_takes_at_most_fourteen_calls_and_two_for_each_further_task() {
+async fn turn_costs_at_most_fourteen_calls_plus_two_per_extra_task() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, _) = desk.register("ann").await;
-    create(
-        &desk,
-        (0..60).map(|n| tagged(&format!("task {n}"), "backend")).collect(),
-    )
-    .await;
-    for many in [1, 20] {
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+
+    let tasks = (0..60).map(|n| tagged_task(&format!("task {n}"), "backend")).collect();
+    create_tasks(&client, tasks).await;
+
+    for count in [1, 20] {
         let mut claims = Vec::new();
-        for _ in 0..many {
-            claims.push(claimed(desk.send(&ann, claim(&["backend"])).await.unwrap()));
+        for _ in 0..count {
+            claims.push(expect_claimed(
+                client.send(&ann, claim_request(&["backend"])).await.unwrap(),
+            ));
         }
-        let calls = turn(&server, &desk, &ann, &mut claims).await;
-        assert_eq!(claims.len(), many);
-        assert!(calls <= 14 + 2 * (many as u64 - 1), "{calls} calls for {many}");
+
+        let calls = measure_turn(&server, &client, &ann, &mut claims).await;
+        assert_eq!(claims.len(), count);
+        assert!(calls <= 14 + 2 * (count as u64 - 1), "{calls} calls for {count} tasks");
     }
 }
 
 /// Includes more ready tasks than Lua can unpack at once.
 #[tokio::test]
-async fn a_claim_costs_the_same_with_ten_thousand_tags_and_tasks_in_the_store() {
+async fn claim_cost_does_not_depend_on_the_number_of_tags_and_tasks() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, _) = desk.register("ann").await;
-    create(&desk, (0..4).map(|n| tagged(&format!("task {n}"), "wanted")).collect()).await;
-    let (few, first) = cost(&server, &desk, &ann, claim(&["wanted"])).await;
-    let (few_any, second) = cost(&server, &desk, &ann, claim(&[])).await;
-    let many = (0..10_000).map(|n| NewTask {
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+
+    create_tasks(
+        &client,
+        (0..4).map(|n| tagged_task(&format!("task {n}"), "wanted")).collect(),
+    )
+    .await;
+    let (small_cost, first) = measure_claim(&server, &client, &ann, claim_request(&["wanted"])).await;
+    let (small_cost_any, second) = measure_claim(&server, &client, &ann, claim_request(&[])).await;
+
+    let others = (0..10_000).map(|n| NewTask {
         priority: 5,
-        ..tagged("other", &format!("tag {n:05}"))
+        ..tagged_task("other", &format!("tag {n:05}"))
     });
-    create(&desk, many.collect()).await;
-    let (with_many, third) = cost(&server, &desk, &ann, claim(&["wanted"])).await;
-    let (any_of_many, _) = cost(&server, &desk, &ann, claim(&[])).await;
-    let (none, nothing) = cost(&server, &desk, &ann, claim(&["unknown"])).await;
-    assert!(matches!(nothing, Claim::Nothing { pending: 10_000 }), "{nothing:?}");
-    assert_eq!((few, few_any), (with_many, any_of_many));
-    assert!(few <= 14 && none <= few, "{few} and {none} calls");
+    create_tasks(&client, others.collect()).await;
+    let (large_cost, third) = measure_claim(&server, &client, &ann, claim_request(&["wanted"])).await;
+    let (large_cost_any, _) = measure_claim(&server, &client, &ann, claim_request(&[])).await;
+    let (miss_cost, miss) = measure_claim(&server, &client, &ann, claim_request(&["unknown"])).await;
+
+    assert!(matches!(miss, Claim::Nothing { pending: 10_000 }), "{miss:?}");
+    assert_eq!((small_cost, small_cost_any), (large_cost, large_cost_any));
+    assert!(
+        small_cost <= 14 && miss_cost <= small_cost,
+        "{small_cost} and {miss_cost} calls"
+    );
     for claim in [first, second, third] {
-        complete(&desk, &ann, claimed(claim)).await;
+        complete(&client, &ann, expect_claimed(claim)).await;
     }
 }
 
 /// One seek skips all tasks that require capabilities which this agent lacks.
 #[tokio::test]
-async fn a_claim_costs_the_same_whatever_other_agents_could_do() {
+async fn claim_cost_does_not_depend_on_tasks_that_need_other_capabilities() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
+    let client = Client::create(&server).await;
+
     let mut body = register("ann");
     body.capabilities = vec!["rust".to_owned()];
-    let registered = desk.send(&Actor::System, body).await.unwrap();
+    let registered = client.send(&Actor::System, body).await.unwrap();
     let ann = Actor::Session(registered.session);
-    let demanding = |n: usize| NewTask {
+
+    let gpu_task = |n: usize| NewTask {
         priority: 5,
         requires: vec![format!("gpu {n:04}")],
-        ..tagged("other", "a")
+        ..tagged_task("other", "a")
     };
-    create(&desk, vec![demanding(0), tagged("easy", "a"), tagged("easy", "a")]).await;
-    let (few, _) = cost(&server, &desk, &ann, claim(&["a"])).await;
-    create(&desk, (1..2_000).map(demanding).collect()).await;
-    let (many, claim) = cost(&server, &desk, &ann, claim(&["a"])).await;
-    claimed(claim);
-    assert_eq!(few, many);
+    create_tasks(
+        &client,
+        vec![gpu_task(0), tagged_task("easy", "a"), tagged_task("easy", "a")],
+    )
+    .await;
+    let (small_cost, _) = measure_claim(&server, &client, &ann, claim_request(&["a"])).await;
+
+    create_tasks(&client, (1..2_000).map(gpu_task).collect()).await;
+    let (large_cost, claim) = measure_claim(&server, &client, &ann, claim_request(&["a"])).await;
+    expect_claimed(claim);
+    assert_eq!(small_cost, large_cost);
 }
 
 /// After an outage, 100,000 active tasks may be overdue. Each claim settles only a few of them, so its cost does not
 /// grow.
 #[tokio::test]
-async fn a_claim_after_an_outage_costs_the_same_however_many_claims_are_overdue() {
+async fn claim_cost_does_not_depend_on_the_number_of_overdue_claims() {
     let server = Server::start().await;
     let mut costs = Vec::new();
-    for many in [50, 1_000] {
-        let desk = Desk::found(&server).await;
-        let (ann, _) = desk.register("ann").await;
-        let active = (0..many).map(|_| NewTask {
+
+    for count in [50, 1_000] {
+        let client = Client::create(&server).await;
+        let (ann, _) = client.register("ann").await;
+        let active = (0..count).map(|_| NewTask {
             lease: Some(5_000),
-            ..tagged("active", "a")
+            ..tagged_task("active", "a")
         });
-        create(&desk, active.collect()).await;
-        for _ in 0..many {
-            claimed(desk.send(&ann, claim(&["a"])).await.unwrap());
+        create_tasks(&client, active.collect()).await;
+        for _ in 0..count {
+            expect_claimed(client.send(&ann, claim_request(&["a"])).await.unwrap());
         }
-        create(&desk, vec![tagged("new", "b"), tagged("new", "b")]).await;
-        desk.boot.0.fetch_add(6_000, std::sync::atomic::Ordering::SeqCst);
+
+        create_tasks(&client, vec![tagged_task("new", "b"), tagged_task("new", "b")]).await;
+        client.boot.advance(6_000);
         for _ in 0..2 {
-            let (calls, claim) = cost(&server, &desk, &ann, claim(&["b"])).await;
-            claimed(claim);
+            let (calls, claim) = measure_claim(&server, &client, &ann, claim_request(&["b"])).await;
+            expect_claimed(claim);
             costs.push(calls);
         }
     }
+
     assert_eq!(costs[..2], costs[2..]);
     assert!(costs.iter().all(|calls| *calls <= 60), "{costs:?}");
 }
@@ -187,105 +208,119 @@ async fn a_claim_after_an_outage_costs_the_same_however_many_claims_are_overdue(
 #[tokio::test]
 async fn cost_of_a_ready_task_does_not_depend_on_the_waiting_claims() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, _) = desk.register("ann").await;
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+
     let mut costs = Vec::new();
     for waiting in [0, 1, 1_000] {
         for _ in 0..waiting {
-            let queued = desk.send(&ann, ClaimTask::new(vec!["other".to_owned()])).await.unwrap();
+            let queued = client
+                .send(&ann, ClaimTask::new(vec!["other".to_owned()]))
+                .await
+                .unwrap();
             assert!(matches!(queued, Claim::Queued { .. }));
         }
-        let before = server.calls().await;
-        create(&desk, vec![tagged("a task", "a")]).await;
-        costs.push(server.calls().await - before);
+
+        let before = server.command_count().await;
+        create_tasks(&client, vec![tagged_task("a task", "a")]).await;
+        costs.push(server.command_count().await - before);
     }
+
     assert_eq!(costs[1], costs[2]);
     // Two seeks: one for waiters for any task, and one for waiters for this tag.
     assert!(costs[1] <= costs[0] + 2, "{costs:?}");
 }
 
-/// Every command of a shell identifies its caller.
+/// This matters because every CLI command identifies its caller.
 #[tokio::test]
 async fn cost_of_finding_an_agent_does_not_depend_on_held_locks() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, registered) = desk.register("ann").await;
+    let client = Client::create(&server).await;
+    let (ann, registered) = client.register("ann").await;
+
     let store = Store::new(Arc::new(
-        Desk::open(&server, &desk.namespace, desk.admission.clone()).engine,
+        Client::open(&server, &client.namespace, client.admission.clone()).engine,
     ));
     store.now().await.unwrap();
+
     let mut costs = Vec::new();
     for name in ["ben", "ted"] {
-        let before = server.calls().await;
+        let before = server.command_count().await;
         let by_name = store.agent_known_as("ann", "").await.unwrap().unwrap();
         let by_id = store.agent(&registered.agent).await.unwrap();
-        costs.push(server.calls().await - before);
+        costs.push(server.command_count().await - before);
         assert_eq!(
             (&by_name.key, &by_name.session, by_name.is_live),
             (&by_id.key, &registered.session, true)
         );
-        let (other, _) = desk.register(name).await;
+        let (other, _) = client.register(name).await;
         for holder in [&ann, &other] {
-            create(&desk, vec![tagged("a task", "a")]).await;
-            claimed(desk.send(holder, claim(&["a"])).await.unwrap());
-            drop(desk.send(holder, acquire(name)).await.unwrap());
+            create_tasks(&client, vec![tagged_task("a task", "a")]).await;
+            expect_claimed(client.send(holder, claim_request(&["a"])).await.unwrap());
+            drop(client.send(holder, acquire(name)).await.unwrap());
         }
     }
+
     assert_eq!(costs[0], costs[1]);
 }
 
 /// A bulk create of a hundred tasks with many tags reads each empty queue once.
 #[tokio::test]
-async fn a_bulk_create_looks_at_each_empty_line_once() {
+async fn bulk_create_reads_each_empty_queue_once() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, _) = desk.register("ann").await;
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+
     let tags: Vec<String> = (0..16).map(|tag| format!("tag {tag}")).collect();
-    let many: Vec<_> = (0..100)
+    let tasks: Vec<_> = (0..100)
         .map(|n| NewTask {
             tags: tags.clone(),
             ..NewTask::titled(format!("task {n}"))
         })
         .collect();
-    let cost = async || {
-        let before = server.calls().await;
-        let fresh = many
+    let measure_create = async || {
+        let before = server.command_count().await;
+        let fresh = tasks
             .iter()
             .map(|task| NewTask {
                 id: Id::random(),
                 ..task.clone()
             })
             .collect();
-        create(&desk, fresh).await;
-        server.calls().await - before
+        create_tasks(&client, fresh).await;
+        server.command_count().await - before
     };
-    let alone = cost().await;
-    let waits = desk.send(&ann, ClaimTask::new(vec!["other".to_owned()])).await.unwrap();
-    assert!(matches!(waits, Claim::Queued { .. }));
-    let beside_a_claim = cost().await;
+
+    let without_waiter = measure_create().await;
+    let queued = client
+        .send(&ann, ClaimTask::new(vec!["other".to_owned()]))
+        .await
+        .unwrap();
+    assert!(matches!(queued, Claim::Queued { .. }));
+
+    let with_waiter = measure_create().await;
     assert!(
-        beside_a_claim <= alone + tags.len() as u64 + 4,
-        "{alone} calls, {beside_a_claim} beside a claim that waits"
+        with_waiter <= without_waiter + tags.len() as u64 + 4,
+        "{without_waiter} calls, {with_waiter} with a waiting claim"
     );
 }
 
-/// The tasks that a new task depends on are read once each, and their dependencies are written together.
+/// Each of a new task's dependencies is read once, and the links to them are written together.
 #[tokio::test]
-async fn a_dependency_of_a_new_task_costs_one_call() {
+async fn each_dependency_of_a_new_task_costs_one_call() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
+    let client = Client::create(&server).await;
+
     let parts: Vec<_> = (0..limits::DEPENDENCIES).map(|_| NewTask::titled("part")).collect();
     let depends_on = parts.iter().map(|part| part.id.to_string()).collect();
-    create(&desk, parts).await;
-    let before = server.calls().await;
-    create(
-        &desk,
-        vec![NewTask {
-            depends_on,
-            ..NewTask::titled("whole")
-        }],
-    )
-    .await;
-    let calls = server.calls().await - before;
+    create_tasks(&client, parts).await;
+
+    let before = server.command_count().await;
+    let whole = NewTask {
+        depends_on,
+        ..NewTask::titled("whole")
+    };
+    create_tasks(&client, vec![whole]).await;
+    let calls = server.command_count().await - before;
     assert!(calls <= limits::DEPENDENCIES as u64 + 20, "{calls} calls");
 }

@@ -1,5 +1,4 @@
-//! Tests of the engine on a real server. Every test has its own namespace; tests that stop or limit a server have their
-//! own server.
+//! Tests the Redis backend against a real server. Each test starts its own.
 #![allow(clippy::unwrap_used)]
 
 mod admission;

@@ -1,109 +1,125 @@
-//! Tests of the deletion of a namespace: all its keys go, no others do, and no part of it looks like the whole.
+//! Tests deleting a namespace. All of its keys are deleted, other keys are kept, and partial data is never served.
 
 use agentcoord_core::Error;
 use agentcoord_core::agent::Deregister;
 use agentcoord_core::engine::Engine;
+use agentcoord_core::op::Actor;
 use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_redis::{Closing, Deadlines, Meta, purge, retire, server_info};
 
-use crate::server::{Desk, Server, acquire, unavailable};
+use crate::server::{Client, Server, acquire, expect_unavailable, register};
 
-async fn seen(server: &Server, desk: &Desk) -> Meta {
-    server_info(&server.url(), &desk.namespace, Deadlines::default())
+async fn read_meta(server: &Server, client: &Client) -> Meta {
+    server_info(&server.url(), &client.namespace, Deadlines::default())
         .await
         .unwrap()
         .meta
         .unwrap()
 }
 
-/// Creates a namespace without sessions, with more tasks than fit into a page.
-async fn filled(server: &Server) -> Desk {
-    let desk = Desk::found(server).await;
-    let (ann, _) = desk.register("ann").await;
+/// Creates a namespace that has no sessions, and more tasks than fit in a page.
+async fn create_large_namespace(server: &Server) -> Client {
+    let client = Client::create(server).await;
+    let (ann, _) = client.register("ann").await;
     for _ in 0..7 {
         let tasks = (0..100).map(|n| NewTask::titled(format!("Task {n}"))).collect();
-        desk.send(&ann, CreateTasks::new(tasks)).await.unwrap();
+        client.send(&ann, CreateTasks::new(tasks)).await.unwrap();
     }
-    desk.send(&ann, Deregister { reason: None }).await.unwrap();
-    desk
+    client.send(&ann, Deregister { reason: None }).await.unwrap();
+    client
 }
 
-async fn keys_of(server: &Server, desk: &Desk) -> Vec<String> {
-    server.run(&["KEYS", &format!("ac:{{{}}}:*", desk.namespace)]).await
+async fn list_keys(server: &Server, client: &Client) -> Vec<String> {
+    server.run(&["KEYS", &format!("ac:{{{}}}:*", client.namespace)]).await
 }
 
 #[tokio::test]
-async fn all_generations_go_and_another_namespace_stays() {
+async fn purge_deletes_every_generation_but_not_other_namespaces() {
     let server = Server::start().await;
-    let (desk, beside) = (filled(&server).await, filled(&server).await);
+    let client = create_large_namespace(&server).await;
+
+    let neighbor = create_large_namespace(&server).await;
     let () = server
-        .run(&["SET", &format!("ac:{{{}}}:2:task:left", desk.namespace), "of a switch"])
+        .run(&[
+            "SET",
+            &format!("ac:{{{}}}:2:task:left", client.namespace),
+            "left by a switch",
+        ])
         .await;
     let () = server
-        .run(&["SET", &format!("ac:{{{}x}}:1:hot", desk.namespace), "of somebody else"])
+        .run(&["SET", &format!("ac:{{{}x}}:1:hot", client.namespace), "unrelated"])
         .await;
-    let others = server.run::<usize>(&["DBSIZE"]).await - keys_of(&server, &desk).await.len();
-    let beside_before = keys_of(&server, &beside).await.len();
-    let meta = seen(&server, &desk).await;
-    let closing = retire(&server.url(), &desk.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(closing.unwrap(), Closing::Closed(3));
-    let gone = purge(&server.url(), &desk.namespace, &meta.instance, Deadlines::default())
+
+    let unrelated_keys = server.run::<usize>(&["DBSIZE"]).await - list_keys(&server, &client).await.len();
+    let neighbor_keys = list_keys(&server, &neighbor).await.len();
+
+    let meta = read_meta(&server, &client).await;
+    let outcome = retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(outcome.unwrap(), Closing::Closed(3));
+
+    let deleted = purge(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
         .await
         .unwrap();
-    assert!(gone > 700, "{gone}");
-    assert_eq!(keys_of(&server, &desk).await, Vec::<String>::new());
-    assert_eq!(server.run::<usize>(&["DBSIZE"]).await, others);
-    assert_eq!(keys_of(&server, &beside).await.len(), beside_before);
-    beside.register("bob").await;
+    assert!(deleted > 700, "{deleted}");
+    assert_eq!(list_keys(&server, &client).await, Vec::<String>::new());
+    assert_eq!(server.run::<usize>(&["DBSIZE"]).await, unrelated_keys);
+    assert_eq!(list_keys(&server, &neighbor).await.len(), neighbor_keys);
+    neighbor.register("bob").await;
 }
 
 #[tokio::test]
 async fn namespace_with_a_live_session_is_not_closed() {
     let server = Server::start().await;
-    let desk = Desk::found(&server).await;
-    let (ann, _) = desk.register("ann").await;
-    let meta = seen(&server, &desk).await;
-    let attempt = async || retire(&server.url(), &desk.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(attempt().await.unwrap(), Closing::Lived(1));
-    let _granted = desk.send(&ann, acquire("a")).await.unwrap();
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+
+    let meta = read_meta(&server, &client).await;
+    let try_retire = async || retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(try_retire().await.unwrap(), Closing::Lived(1));
+
+    let _granted = client.send(&ann, acquire("a")).await.unwrap();
+
     let other = Meta {
-        instance: "another founding".to_owned(),
+        instance: "another instance".to_owned(),
         ..meta.clone()
     };
-    let closing = retire(&server.url(), &desk.namespace, &other, true, Deadlines::default()).await;
-    assert_eq!(closing.unwrap(), Closing::Changed);
-    let _granted = desk.send(&ann, acquire("b")).await.unwrap();
+    let outcome = retire(&server.url(), &client.namespace, &other, true, Deadlines::default()).await;
+    assert_eq!(outcome.unwrap(), Closing::Changed);
+    let _granted = client.send(&ann, acquire("b")).await.unwrap();
 }
 
 #[tokio::test]
-async fn closed_namespace_takes_and_shows_nothing_until_it_is_swept() {
+async fn retired_namespace_rejects_reads_and_writes_until_it_is_purged() {
     let server = Server::start().await;
-    let desk = filled(&server).await;
-    let meta = seen(&server, &desk).await;
-    let attempt = async || retire(&server.url(), &desk.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(attempt().await.unwrap(), Closing::Closed(3));
-    // The deletion was interrupted here: new requests are refused, and the next attempt continues.
-    let error = desk
-        .send(&agentcoord_core::op::Actor::System, crate::server::register("bob"))
-        .await
-        .unwrap_err();
+    let client = create_large_namespace(&server).await;
+
+    let meta = read_meta(&server, &client).await;
+    let try_retire = async || retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(try_retire().await.unwrap(), Closing::Closed(3));
+
+    // Suppose that the deletion is interrupted here. New requests are refused, and the next attempt finishes the job.
+    let error = client.send(&Actor::System, register("bob")).await.unwrap_err();
     assert!(
         matches!(&error, Error::Fenced { reason, .. } if reason.contains("closed")),
         "{error:?}"
     );
+
     // Reads fail as well, instead of returning an empty namespace.
-    let error = desk.engine.state().await.unwrap_err();
+    let error = client.engine.state().await.unwrap_err();
     assert!(
         matches!(&error, Error::Fenced { reason, .. } if reason.contains("closed")),
         "{error:?}"
     );
-    let newcomer = Desk::open(&server, &desk.namespace, desk.admission.clone());
+
+    let newcomer = Client::open(&server, &client.namespace, client.admission.clone());
     assert!(matches!(newcomer.engine.admit().await, Err(Error::Fenced { .. })));
-    assert_eq!(attempt().await.unwrap(), Closing::Closed(0));
-    purge(&server.url(), &desk.namespace, &meta.instance, Deadlines::default())
+    assert_eq!(try_retire().await.unwrap(), Closing::Closed(0));
+
+    purge(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
         .await
         .unwrap();
     assert_eq!(server.run::<usize>(&["DBSIZE"]).await, 0);
-    let reason = unavailable(newcomer.engine.admit().await);
+
+    let reason = expect_unavailable(newcomer.engine.admit().await);
     assert!(reason.contains("does not have this namespace"), "{reason}");
 }

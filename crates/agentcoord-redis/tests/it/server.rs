@@ -1,4 +1,4 @@
-//! A private redis-server on a free port, killed on drop, and a namespace on it with a client that calls verbs.
+//! Fixtures: a private `redis-server` that's killed on drop, and a client for a namespace on it.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use agentcoord_core::agent::{Register, Registered, SessionKind};
 use agentcoord_core::engine::Engine;
-use agentcoord_core::ids::{Epoch, Id, RequestNo};
-use agentcoord_core::lock::{AcquireLock, LockPath};
+use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
+use agentcoord_core::lock::{AcquireLock, LockPath, ReleaseLock};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::time::{Clock, Reading};
 use agentcoord_core::{Error, Result};
@@ -26,27 +26,27 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) async fn start() -> Self {
-        // The port is free at this moment, but another process may take it first; then try again.
+        // Another process may take the port before the server binds it, so retry.
         for _ in 0..20 {
             let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
             let directory = tempfile::tempdir().unwrap();
             let mut server = Self {
-                child: spawn(port, directory.path()),
+                child: spawn_server(port, directory.path()),
                 port,
                 directory,
             };
-            if server.is_up().await {
+            if server.wait_until_ready().await {
                 return server;
             }
         }
-        panic!("no redis-server could be started: is it installed?");
+        panic!("could not start redis-server: is it installed?");
     }
 
     /// Kills the server and starts it again on the same port, with the data that it has saved.
     pub(crate) async fn restart(&mut self) {
         self.kill();
-        self.child = spawn(self.port, self.directory.path());
-        assert!(self.is_up().await, "it did not come back");
+        self.child = spawn_server(self.port, self.directory.path());
+        assert!(self.wait_until_ready().await, "the server didn't restart");
     }
 
     pub(crate) fn kill(&mut self) {
@@ -54,7 +54,7 @@ impl Server {
         self.child.wait().unwrap();
     }
 
-    async fn is_up(&mut self) -> bool {
+    async fn wait_until_ready(&mut self) -> bool {
         let deadline = Instant::now() + PATIENCE;
         while Instant::now() < deadline && self.child.try_wait().unwrap().is_none() {
             if server_info(&self.url(), "any", Deadlines::default()).await.is_ok() {
@@ -74,22 +74,23 @@ impl Server {
         client.get_multiplexed_async_connection().await.unwrap()
     }
 
-    /// Runs a command given as words.
-    pub(crate) async fn run<T: redis::FromRedisValue>(&self, words: &[&str]) -> T {
-        let mut command = redis::cmd(words[0]);
-        command.arg(&words[1..]);
+    /// Runs a command, such as `["GET", "key"]`.
+    pub(crate) async fn run<T: redis::FromRedisValue>(&self, args: &[&str]) -> T {
+        let mut command = redis::cmd(args[0]);
+        command.arg(&args[1..]);
         command.query_async(&mut self.connection().await).await.unwrap()
     }
 
-    /// Returns how many commands were run, including those of scripts.
-    pub(crate) async fn calls(&self) -> u64 {
+    /// Returns how many commands the server has run, including those called by scripts.
+    pub(crate) async fn command_count(&self) -> u64 {
         let stats: String = self.run(&["INFO", "commandstats"]).await;
-        let count = |line: &str| -> Option<u64> {
-            let (name, rest) = line.strip_prefix("cmdstat_")?.split_once(":calls=")?;
-            let ours = name != "fcall" && !["info", "hello", "client|setinfo"].contains(&name);
-            ours.then(|| rest.split(',').next()?.parse().ok())?
-        };
-        stats.lines().filter_map(count).sum()
+
+        stats
+            .lines()
+            .filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(":calls="))
+            .filter(|(name, _)| !["fcall", "info", "hello", "client|setinfo"].contains(name))
+            .filter_map(|(_, suffix)| suffix.split(',').next()?.parse::<u64>().ok())
+            .sum()
     }
 
     /// Returns the digest of all data in the server.
@@ -105,26 +106,15 @@ impl Drop for Server {
     }
 }
 
-fn spawn(port: u16, directory: &Path) -> Child {
+fn spawn_server(port: u16, directory: &Path) -> Child {
     Command::new("redis-server")
-        .args([
-            "--port",
-            &port.to_string(),
-            "--bind",
-            "127.0.0.1",
-            "--save",
-            "",
-            "--appendonly",
-            "yes",
-        ])
-        .args([
-            "--appendfsync",
-            "always",
-            "--enable-debug-command",
-            "local",
-            "--databases",
-            "400",
-        ])
+        .args(["--port", &port.to_string()])
+        .args(["--bind", "127.0.0.1"])
+        .args(["--save", ""])
+        .args(["--appendonly", "yes"])
+        .args(["--appendfsync", "always"])
+        .args(["--enable-debug-command", "local"])
+        .args(["--databases", "400"])
         .arg("--dir")
         .arg(directory)
         .stdout(Stdio::null())
@@ -133,11 +123,17 @@ fn spawn(port: u16, directory: &Path) -> Child {
         .expect("redis-server must be installed to run these tests")
 }
 
-/// A boot clock that only tests move. The wall clock is that of the server.
+/// A boot clock that only advances when a test says so. Wall-clock time comes from the server.
 #[derive(Debug, Default)]
-pub(crate) struct Boot(pub(crate) AtomicU64);
+pub(crate) struct BootClock(AtomicU64);
 
-impl Clock for Boot {
+impl BootClock {
+    pub(crate) fn advance(&self, millis: u64) {
+        self.0.fetch_add(millis, Ordering::SeqCst);
+    }
+}
+
+impl Clock for BootClock {
     fn read(&self) -> Reading {
         Reading {
             wall: 0,
@@ -149,26 +145,27 @@ impl Clock for Boot {
 }
 
 /// A client of a namespace.
-pub(crate) struct Desk {
+pub(crate) struct Client {
     pub(crate) engine: RedisEngine,
     pub(crate) namespace: String,
     pub(crate) admission: Admission,
-    pub(crate) client: Id,
-    pub(crate) boot: Arc<Boot>,
-    next: AtomicU64,
+    pub(crate) id: Id,
+    pub(crate) boot: Arc<BootClock>,
+    next_request: AtomicU64,
 }
 
-impl Desk {
-    /// Founds a namespace, and opens it.
-    pub(crate) async fn found(server: &Server) -> Self {
-        Self::found_at(server.url()).await
+impl Client {
+    /// Creates a namespace and returns a client for it.
+    pub(crate) async fn create(server: &Server) -> Self {
+        Self::create_at(server.url()).await
     }
 
-    /// Founds a namespace under another URL of the server, and opens it.
-    pub(crate) async fn found_at(url: RedisUrl) -> Self {
+    /// Like [`Self::create`], but connects to the given URL.
+    pub(crate) async fn create_at(url: RedisUrl) -> Self {
         let namespace = format!("ns-{}", Id::random());
         let meta = Meta::new(Epoch(7), Id::random().to_string(), "1", "owner");
         let meta = found(&url, &namespace, &meta, Deadlines::default()).await.unwrap();
+
         let run_id = server_info(&url, &namespace, Deadlines::default())
             .await
             .unwrap()
@@ -180,55 +177,58 @@ impl Desk {
             generation: meta.generation,
             owner: meta.owner,
         };
+
         Self::open_at(url, &namespace, admission)
     }
 
-    /// Opens another client of the same namespace.
+    /// Returns another client for an existing namespace.
     pub(crate) fn open(server: &Server, namespace: &str, admission: Admission) -> Self {
         Self::open_at(server.url(), namespace, admission)
     }
 
-    /// Opens a client under another URL of the server.
+    /// Like [`Self::open`], but connects to the given URL.
     pub(crate) fn open_at(url: RedisUrl, namespace: &str, admission: Admission) -> Self {
-        let boot = Arc::new(Boot::default());
-        // A busy machine must not fail a test that is not about time.
+        let boot = Arc::new(BootClock::default());
+        // Allow extra time, so that tests don't fail on a busy machine.
         let deadlines = Deadlines {
             connect: Duration::from_secs(5),
             ..Deadlines::default()
         };
         let engine = RedisEngine::new(url, namespace, admission.clone(), deadlines, boot.clone()).unwrap();
-        let (client, next) = (Id::random(), AtomicU64::new(1));
+
         Self {
             engine,
             namespace: namespace.to_owned(),
             admission,
-            client,
+            id: Id::random(),
             boot,
-            next,
+            next_request: AtomicU64::new(1),
         }
     }
 
-    pub(crate) fn call<V: Verb>(&self, actor: &Actor, body: V) -> Call {
-        let request = RequestNo(self.next.fetch_add(1, Ordering::SeqCst));
-        let (client, actor) = (self.client.clone(), actor.clone());
-        Call::encode(&Op {
+    pub(crate) fn encode<V: Verb>(&self, actor: &Actor, body: V) -> Call {
+        let op = Op {
             epoch: self.admission.epoch,
-            client,
-            request,
-            actor,
+            client: self.id.clone(),
+            request: RequestNo(self.next_request.fetch_add(1, Ordering::SeqCst)),
+            actor: actor.clone(),
             fence: None,
             body,
-        })
-        .unwrap()
+        };
+        Call::encode(&op).unwrap()
     }
 
     pub(crate) async fn send<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        answer::<V>(&self.engine.step(self.call(actor, body)).await?)
+        answer::<V>(&self.engine.step(self.encode(actor, body)).await?)
     }
 
-    /// Returns a key of the namespace, from the part after the generation.
-    pub(crate) fn key(&self, rest: &str) -> String {
-        format!("ac:{{{}}}:1:{rest}", self.namespace)
+    pub(crate) fn meta_key(&self) -> String {
+        format!("ac:{{{}}}:meta", self.namespace)
+    }
+
+    /// Returns the full name of a key in the namespace's first generation.
+    pub(crate) fn key(&self, suffix: &str) -> String {
+        format!("ac:{{{}}}:1:{suffix}", self.namespace)
     }
 
     pub(crate) async fn register(&self, name: &str) -> (Actor, Registered) {
@@ -260,8 +260,16 @@ pub(crate) fn acquire(path: &str) -> AcquireLock {
     AcquireLock::new(vec![LockPath::parse(path).unwrap()])
 }
 
-/// Returns the reason of an `Unavailable`.
-pub(crate) fn unavailable<T: std::fmt::Debug>(result: Result<T>) -> String {
+/// Builds a request that releases all of a grant's paths.
+pub(crate) fn release(number: Token) -> ReleaseLock {
+    ReleaseLock {
+        number,
+        paths: Vec::new(),
+    }
+}
+
+/// Asserts that the result is an `Unavailable` error, and returns its reason.
+pub(crate) fn expect_unavailable<T: std::fmt::Debug>(result: Result<T>) -> String {
     match result {
         Err(Error::Unavailable { reason, .. }) => reason,
         other => panic!("expected Unavailable, not {other:?}"),

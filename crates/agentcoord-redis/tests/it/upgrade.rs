@@ -1,4 +1,4 @@
-//! The right to convert a namespace of an earlier release ends with the conversion, also when that has failed.
+//! Tests that the lease for converting an earlier release's namespace is released, even if the conversion fails.
 
 use std::path::Path;
 
@@ -6,20 +6,23 @@ use agentcoord_redis::{Deadlines, RedisUrl, server_info, upgrade};
 use agentcoord_testkit::redis_server::RedisServer;
 
 #[tokio::test]
-async fn conversion_that_fails_can_be_tried_again_at_once() {
+async fn failed_conversion_can_be_retried_immediately() {
     let dump = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data/9d94254/shared/dump.rdb");
     let server = RedisServer::start_from_dump(&dump);
-    let damage = "return redis.call('SET', redis.call('KEYS', 'ac:{shop}:*:lock:*')[1], string.char(193))";
-    assert_eq!(server.command(&["EVAL", damage, "0"]), "+OK");
-    let (url, deadlines) = (RedisUrl::parse(&server.url()).unwrap(), Deadlines::default());
+    let corrupt_a_lock = "return redis.call('SET', redis.call('KEYS', 'ac:{shop}:*:lock:*')[1], string.char(193))";
+    assert_eq!(server.command(&["EVAL", corrupt_a_lock, "0"]), "+OK");
+
+    let url = RedisUrl::parse(&server.url()).unwrap();
+    let deadlines = Deadlines::default();
     for _ in 0..2 {
-        let found = server_info(&url, "shop", deadlines).await.unwrap();
-        let error = upgrade::upgrade(&url, "shop", &found, deadlines)
+        let info = server_info(&url, "shop", deadlines).await.unwrap();
+        let error = upgrade::upgrade(&url, "shop", &info, deadlines)
             .await
             .unwrap_err()
             .to_string();
         assert!(error.contains("lock/"), "{error}");
     }
+
     for _ in 0..2 {
         let is_deleted = upgrade::forget_earlier(&url, "shop", deadlines).await.unwrap();
         assert!(
