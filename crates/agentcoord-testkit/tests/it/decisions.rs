@@ -1,5 +1,5 @@
-//! Decisions about the engine, from random rows and with random answers of Redis: each one ends, no epoch goes back, and
-//! files take over only when they have everything.
+//! Fuzzes the choice of the active backend with random mode rows and random replies from Redis. Every decision must
+//! terminate, the epoch must never decrease, and SQLite may only take over if it has all the data.
 
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{
@@ -8,52 +8,70 @@ use agentcoord_core::mode::{
 use agentcoord_testkit::random::Random;
 
 /// More steps than any decision takes.
-const STEPS: usize = 24;
+const MAX_STEPS: usize = 24;
 
-/// A host, and a Redis that answers as it likes.
+/// A host, and a Redis server whose replies are random.
 struct World {
     random: Random,
     hosts: [Id; 2],
 }
 
 impl World {
-    fn any<T: Clone>(&mut self, of: &[T]) -> T {
-        of[self.random.below(of.len())].clone()
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.random.below(choices.len())].clone()
     }
 
-    fn word(&mut self, words: &[&str]) -> String {
-        self.any(words).to_owned()
+    fn pick_string(&mut self, choices: &[&str]) -> String {
+        self.pick(choices).to_owned()
     }
 
-    fn owner(&mut self) -> Option<Id> {
+    fn random_owner(&mut self) -> Option<Id> {
         let [own, other] = self.hosts.clone();
-        self.any(&[Some(own.clone()), Some(own), Some(other), None])
+        self.pick(&[Some(own.clone()), Some(own), Some(other), None])
     }
 
-    fn found(&mut self) -> Found {
-        let meta = (!self.random.one_in(4)).then(|| FoundMeta {
+    fn random_meta(&mut self) -> FoundMeta {
+        FoundMeta {
             epoch: Epoch(6 + self.random.number() % 4),
-            instance: self.word(&["ours", "ours", "another"]),
-            owner: self.owner(),
+            instance: self.pick_string(&["ours", "ours", "another"]),
+            owner: self.random_owner(),
             closed: self.random.one_in(6),
-            run: self.word(&["1", "2"]),
+            run: self.pick_string(&["1", "2"]),
             generation: 1,
-        });
+        }
+    }
+
+    fn random_found(&mut self) -> Found {
+        let meta = if self.random.one_in(4) {
+            None
+        } else {
+            Some(self.random_meta())
+        };
         Found {
-            run_id: self.word(&["1", "2"]),
+            run_id: self.pick_string(&["1", "2"]),
             meta,
         }
     }
 
-    fn row(&mut self) -> ModeRow {
-        let engine = self.any(&[ModeEngine::Redis, ModeEngine::Files]);
+    /// Probes until the namespace exists, and returns its meta record.
+    fn existing_meta(&mut self) -> FoundMeta {
+        loop {
+            if let Some(meta) = self.random_found().meta {
+                return meta;
+            }
+        }
+    }
+
+    fn random_row(&mut self) -> ModeRow {
+        let engine = self.pick(&[ModeEngine::Redis, ModeEngine::Files]);
         let phases = [Phase::Serving, Phase::Serving, Phase::Preparing, Phase::Returning];
         let phase = if engine == ModeEngine::Redis {
             Phase::Serving
         } else {
-            self.any(&phases)
+            self.pick(&phases)
         };
-        let owner = self.any(&[Some(self.hosts[0].clone()), None]);
+        let owner = self.pick(&[Some(self.hosts[0].clone()), None]);
+
         ModeRow {
             phase,
             run_id: Some("1".to_owned()),
@@ -65,13 +83,12 @@ impl World {
         }
     }
 
-    fn goal(&mut self) -> Goal {
-        let eve = || "human:eve".to_owned();
+    fn random_goal(&mut self) -> Goal {
         let goals = [
             Goal::Serve,
             Goal::Recover,
             Goal::CheckRedis(Epoch(8)),
-            Goal::UseFiles(eve()),
+            Goal::UseFiles("human:eve".to_owned()),
             Goal::UseRedis(Epoch(8), 2),
             Goal::Share,
             Goal::Protect(Epoch(8)),
@@ -79,20 +96,23 @@ impl World {
             Goal::Refill,
             Goal::Retire,
         ];
-        self.any(&goals)
+        self.pick(&goals)
     }
 
-    fn known(&mut self) -> Known {
-        let row = (!self.random.one_in(3)).then(|| self.row());
-        let last = self.row().word();
+    fn random_known(&mut self) -> Known {
+        let row = if self.random.one_in(3) {
+            None
+        } else {
+            Some(self.random_row())
+        };
+        let stale_word = self.random_row().word();
+        let stale_word = if self.random.one_in(2) { None } else { Some(stale_word) };
+
         Known {
-            last: row
-                .as_ref()
-                .map(ModeRow::word)
-                .or((!self.random.one_in(2)).then_some(last)),
+            last: row.as_ref().map(ModeRow::word).or(stale_word),
             has_database: row.is_some() || self.random.one_in(2),
             row: row.clone(),
-            engines: self.any(&[Engines::Files, Engines::Redis, Engines::Both]),
+            engines: self.pick(&[Engines::Files, Engines::Redis, Engines::Both]),
             host: self.hosts[0].clone(),
             reporter: "a process".to_owned(),
             new_instance: "new".to_owned(),
@@ -110,38 +130,39 @@ impl World {
         }
     }
 
-    /// Answers a question as a host does, with what Redis may say.
+    /// Answers a question the way a host would, using one of the replies that Redis might give.
     fn answer(&mut self, known: &mut Known, question: Question) {
-        let is_late = self.random.one_in(5);
-        let meta = match (&mut known.redis, &question) {
-            (Some(Probed::There(found)), _) => Some(found),
+        let lost_race = self.random.one_in(5);
+        let probed = match &mut known.redis {
+            Some(Probed::There(found)) => Some(found),
             _ => None,
         };
+
         match &question {
             Question::Probe => {
-                let gone = self.random.one_in(4);
-                known.redis = Some(if gone {
+                let is_down = self.random.one_in(4);
+                known.redis = Some(if is_down {
                     Probed::Gone("gone".to_owned())
                 } else {
-                    Probed::There(self.found())
+                    Probed::There(self.random_found())
                 });
             }
-            Question::Found(_) | Question::Raise(..) if is_late => {
+            Question::Found(_) | Question::Raise(..) if lost_race => {
                 // Another host was faster.
-                let there = FoundMeta {
+                let meta = FoundMeta {
                     epoch: Epoch(12),
                     closed: false,
-                    ..self.there()
+                    ..self.existing_meta()
                 };
                 known.redis = Some(Probed::There(Found {
                     run_id: "1".to_owned(),
-                    meta: Some(there),
+                    meta: Some(meta),
                 }));
             }
             Question::Found(epoch) => {
-                let (instance, owner) = (known.new_instance.clone(), Some(known.host.clone()));
-                let owner = owner.filter(|_| known.engines != Engines::Redis);
-                if let Some(found) = meta {
+                let instance = known.new_instance.clone();
+                let owner = (known.engines != Engines::Redis).then(|| known.host.clone());
+                if let Some(found) = probed {
                     let run = found.run_id.clone();
                     found.meta = Some(FoundMeta {
                         epoch: *epoch,
@@ -155,7 +176,7 @@ impl World {
                 known.has_founded = true;
             }
             Question::Raise(epoch, owner) => {
-                if let Some(found) = meta {
+                if let Some(found) = probed {
                     let run = found.run_id.clone();
                     found.meta = found.meta.take().map(|meta| FoundMeta {
                         epoch: *epoch,
@@ -177,31 +198,30 @@ impl World {
             }
             Question::Join | Question::Convert => {}
         }
-        known.answered.push(question);
-    }
 
-    fn there(&mut self) -> FoundMeta {
-        loop {
-            if let Some(meta) = self.found().meta {
-                return meta;
-            }
-        }
+        known.answered.push(question);
     }
 }
 
-/// Takes all steps of a decision. Returns whether an engine serves at the end.
-fn ends(seed: u64) -> bool {
+/// Runs a decision to completion, and returns whether a backend is active afterwards.
+fn run_decision(seed: u64) -> bool {
     let hosts = ["1", "2"].map(|digit| digit.repeat(32).parse().expect("an id"));
     let mut world = World {
         random: Random::new(seed),
         hosts,
     };
-    let (mut known, goal) = (world.known(), world.goal());
-    let begun = format!("seed {seed}: {goal:?} {known:?}");
-    for _ in 0..STEPS {
+    let mut known = world.random_known();
+    let goal = world.random_goal();
+    let context = format!("seed {seed}: {goal:?} {known:?}");
+
+    for _ in 0..MAX_STEPS {
         match decide(&goal, &known) {
             Next::Serve => {
-                assert_eq!(known.row.as_ref().map(|row| row.phase), Some(Phase::Serving), "{begun}");
+                assert_eq!(
+                    known.row.as_ref().map(|row| row.phase),
+                    Some(Phase::Serving),
+                    "{context}"
+                );
                 return true;
             }
             Next::Refuse(_) => return false,
@@ -210,24 +230,27 @@ fn ends(seed: u64) -> bool {
                 let before = known.row.as_ref();
                 assert!(
                     before.is_none_or(|before| before.epoch <= row.epoch),
-                    "{begun}: {row:?} after {before:?}"
+                    "{context}: {row:?} after {before:?}"
                 );
-                let leaves =
+
+                let failed_over_from =
                     before.filter(|before| before.engine == ModeEngine::Redis && row.engine == ModeEngine::Files);
-                let is_by_hand = matches!(goal, Goal::UseFiles(_));
+                let is_manual = matches!(goal, Goal::UseFiles(_));
                 assert!(
-                    leaves.is_none_or(|before| before.is_journaled() || is_by_hand),
-                    "{begun}: {row:?}"
+                    failed_over_from.is_none_or(|before| before.is_journaled() || is_manual),
+                    "{context}: {row:?}"
                 );
+
                 known.row = Some(row);
             }
         }
     }
-    panic!("no end, {begun}");
+
+    panic!("the decision didn't terminate: {context}");
 }
 
 #[test]
-fn decision_ends_whatever_redis_answers() {
-    let served = (0..100_000).filter(|seed| ends(*seed)).count();
+fn decision_terminates_whatever_redis_replies() {
+    let served = (0..100_000).filter(|seed| run_decision(*seed)).count();
     assert!((10_000..90_000).contains(&served), "{served}");
 }

@@ -1,9 +1,9 @@
-//! The model of several hosts that share one Redis, in every order of steps: replicas are promoted without the last
-//! changes. A proxy can hide a promotion; a host then notices it only if it has seen one of the lost changes.
+//! Model-checks several hosts that share one Redis, where a replica that's missing the latest changes may be promoted.
+//! A proxy can hide the promotion, in which case a host only notices if it has seen one of the lost changes.
 //!
-//! Whether a host enters an epoch or begins one is decided by the functions of [`agentcoord_core::mode`], and tokens are
-//! those of [`Token::next`], as in the program. The model relies on two facts: a new primary is not replaced within the
-//! second in which its epoch begins, and the clocks of the hosts agree to the second.
+//! The model uses the real [`agentcoord_core::mode`] to decide whether a host joins an epoch or starts one, and the
+//! real [`Token::next`]. It makes two assumptions: a new primary isn't replaced within the second in which its epoch
+//! starts, and the hosts' clocks agree to the second.
 
 use agentcoord_core::ids::{Epoch, Token};
 use agentcoord_core::mode::{Found, FoundMeta, epoch_at};
@@ -14,24 +14,24 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 enum Guard {
     /// The meta record names the run in which the epoch began.
     Run,
-    /// A request names the last change that its host has seen.
+    /// A request includes the last change that its host has seen.
     LastChange,
-    /// An epoch is named after the second in which it begins.
+    /// An epoch's number is derived from the second in which it starts.
     Second,
-    /// An epoch is raised only from the one that was looked at, in the same run.
-    Comparison,
+    /// Raising the epoch is a compare-and-swap on the epoch and the run that were probed.
+    CompareAndSwap,
 }
 
 #[derive(Clone, Debug)]
-struct Hosts {
-    /// How often a replica is promoted.
+struct HostsModel {
+    /// The maximum number of promotions.
     promotions: u8,
-    /// Whether a proxy hides that.
+    /// Whether a proxy hides promotions.
     is_hidden: bool,
-    without: Option<Guard>,
+    disabled_guard: Option<Guard>,
 }
 
-/// What Redis stores, and what a replica has of it.
+/// The data on a primary or a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Data {
     epoch: u64,
@@ -42,14 +42,14 @@ struct Data {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Host {
-    /// The epoch and the run of its row.
+    /// The epoch and run in its mode row.
     row: Option<(u64, u8)>,
     /// Whether it has a connection that was admitted.
     is_connected: bool,
-    /// What it has found, and the run that the server has named.
-    looked: Option<(Data, u8)>,
+    /// The result of its last probe: the data and the server's run.
+    probed: Option<(Data, u8)>,
     /// The epoch and the number of the last change that it has seen.
-    seen: (u64, u8),
+    last_seen: (u64, u8),
     has_lost: bool,
     /// Its last token.
     token: u64,
@@ -59,76 +59,79 @@ struct Host {
 struct World {
     second: u64,
     /// The second of the last promotion or new epoch.
-    moved: u64,
+    last_transition: u64,
     promotions: u8,
     run: u8,
     data: Data,
     replica: Data,
     hosts: [Host; 2],
-    /// The highest token of all.
-    highest: u64,
-    /// Whether a token was not higher than all before, and whether one was not higher than those of the same host.
-    has_gone_back: bool,
-    has_gone_back_on_a_host: bool,
+    /// The highest token issued so far.
+    highest_token: u64,
+    /// Whether a token was ever issued that wasn't higher than all earlier ones.
+    token_regressed: bool,
+    /// The same, but only comparing the tokens of a single host.
+    token_regressed_on_a_host: bool,
     /// How many epochs have begun in this run.
-    begun: u8,
+    epochs_started: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
-    Second,
+    /// One second passes.
+    Tick,
     Replicate,
     /// The replica takes over.
     Promote,
-    Look(usize),
-    /// A host enters the epoch that it has found, or begins a new one.
+    Probe(usize),
+    /// A host joins the epoch that it probed, or starts a new one.
     Enter(usize),
     Lock(usize),
 }
 
-impl Hosts {
-    fn has(&self, guard: Guard) -> bool {
-        self.without != Some(guard)
+impl HostsModel {
+    fn has_guard(&self, guard: Guard) -> bool {
+        self.disabled_guard != Some(guard)
     }
 
-    fn enter(&self, world: &mut World, at: usize) -> Option<()> {
-        let (found, run) = world.hosts[at].looked.take()?;
-        let row = world.hosts[at].row.map(|(epoch, run)| (Epoch(epoch), run.to_string()));
+    fn enter(&self, world: &mut World, index: usize) -> Option<()> {
+        let (probed, run) = world.hosts[index].probed.take()?;
+        let row = world.hosts[index].row;
+        // Without the guard, the server's current run stands in for the recorded one.
+        let recorded_run = |recorded: u8| if self.has_guard(Guard::Run) { recorded } else { run };
+
         let meta = FoundMeta {
-            epoch: Epoch(found.epoch),
+            epoch: Epoch(probed.epoch),
             instance: String::new(),
             owner: None,
             closed: false,
-            run: if self.has(Guard::Run) { found.run } else { run }.to_string(),
+            run: recorded_run(probed.run).to_string(),
             generation: 1,
         };
-        let look = Found {
+        let found = Found {
             run_id: run.to_string(),
             meta: Some(meta),
         };
-        let known = row.as_ref().map(|(epoch, of)| {
-            (
-                *epoch,
-                if self.has(Guard::Run) {
-                    of.as_str()
-                } else {
-                    &look.run_id
-                },
-            )
-        });
-        let is_same = world.data.epoch == found.epoch && world.run == run || !self.has(Guard::Comparison);
-        let is_current = look.is_current(known, world.hosts[at].has_lost);
-        if !is_current && is_same {
-            let second = if self.has(Guard::Second) { world.second } else { 0 };
-            let above = row.map(|(epoch, _)| epoch).max(Some(Epoch(found.epoch)));
-            (world.data.epoch, world.data.run) = (epoch_at(second, above).0, run);
-            (world.begun, world.moved) = (world.begun + 1, world.second);
+        let known = row.map(|(epoch, run)| (Epoch(epoch), recorded_run(run).to_string()));
+        let known = known.as_ref().map(|(epoch, run)| (*epoch, run.as_str()));
+        let is_current = found.is_current(known, world.hosts[index].has_lost);
+
+        let is_unchanged = world.data.epoch == probed.epoch && world.run == run;
+        if !is_current && (is_unchanged || !self.has_guard(Guard::CompareAndSwap)) {
+            let second = if self.has_guard(Guard::Second) { world.second } else { 0 };
+            let above = known.map(|(epoch, _)| epoch).max(Some(Epoch(probed.epoch)));
+            world.data.epoch = epoch_at(second, above).0;
+            world.data.run = run;
+            world.epochs_started += 1;
+            world.last_transition = world.second;
         }
-        // A host that enters an epoch does not ask again. One that has tried to begin an epoch gets the one in force.
-        let entered = if is_current { &found } else { &world.data };
-        let (epoch, run) = (entered.epoch, if self.has(Guard::Run) { entered.run } else { run });
-        let host = &mut world.hosts[at];
-        if host.row.is_some_and(|row| row.0 > epoch) {
+
+        // A host that joins an epoch doesn't probe again. One that tried to start an epoch gets the current one back.
+        let entered = if is_current { &probed } else { &world.data };
+        let epoch = entered.epoch;
+        let run = recorded_run(entered.run);
+
+        let host = &mut world.hosts[index];
+        if host.row.is_some_and(|(own_epoch, _)| own_epoch > epoch) {
             return Some(());
         }
         host.row = Some((epoch, run));
@@ -137,26 +140,31 @@ impl Hosts {
         Some(())
     }
 
-    fn lock(&self, world: &mut World, at: usize) -> Option<()> {
-        let (data, host) = (&mut world.data, &mut world.hosts[at]);
+    fn lock(&self, world: &mut World, index: usize) -> Option<()> {
+        let data = &mut world.data;
+        let host = &mut world.hosts[index];
         let (epoch, _) = host.row.filter(|_| host.is_connected)?;
-        host.has_lost = self.has(Guard::LastChange) && host.seen.0 == epoch && host.seen.1 > data.changes;
+
+        host.has_lost =
+            self.has_guard(Guard::LastChange) && host.last_seen.0 == epoch && host.last_seen.1 > data.changes;
         if epoch != data.epoch || host.has_lost {
             host.is_connected = false;
             return Some(());
         }
+
         data.token = Token(data.token).next(Epoch(epoch))?.0;
         data.changes += 1;
-        host.seen = (epoch, data.changes);
-        world.has_gone_back |= data.token <= world.highest;
-        world.has_gone_back_on_a_host |= data.token <= host.token;
+        host.last_seen = (epoch, data.changes);
+
+        world.token_regressed |= data.token <= world.highest_token;
+        world.token_regressed_on_a_host |= data.token <= host.token;
         host.token = data.token;
-        world.highest = world.highest.max(data.token);
+        world.highest_token = world.highest_token.max(data.token);
         Some(())
     }
 }
 
-impl Model for Hosts {
+impl Model for HostsModel {
     type State = World;
     type Action = Action;
 
@@ -167,7 +175,7 @@ impl Model for Hosts {
         };
         vec![World {
             second: 1,
-            moved: 1,
+            last_transition: 1,
             data: data.clone(),
             replica: data,
             ..World::default()
@@ -175,43 +183,52 @@ impl Model for Hosts {
     }
 
     fn actions(&self, _: &World, actions: &mut Vec<Action>) {
-        actions.extend([Action::Second, Action::Replicate, Action::Promote]);
-        actions.extend((0..2).flat_map(|host| [Action::Look(host), Action::Enter(host), Action::Lock(host)]));
+        actions.extend([Action::Tick, Action::Replicate, Action::Promote]);
+        actions.extend((0..2).flat_map(|host| [Action::Probe(host), Action::Enter(host), Action::Lock(host)]));
     }
 
     fn next_state(&self, before: &World, action: Action) -> Option<World> {
         let mut world = before.clone();
         match action {
-            Action::Second => world.second += 1,
+            Action::Tick => world.second += 1,
             Action::Replicate => world.replica = world.data.clone(),
             Action::Promote => {
-                if world.promotions == self.promotions || world.moved == world.second {
+                if world.promotions == self.promotions || world.last_transition == world.second {
                     return None;
                 }
-                (world.promotions, world.moved) = (world.promotions + 1, world.second);
+
+                world.promotions += 1;
+                world.last_transition = world.second;
                 world.data = world.replica.clone();
                 if !self.is_hidden {
-                    (world.run, world.begun) = (world.run + 1, 0);
-                    world.hosts.iter_mut().for_each(|host| host.is_connected = false);
+                    world.run += 1;
+                    world.epochs_started = 0;
+                    for host in &mut world.hosts {
+                        host.is_connected = false;
+                    }
                 }
             }
-            Action::Look(at) => world.hosts[at].looked = Some((world.data.clone(), world.run)),
-            Action::Enter(at) => self.enter(&mut world, at)?,
-            Action::Lock(at) => self.lock(&mut world, at)?,
+            Action::Probe(index) => world.hosts[index].probed = Some((world.data.clone(), world.run)),
+            Action::Enter(index) => self.enter(&mut world, index)?,
+            Action::Lock(index) => self.lock(&mut world, index)?,
         }
         Some(world)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         let mut properties = vec![
-            Property::always(RISING_ON_A_HOST, |_, world: &World| !world.has_gone_back_on_a_host),
+            Property::always(TOKENS_RISE_PER_HOST, |_, world: &World| {
+                !world.token_regressed_on_a_host
+            }),
             Property::sometimes("both hosts lock after a promotion", |_, world: &World| {
                 world.promotions > 0 && world.hosts.iter().all(|host| host.token >= Token::first(Epoch(2)).0)
             }),
         ];
         if !self.is_hidden {
-            properties.push(Property::always(RISING, |_, world: &World| !world.has_gone_back));
-            properties.push(Property::always(ONE_EPOCH, |_, world: &World| world.begun <= 1));
+            properties.push(Property::always(TOKENS_RISE, |_, world: &World| !world.token_regressed));
+            properties.push(Property::always(ONE_EPOCH_PER_RUN, |_, world: &World| {
+                world.epochs_started <= 1
+            }));
         }
         properties
     }
@@ -221,16 +238,16 @@ impl Model for Hosts {
     }
 }
 
-const RISING: &str = "tokens rise";
-const RISING_ON_A_HOST: &str = "the tokens of a host rise";
-const ONE_EPOCH: &str = "one epoch begins in a run";
+const TOKENS_RISE: &str = "tokens rise";
+const TOKENS_RISE_PER_HOST: &str = "the tokens of a host rise";
+const ONE_EPOCH_PER_RUN: &str = "one epoch begins in a run";
 
-const VISIBLE: Hosts = Hosts {
+const VISIBLE: HostsModel = HostsModel {
     promotions: 2,
     is_hidden: false,
-    without: None,
+    disabled_guard: None,
 };
-const HIDDEN: Hosts = Hosts {
+const HIDDEN: HostsModel = HostsModel {
     is_hidden: true,
     ..VISIBLE
 };
@@ -247,24 +264,22 @@ fn tokens_of_a_host_rise_even_when_a_promotion_is_hidden() {
 
 #[test]
 fn each_guard_is_needed() {
-    for (guard, hosts, broken) in [
-        (Guard::Run, VISIBLE, RISING),
-        (Guard::Second, VISIBLE, RISING),
-        (Guard::Comparison, VISIBLE, ONE_EPOCH),
-        (Guard::LastChange, HIDDEN, RISING_ON_A_HOST),
+    for (guard, hosts, property) in [
+        (Guard::Run, VISIBLE, TOKENS_RISE),
+        (Guard::Second, VISIBLE, TOKENS_RISE),
+        (Guard::CompareAndSwap, VISIBLE, ONE_EPOCH_PER_RUN),
+        (Guard::LastChange, HIDDEN, TOKENS_RISE_PER_HOST),
     ] {
-        let found = HasDiscoveries::AnyOf([broken].into());
-        let checker = Hosts {
-            without: Some(guard),
+        let model = HostsModel {
+            disabled_guard: Some(guard),
             ..hosts
-        }
-        .checker()
-        .finish_when(found)
-        .spawn_bfs()
-        .join();
+        };
+        let finish = HasDiscoveries::AnyOf([property].into());
+        let checker = model.checker().finish_when(finish).spawn_bfs().join();
+
         assert!(
-            checker.discovery(broken).is_some(),
-            "without {guard:?} this still holds: {broken}"
+            checker.discovery(property).is_some(),
+            "without {guard:?} this still holds: {property}"
         );
     }
 }

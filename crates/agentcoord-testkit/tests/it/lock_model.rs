@@ -1,4 +1,4 @@
-//! Checks the lock rules in every order of steps of a few owners, and without each of their parts.
+//! Model-checks the lock rules over every interleaving of a few owners, and checks that each rule is necessary.
 
 use std::io::Write;
 use std::time::Instant;
@@ -8,41 +8,40 @@ use agentcoord_testkit::lock_model::{Guard, PLAIN, Scenario, Wish, take};
 use agentcoord_testkit::size;
 use stateright::{Checker, Model, UniformChooser};
 
-/// Set by `cargo xtask soak`: the number of states to check, and the seed of random choices.
-const STATES: &str = "AGENTCOORD_SOAK_STATES";
-const SEED: &str = "AGENTCOORD_SOAK_SEED";
+/// Set by `cargo xtask soak`: the number of states to check, and the random seed.
+const STATES_VAR: &str = "AGENTCOORD_SOAK_STATES";
+const SEED_VAR: &str = "AGENTCOORD_SOAK_SEED";
 
 /// How many states a search visits at the quick size. Each state runs the real lock rules.
 const QUICK_STATES: usize = 500;
 
-fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
-    let (states, depth) = (checker.unique_state_count(), checker.max_depth());
-    let seconds = began.elapsed().as_secs_f32();
+fn assert_no_counterexample(name: &str, checker: &impl Checker<Scenario>, start: Instant) {
+    let states = checker.unique_state_count();
+    let depth = checker.max_depth();
+    let seconds = start.elapsed().as_secs_f32();
     writeln!(
         std::io::stderr(),
         "{name}: {states} states, depth {depth}, {seconds:.1} s"
     )
-    .expect("a stream");
-    let broken = checker.discoveries().into_iter().next();
-    assert!(
-        broken.is_none(),
-        "{name}: not true: {:?}",
-        broken.map(|(broken, path)| (broken, path.into_actions()))
-    );
+    .expect("writable stderr");
+
+    if let Some((property, path)) = checker.discoveries().into_iter().next() {
+        panic!("{name}: {property:?} is violated by {:?}", path.into_actions());
+    }
 }
 
-/// Checks every order of steps. At the quick size, checks a sample instead.
-fn holds(name: &str, scenario: Scenario) {
+/// Checks every interleaving. At the quick size, checks a sample instead.
+fn check_model(name: &str, scenario: Scenario) {
     if !size::is_full() {
-        return holds_so_far(name, &scenario, QUICK_STATES, 1);
+        return check_sample(name, &scenario, QUICK_STATES, 1);
     }
 
-    let began = Instant::now();
-    report(name, &scenario.checker().threads(2).spawn_bfs().join(), began);
+    let start = Instant::now();
+    assert_no_counterexample(name, &scenario.checker().threads(2).spawn_bfs().join(), start);
 }
 
 /// Checks a limited number of states near the start, and as many on random paths that lead far from it.
-fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
+fn check_sample(name: &str, scenario: &Scenario, states: usize, seed: u64) {
     // With one thread, the seed determines which states are checked.
     let checker = || {
         scenario
@@ -52,60 +51,56 @@ fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
             .target_state_count(states)
     };
 
-    let began = Instant::now();
-    report(&format!("{name}, near"), &checker().spawn_bfs().join(), began);
+    let start = Instant::now();
+    assert_no_counterexample(&format!("{name}, near"), &checker().spawn_bfs().join(), start);
 
-    let began = Instant::now();
-    report(
+    let start = Instant::now();
+    assert_no_counterexample(
         &format!("{name}, far"),
         &checker().spawn_simulation(seed, UniformChooser).join(),
-        began,
+        start,
     );
 }
 
 #[test]
-fn strangers_with_overlapping_paths() {
-    holds("three strangers", PLAIN);
+fn rules_hold_for_unrelated_owners_with_overlapping_paths() {
+    check_model("three unrelated owners", PLAIN);
 }
 
 #[test]
-fn strangers_with_two_requests_each() {
-    holds(
-        "two strangers with two requests",
-        Scenario {
-            owners: &[None, None],
-            held: 3,
-            asked: 2,
-            ..PLAIN
-        },
-    );
+fn rules_hold_for_unrelated_owners_with_two_requests_each() {
+    let scenario = Scenario {
+        owners: &[None, None],
+        held: 3,
+        asked: 2,
+        ..PLAIN
+    };
+    check_model("two unrelated owners with two requests", scenario);
 }
 
 #[test]
-fn command_below_its_agent() {
-    holds(
-        "a command, its agent and a stranger",
-        Scenario {
-            owners: &[None, Some(0), None],
-            ends: 1,
-            ..PLAIN
-        },
-    );
+fn rules_hold_for_a_command_and_its_agent() {
+    let scenario = Scenario {
+        owners: &[None, Some(0), None],
+        ends: 1,
+        ..PLAIN
+    };
+    check_model("a command, its agent and an unrelated owner", scenario);
 }
 
 #[test]
-fn siblings_and_a_stranger() {
+fn rules_hold_for_sibling_commands() {
     const FILES: &[Wish] = &[take(&["a"]), take(&["b"])];
     let scenario = Scenario {
         owners: &[None, Some(0), Some(0), None],
         wishes: FILES,
         ..PLAIN
     };
-    holds("two commands, their agent and a stranger", scenario);
+    check_model("two commands, their agent and an unrelated owner", scenario);
 }
 
 #[test]
-fn readers_and_waits_that_take_nothing() {
+fn rules_hold_for_readers_and_observers() {
     const MIXED: &[Wish] = &[
         take(&["o/a"]),
         Wish {
@@ -121,18 +116,16 @@ fn readers_and_waits_that_take_nothing() {
             ..take(&["o/"])
         },
     ];
-    holds(
-        "readers and onlookers",
-        Scenario {
-            owners: &[None, Some(0), None],
-            wishes: MIXED,
-            ..PLAIN
-        },
-    );
+    let scenario = Scenario {
+        owners: &[None, Some(0), None],
+        wishes: MIXED,
+        ..PLAIN
+    };
+    check_model("readers and observers", scenario);
 }
 
 #[test]
-fn automatic_locks_of_two_checkouts() {
+fn rules_hold_for_automatic_locks_in_two_checkouts() {
     const HOOKS: &[Wish] = &[
         Wish {
             checkout: Some(1),
@@ -144,26 +137,24 @@ fn automatic_locks_of_two_checkouts() {
         },
         take(&["o/"]),
     ];
-    holds(
-        "automatic locks of two checkouts",
-        Scenario {
-            owners: &[None, Some(0), None],
-            wishes: HOOKS,
-            ..PLAIN
-        },
-    );
+    let scenario = Scenario {
+        owners: &[None, Some(0), None],
+        wishes: HOOKS,
+        ..PLAIN
+    };
+    check_model("automatic locks of two checkouts", scenario);
 }
 
 #[test]
-fn requests_for_several_paths() {
+fn rules_hold_for_requests_with_several_paths() {
     const PAIRS: &[Wish] = &[take(&["a", "b"]), take(&["b", "c"]), take(&["a"]), take(&["c"])];
-    holds("requests for several paths", Scenario { wishes: PAIRS, ..PLAIN });
+    check_model("requests for several paths", Scenario { wishes: PAIRS, ..PLAIN });
 }
 
-/// Checks that four owners with two requests each are checked as far as time allows, near the start and far from it.
+/// Four owners with two requests each are too many to check exhaustively, so this only checks a sample.
 #[test]
-fn a_family_as_far_as_there_is_time() {
-    let setting = |name, usual| std::env::var(name).map_or(usual, |text| text.parse().expect("a number"));
+fn rules_hold_in_a_sample_of_a_large_scenario() {
+    let env_number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let scenario = Scenario {
         owners: &[None, Some(0), Some(0), None],
         held: 3,
@@ -171,45 +162,49 @@ fn a_family_as_far_as_there_is_time() {
         ends: 1,
         ..PLAIN
     };
-    let states = setting(STATES, size::pick(QUICK_STATES, 20_000));
-    holds_so_far("a family", &scenario, states, setting(SEED, 1) as u64);
+    let states = env_number(STATES_VAR, size::pick(QUICK_STATES, 20_000));
+    check_sample("a family", &scenario, states, env_number(SEED_VAR, 1) as u64);
 }
 
-/// Checks that a property fails without a guard.
-fn is_noticed(guard: Guard) {
-    let (broken, scenario) = guard.noticed_in();
+/// Asserts that a property is violated if `guard` is disabled.
+fn assert_guard_is_needed(guard: Guard) {
+    let (property, scenario) = guard.noticed_in();
     let path = scenario
-        .counterexample(broken)
-        .unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
-    writeln!(std::io::stderr(), "without {guard:?}, not: {broken}, after {path:?}").expect("a stream");
+        .counterexample(property)
+        .unwrap_or_else(|| panic!("without {guard:?}, {property} holds"));
+    writeln!(
+        std::io::stderr(),
+        "without {guard:?}, {property:?} is violated by {path:?}"
+    )
+    .expect("writable stderr");
 }
 
 #[test]
-fn without_the_tree_a_command_waits_for_its_own_agent() {
-    is_noticed(Guard::Tree);
+fn without_the_owner_tree_a_command_waits_for_its_own_agent() {
+    assert_guard_is_needed(Guard::Tree);
 }
 
 #[test]
-fn without_passing_its_own_waiters_an_owner_waits_for_itself() {
-    is_noticed(Guard::WaitersForTheAsker);
+fn without_skipping_its_own_waiters_an_owner_waits_for_itself() {
+    assert_guard_is_needed(Guard::WaitersForTheAsker);
 }
 
 #[test]
-fn without_the_waits_of_commands_a_deadlock_of_agents_is_silent() {
-    is_noticed(Guard::WaitsBelow);
+fn without_command_waits_a_deadlock_between_agents_is_missed() {
+    assert_guard_is_needed(Guard::WaitsBelow);
 }
 
 #[test]
 fn without_the_queue_a_late_request_comes_first() {
-    is_noticed(Guard::Queue);
+    assert_guard_is_needed(Guard::Queue);
 }
 
 #[test]
-fn without_the_search_a_deadlock_is_silent() {
-    is_noticed(Guard::Search);
+fn without_the_cycle_search_a_deadlock_is_missed() {
+    assert_guard_is_needed(Guard::Search);
 }
 
 #[test]
-fn without_later_looks_a_cycle_that_a_release_closes_is_silent() {
-    is_noticed(Guard::Looks);
+fn without_rechecks_a_cycle_closed_by_a_release_is_missed() {
+    assert_guard_is_needed(Guard::Looks);
 }

@@ -1,8 +1,8 @@
-//! The model of the decisions that found a namespace in Redis, in every order of steps: processes are killed between two
-//! steps, and Redis loses all data.
+//! Model-checks the decisions that create a namespace in Redis. Between any two steps, the process may be killed and
+//! Redis may lose all of its data.
 //!
-//! One process decides at a time, because it holds `mode.lock`. A failover from complete files loses nothing, as the
-//! other scenarios show, so this model ends there.
+//! Only one process decides at a time, because it holds `mode.lock`. The other scenarios show that a failover to a
+//! complete replica loses nothing, so this model stops there.
 
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::{
@@ -15,19 +15,19 @@ use super::state::HOSTS;
 /// A safeguard that can be removed, to check that a property fails without it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Guard {
-    /// Files are complete from the beginning when the namespace in Redis is unused.
+    /// The replica counts as complete from the start if the namespace in Redis is unused.
     Unused,
-    /// A namespace is founded in an epoch above that of the row.
+    /// A namespace is created in a later epoch than the mode row's.
     LaterEpoch,
 }
 
 #[derive(Clone, Debug)]
-struct Founding {
-    /// Whether the host has joined a namespace with data, and has not copied them yet.
+struct CreationModel {
+    /// Whether the host has joined a namespace with data, and hasn't copied it yet.
     is_cold: bool,
     kills: u8,
     losses: u8,
-    without: Option<Guard>,
+    disabled_guard: Option<Guard>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -40,7 +40,7 @@ struct State {
     /// The decision under way.
     decision: Option<Decision>,
     /// How many decisions were begun.
-    begun: u8,
+    decisions_started: u8,
     kills: u8,
     losses: u8,
     has_lost: bool,
@@ -63,7 +63,7 @@ enum Action {
     Decide,
     /// The process that decides is killed.
     Kill,
-    /// A process changes something in Redis, and is told so.
+    /// A process changes something in Redis, and the change is acknowledged.
     Change,
     /// Redis loses all data, while it runs.
     Flush,
@@ -72,11 +72,12 @@ enum Action {
 const RUN: &str = "0";
 
 impl State {
-    /// Returns whether Redis serves as the row says.
+    /// Returns whether Redis matches the mode row.
     fn is_served(&self) -> bool {
-        let of_row = |row: &ModeRow| (row.epoch, row.instance.clone());
-        self.row.as_ref().map(of_row) == self.meta.as_ref().map(|meta| (meta.epoch, Some(meta.instance.clone())))
-            && self.row.is_some()
+        let (Some(row), Some(meta)) = (&self.row, &self.meta) else {
+            return false;
+        };
+        row.epoch == meta.epoch && row.instance.as_ref() == Some(&meta.instance)
     }
 
     fn is_protected(&self) -> bool {
@@ -97,7 +98,7 @@ impl State {
             engines: Engines::Both,
             host: HOSTS[0].clone(),
             reporter: "a process".to_owned(),
-            new_instance: self.begun.to_string(),
+            new_instance: self.decisions_started.to_string(),
             now: 0,
             redis: decision.is_probed.then(found),
             has_lost: false,
@@ -113,17 +114,18 @@ impl State {
     }
 }
 
-impl Founding {
-    fn has(&self, guard: Guard) -> bool {
-        self.without != Some(guard)
+impl CreationModel {
+    fn has_guard(&self, guard: Guard) -> bool {
+        self.disabled_guard != Some(guard)
     }
 
     fn decide(&self, state: &mut State) {
         let Some(mut decision) = state.decision.take() else {
-            state.begun += 1;
+            state.decisions_started += 1;
             state.decision = Some(Decision::default());
             return;
         };
+
         let goal = state
             .row
             .as_ref()
@@ -148,12 +150,12 @@ impl Founding {
             Question::Probe => decision.is_probed = true,
             Question::Found(epoch) if state.meta.is_none() => {
                 let epoch = match &state.row {
-                    Some(row) if !self.has(Guard::LaterEpoch) => row.epoch,
+                    Some(row) if !self.has_guard(Guard::LaterEpoch) => row.epoch,
                     _ => *epoch,
                 };
                 state.meta = Some(FoundMeta {
                     epoch,
-                    instance: state.begun.to_string(),
+                    instance: state.decisions_started.to_string(),
                     owner: Some(HOSTS[0].clone()),
                     closed: false,
                     run: RUN.to_owned(),
@@ -163,22 +165,22 @@ impl Founding {
             }
             Question::Raise(epoch, _) => {
                 // The script compares the record with the one that the process has seen.
-                if let Some(meta) = state
-                    .meta
-                    .as_mut()
-                    .filter(|meta| Some(&**meta) == decision.meta.as_ref())
+                if state.meta == decision.meta
+                    && let Some(meta) = &mut state.meta
                 {
                     meta.epoch = *epoch;
                 }
             }
-            Question::Clear => decision.is_unused = state.meta.is_some() && !state.is_used && self.has(Guard::Unused),
+            Question::Clear => {
+                decision.is_unused = state.meta.is_some() && !state.is_used && self.has_guard(Guard::Unused)
+            }
             _ => return,
         }
         decision.meta.clone_from(&state.meta);
     }
 }
 
-impl Model for Founding {
+impl Model for CreationModel {
     type State = State;
     type Action = Action;
 
@@ -191,7 +193,7 @@ impl Model for Founding {
             owner: Some(HOSTS[0].clone()),
             ..ModeRow::serving(Epoch(1), ModeEngine::Redis)
         };
-        // Redis has lost the data that were not copied yet.
+        // Redis has lost the data that hadn't been copied yet.
         let row = self.is_cold.then_some(row);
         vec![State {
             row,
@@ -205,6 +207,7 @@ impl Model for Founding {
         if state.has_lost || state.is_refused {
             return;
         }
+
         if state.decision.is_some() && state.kills > 0 {
             actions.push(Action::Kill);
         }
@@ -214,8 +217,8 @@ impl Model for Founding {
         if state.is_served() && !state.is_used {
             actions.push(Action::Change);
         }
-        // With complete files, a failover follows when Redis does not serve as the row says.
-        if state.decision.is_some() || !state.is_served() && !state.is_protected() {
+        // If the replica is complete and Redis doesn't match the mode row, a failover follows instead.
+        if state.decision.is_some() || (!state.is_served() && !state.is_protected()) {
             actions.push(Action::Decide);
         }
     }
@@ -224,11 +227,16 @@ impl Model for Founding {
         let mut state = last.clone();
         match action {
             Action::Decide => self.decide(&mut state),
-            Action::Kill => (state.decision, state.kills) = (None, state.kills - 1),
+            Action::Kill => {
+                state.decision = None;
+                state.kills -= 1;
+            }
             Action::Change => state.is_used = true,
             Action::Flush => {
                 state.has_lost = state.is_used && !state.is_protected();
-                (state.meta, state.is_used, state.losses) = (None, false, state.losses - 1);
+                state.meta = None;
+                state.is_used = false;
+                state.losses -= 1;
             }
         }
         Some(state)
@@ -245,42 +253,43 @@ impl Model for Founding {
     }
 }
 
-const NOTHING_LOST: &str = "what was acknowledged in a namespace that this host has founded is in its files too";
-const NOT_REFUSED: &str = "a host takes up a namespace that it has founded";
+const NOTHING_LOST: &str = "acknowledged changes in a namespace that this host created are also in SQLite";
+const NOT_REFUSED: &str = "a host accepts a namespace that it created";
 
-const FIRST: Founding = Founding {
+const FIRST_CREATION: CreationModel = CreationModel {
     is_cold: false,
     kills: 2,
     losses: 2,
-    without: None,
+    disabled_guard: None,
 };
-const ANEW: Founding = Founding { is_cold: true, ..FIRST };
+const RECREATION: CreationModel = CreationModel {
+    is_cold: true,
+    ..FIRST_CREATION
+};
 
 #[test]
-fn a_namespace_is_protected_from_its_first_change_on_whichever_process_has_founded_it() {
-    for founding in [FIRST, ANEW] {
-        founding.checker().spawn_bfs().join().assert_properties();
+fn namespace_is_protected_from_its_first_change_whoever_creates_it() {
+    for model in [FIRST_CREATION, RECREATION] {
+        model.checker().spawn_bfs().join().assert_properties();
     }
 }
 
 #[test]
-fn each_guard_of_a_founding_is_needed() {
-    for (guard, founding, broken) in [
-        (Guard::Unused, FIRST, NOTHING_LOST),
-        (Guard::LaterEpoch, ANEW, NOT_REFUSED),
+fn each_creation_guard_is_needed() {
+    for (guard, model, property) in [
+        (Guard::Unused, FIRST_CREATION, NOTHING_LOST),
+        (Guard::LaterEpoch, RECREATION, NOT_REFUSED),
     ] {
-        let found = HasDiscoveries::AnyOf([broken].into());
-        let checker = Founding {
-            without: Some(guard),
-            ..founding
-        }
-        .checker()
-        .finish_when(found)
-        .spawn_bfs()
-        .join();
+        let model = CreationModel {
+            disabled_guard: Some(guard),
+            ..model
+        };
+        let finish = HasDiscoveries::AnyOf([property].into());
+        let checker = model.checker().finish_when(finish).spawn_bfs().join();
+
         assert!(
-            checker.discovery(broken).is_some(),
-            "without {guard:?} this still holds: {broken}"
+            checker.discovery(property).is_some(),
+            "without {guard:?} this still holds: {property}"
         );
     }
 }

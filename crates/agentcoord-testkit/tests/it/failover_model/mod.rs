@@ -1,10 +1,9 @@
-//! The model of the failover protocol: every order of steps of a few processes and two engines, with faults.
+//! Model-checks the failover protocol over every interleaving of a few processes, two backends and some faults.
 //!
-//! Each change of the mode row is one of the functions of [`agentcoord_core::mode`], and
-//! [`agentcoord_core::replica::continuation`] chooses what a failover installs, so that the model runs the same code
-//! as the program. The rest of the program is modelled as steps, each of which is atomic in the program too. Between
-//! any two steps a process may pause for any time or be killed. Time-outs can fire at any time. Leases and clocks are
-//! not modelled.
+//! The model runs the real code where it can: [`agentcoord_core::mode`] makes every change to the mode row, and
+//! [`agentcoord_core::replica::continuation`] chooses what a failover installs. Everything else is modeled as steps
+//! that are atomic in the real implementation too. Between any two steps, a process may pause indefinitely or be
+//! killed, and timeouts can fire at any time. Leases and clocks aren't modeled.
 
 mod founding;
 mod guards;
@@ -21,8 +20,8 @@ use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::{ModeEngine, ModeRow};
 use stateright::{Model, Property};
 
-use self::state::{At, Faults, Ghost, HOSTS, Meta, Process, Redis, State};
-use self::world::{Others, Verb, World};
+use self::state::{Faults, Ghost, HOSTS, Meta, Process, Record, Redis, Stage, State};
+use self::world::{BackendState, Sessions, Verb};
 
 /// How many states a search visits at the quick size.
 const QUICK_STATES: usize = 10_000;
@@ -32,17 +31,17 @@ const QUICK_STATES: usize = 10_000;
 enum Guard {
     /// No request is served before the failover is installed.
     PhaseGate,
-    /// A transaction on the files checks the row.
-    RowInFileTransactions,
-    /// The transaction of the replicator checks the row.
+    /// A SQLite transaction checks the mode row.
+    RowInSqliteTransactions,
+    /// The replicator's transaction checks the mode row.
     RowInReplicator,
-    /// Events carry the ring slot.
+    /// Events include the replay slot.
     RingInEvents,
-    /// A connection is admitted to the run of Redis that the row names.
+    /// A connection is only admitted to the Redis run that's recorded in the mode row.
     RunAdmission,
-    /// An answer carries all earlier events that this host may not have.
+    /// The reply to a write includes all earlier events that this host may not have.
     PrefixOfWrites,
-    /// The answer to a read does so as well.
+    /// The reply to a read includes them too.
     PrefixOfReads,
     /// Journal records carry the epoch.
     EpochInJournal,
@@ -50,10 +49,10 @@ enum Guard {
     CloseFirst,
     /// A voided request leaves a tombstone.
     Tombstone,
-    /// The journal is written before the last check of the word.
+    /// The journal is written before the final check of the mode word.
     AppendFirst,
-    /// The word is checked again before the caller gets its answer.
-    LastLook,
+    /// The mode word is checked again before the caller gets its reply.
+    FinalCheck,
     /// The writes of a failback count only while Redis is closed by the same attempt.
     AttemptInWrites,
     /// Without a complete replica there is no failover.
@@ -66,7 +65,7 @@ enum Guard {
     WatermarkAfterAppend,
     /// A record of the previous epoch is dropped only after the failover is installed.
     TrimAfterInstall,
-    /// The events known on this host are looked up before the word is read, not after.
+    /// A process looks up which events this host has before it reads the mode word.
     KnownBeforeWord,
     /// An empty Redis gets the instance that the row names.
     SameInstance,
@@ -94,39 +93,39 @@ struct Scenario {
     scripts: &'static [&'static [Verb]],
     faults: Faults,
     losses: &'static [Loss],
-    /// How many returns may start.
-    returns: u64,
+    /// The maximum number of failbacks.
+    failbacks: u64,
     /// Whether the host has joined a namespace with a history that its replica does not have yet.
     is_cold: bool,
     /// Whether processes drop their journal records that the replica has.
     is_trimmed: bool,
-    /// Whether a process may pause between reading the word and sending the request. Without it the two are one step,
-    /// which gives far fewer states.
-    is_unhurried: bool,
+    /// Whether a process may pause between reading the mode word and sending its request. Otherwise the two are a
+    /// single step, which gives far fewer states.
+    pauses_before_send: bool,
     /// The guard that is removed.
-    without: Option<Guard>,
+    disabled_guard: Option<Guard>,
 }
 
 /// No faults.
-const NONE: Faults = Faults {
+const NO_FAULTS: Faults = Faults {
     kills: 0,
-    lost_answers: 0,
+    lost_replies: 0,
     delays: 0,
     crashes: 0,
     cuts: 0,
-    foundings: 0,
+    foreign_creations: 0,
     fetches: 0,
 };
 
-const PLAIN: Scenario = Scenario {
+const BASE: Scenario = Scenario {
     scripts: &[],
-    faults: NONE,
+    faults: NO_FAULTS,
     losses: &[],
-    returns: 0,
+    failbacks: 0,
     is_cold: false,
     is_trimmed: false,
-    is_unhurried: false,
-    without: None,
+    pauses_before_send: false,
+    disabled_guard: None,
 };
 
 /// A step of the model.
@@ -138,82 +137,81 @@ enum Action {
     Execute(u8),
     /// A process detects that its connection is gone.
     Fail(u8),
-    /// A process without a failure starts the failback.
-    Return(u8),
-    /// The replicator fetches events, or applies the fetched ones.
+    /// An idle process starts a failback.
+    Failback(u8),
+    /// The replicator fetches events.
     Fetch,
+    /// The replicator applies the events that it fetched.
     Replicate,
     /// A late request is executed.
     ExecuteLate(u8),
     Kill(u8),
-    LoseAnswer(u8),
+    LoseReply(u8),
     Delay(u8),
     Crash(Loss),
     Restart,
     Cut(u8),
     Heal,
-    Found,
+    /// Another host creates the namespace.
+    CreateNamespace,
 }
 
 impl Scenario {
-    fn has(&self, guard: Guard) -> bool {
-        self.without != Some(guard)
+    fn has_guard(&self, guard: Guard) -> bool {
+        self.disabled_guard != Some(guard)
     }
 
     /// Returns the current request of a process.
     fn verb(&self, state: &State, process: usize) -> Option<Verb> {
         self.scripts[process]
-            .get(usize::from(state.processes[process].over))
+            .get(usize::from(state.processes[process].finished))
             .copied()
     }
 
-    fn others(&self, state: &State) -> Others {
-        let mut others = Others {
+    fn sessions(&self, state: &State) -> Sessions {
+        let mut sessions = Sessions {
             dead: 0,
             numbers: [1; 3],
-            tombstones: self.has(Guard::Tombstone),
+            tombstones: self.has_guard(Guard::Tombstone),
         };
-        for (n, process) in state.processes.iter().enumerate() {
-            others.dead |= u8::from(process.at == At::Dead) << n;
-            others.numbers[n] = process.over + 1;
+        for (index, process) in state.processes.iter().enumerate() {
+            sessions.dead |= u8::from(process.stage == Stage::Dead) << index;
+            sessions.numbers[index] = process.finished + 1;
         }
-        others
+        sessions
     }
 
     /// Drops data that can no longer make a difference, so that there are fewer states: journal records that no
     /// failover can read or install, and a watermark that no request can use. Keeps them where they are under test.
-    fn forget(&self, state: &mut State) {
-        let (row, csn) = (state.row.clone(), state.files.csn);
-        if !self.is_trimmed && self.has(Guard::EpochInJournal) {
-            let is_on_redis = row.engine == ModeEngine::Redis;
-            let epoch = if is_on_redis {
-                Some(row.epoch)
-            } else {
-                row.epoch_taken_over()
+    fn prune(&self, state: &mut State) {
+        let csn = state.sqlite.csn;
+
+        if !self.is_trimmed && self.has_guard(Guard::EpochInJournal) && self.has_guard(Guard::PhaseGate) {
+            let epoch = match state.row.engine {
+                ModeEngine::Redis => Some(state.row.epoch),
+                _ => state.row.epoch_taken_over(),
             };
-            if self.has(Guard::PhaseGate) {
-                for process in &mut state.processes {
-                    process
-                        .journal
-                        .retain(|record| Some(Epoch(record.epoch.into())) == epoch && record.event.after.csn > csn);
-                }
+            let is_needed = |record: &Record| Some(Epoch(record.epoch.into())) == epoch && record.event.after.csn > csn;
+            for process in &mut state.processes {
+                process.journal.retain(is_needed);
             }
         }
-        if self.has(Guard::EpochOfWatermark) {
-            let (of, marked) = state.watermark;
-            let is_past = u64::from(of) < state.word.epoch.0 && !self.is_unhurried;
-            if is_past || marked <= csn {
+
+        if self.has_guard(Guard::EpochOfWatermark) {
+            let (marked_epoch, marked_csn) = state.watermark;
+            let is_past = u64::from(marked_epoch) < state.word.epoch.0 && !self.pauses_before_send;
+            if is_past || marked_csn <= csn {
                 state.watermark = (0, 0);
             }
         }
     }
 
     /// Returns whether every process has finished, failed or died.
-    fn is_over(state: &State) -> bool {
+    fn is_finished(state: &State) -> bool {
         state
             .processes
             .iter()
-            .all(|process| matches!(process.at, At::Done | At::Dead | At::Unavailable))
+            .all(|process| matches!(process.stage, Stage::Done | Stage::Dead | Stage::Unavailable))
     }
 }
 
@@ -231,33 +229,27 @@ impl Model for Scenario {
             ..ModeRow::serving(Epoch(1), ModeEngine::Redis)
         };
         let process = Process {
-            at: At::Start,
-            over: 0,
-            begun: None,
+            stage: Stage::Start,
+            finished: 0,
+            started: None,
             admitted: Some(0),
-            holds: None,
+            held_fence: None,
             journal: Vec::new(),
         };
         let base = if self.is_cold {
-            World::with_history()
+            BackendState::with_history()
         } else {
-            World::default()
+            BackendState::default()
         };
-        let meta = Meta {
-            epoch: 1,
-            instance: 0,
-            is_ours: true,
-            is_closed: false,
-            attempt: 0,
-        };
+
         vec![State {
             word: row.word(),
             row: Arc::new(row),
-            files: World::default(),
+            sqlite: BackendState::default(),
             redis: Redis {
                 is_up: true,
                 run: 0,
-                meta: Some(meta),
+                meta: Some(Meta::INITIAL),
                 base,
                 log: Vec::new(),
             },
@@ -265,7 +257,7 @@ impl Model for Scenario {
             late: Vec::new(),
             batch: None,
             watermark: (1, base.csn),
-            cut: 0,
+            partitioned: 0,
             faults: self.faults,
             ghost: Ghost {
                 observed: base.applied,
@@ -275,35 +267,39 @@ impl Model for Scenario {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        if state.ghost.is_broken() {
+        if state.ghost.has_violation() {
             return;
         }
-        let late = (0..).zip(&state.late).map(|(n, _)| Action::ExecuteLate(n));
-        actions.extend(late.filter(|_| state.redis.is_up));
-        if Self::is_over(state) {
+
+        if state.redis.is_up {
+            actions.extend((0..).zip(&state.late).map(|(index, _)| Action::ExecuteLate(index)));
+        }
+        if Self::is_finished(state) {
             return;
         }
-        for n in 0..state.processes.len() {
-            self.steps_of(state, n, actions);
-            self.mishaps_of(state, n, actions);
+
+        for index in 0..state.processes.len() {
+            self.add_steps(state, index, actions);
+            self.add_process_faults(state, index, actions);
         }
-        self.events_around(state, actions);
+        self.add_environment_actions(state, actions);
     }
 
     fn next_state(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
         match action {
-            Action::Step(n) => self.step(&mut state, n.into()),
-            Action::Execute(n) => self.executed(&mut state, n.into()),
-            Action::Fail(n) => Self::fail(&mut state, n.into()),
-            Action::Return(n) => self.leave(&mut state, n.into()),
-            _ => self.happen(&mut state, action),
+            Action::Step(index) => self.step_process(&mut state, index.into()),
+            Action::Execute(index) => self.execute_pending(&mut state, index.into()),
+            Action::Fail(index) => Self::break_connection(&mut state, index.into()),
+            Action::Failback(index) => self.begin_failback(&mut state, index.into()),
+            _ => self.apply_environment_action(&mut state, action),
         }
-        self.forget(&mut state);
+
+        self.prune(&mut state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties::of(self)
+        properties::for_scenario(self)
     }
 }

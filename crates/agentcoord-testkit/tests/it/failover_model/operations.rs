@@ -1,155 +1,164 @@
-//! The steps of an operation, on Redis and on the files.
+//! The steps of an operation, on Redis and on SQLite.
 
+use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::{Finding, Loss, ModeEngine, Phase};
 
-use super::state::{At, Begun, Packet, Record, State, small};
+use super::state::{Packet, Record, RequestStart, Stage, State, epoch_byte};
 use super::world::{Answer, Call, Event, Reply, Verb, request};
 use super::{Action, Guard, Scenario};
 
 impl Scenario {
     /// Adds the steps that a process can take, and those of Redis and the network that concern it.
-    pub(super) fn steps_of(&self, state: &State, n: usize, actions: &mut Vec<Action>) {
-        let name = number(n);
-        match &state.processes[n].at {
-            At::Start => {
-                let waits_for = match self.verb(state, n) {
-                    Some(Verb::Void(whose)) => Some(&state.processes[usize::from(whose)].at),
+    pub(super) fn add_steps(&self, state: &State, index: usize, actions: &mut Vec<Action>) {
+        let id = process_id(index);
+        match &state.processes[index].stage {
+            Stage::Start => {
+                let waits_for = match self.verb(state, index) {
+                    Some(Verb::Void(target)) => Some(&state.processes[usize::from(target)].stage),
                     _ => None,
                 };
-                if waits_for.is_none_or(|at| matches!(at, At::Dead | At::Done | At::Unavailable)) {
-                    actions.push(Action::Step(name));
+                if waits_for.is_none_or(|stage| matches!(stage, Stage::Dead | Stage::Done | Stage::Unavailable)) {
+                    actions.push(Action::Step(id));
                 }
             }
-            At::Waiting(packet) => {
+            Stage::Waiting(packet) => {
                 let arrives = state.redis.is_up && state.redis.run == packet.run;
                 if arrives {
-                    actions.push(Action::Execute(name));
+                    actions.push(Action::Execute(id));
                 }
-                if !arrives || !state.reaches(n) {
-                    actions.push(Action::Fail(name));
-                }
-            }
-            At::Answered { .. } => {
-                actions.push(Action::Step(name));
-                if !state.reaches(n) {
-                    actions.push(Action::Fail(name));
+                if !arrives || !state.can_reach_redis(index) {
+                    actions.push(Action::Fail(id));
                 }
             }
-            At::Slow { .. } if state.is_locked() => {}
-            At::Done | At::Dead | At::Unavailable => {}
-            At::Slow { .. }
-            | At::Locked(_)
-            | At::Intended { .. }
-            | At::Appended { .. }
-            | At::Looked { .. }
-            | At::Local { .. } => {
-                actions.push(Action::Step(name));
+            Stage::Replied { .. } => {
+                actions.push(Action::Step(id));
+                if !state.can_reach_redis(index) {
+                    actions.push(Action::Fail(id));
+                }
+            }
+            Stage::AwaitingLock { .. } if state.is_locked() => {}
+            Stage::Done | Stage::Dead | Stage::Unavailable => {}
+            Stage::AwaitingLock { .. }
+            | Stage::Locked(_)
+            | Stage::Intended { .. }
+            | Stage::Appended { .. }
+            | Stage::Checked { .. }
+            | Stage::BeforeCommit { .. } => {
+                actions.push(Action::Step(id));
             }
         }
-        if self.may_leave(state, n) {
-            actions.push(Action::Return(name));
+
+        if self.may_fail_back(state, index) {
+            actions.push(Action::Failback(id));
         }
     }
 
-    pub(super) fn step(&self, state: &mut State, n: usize) {
-        match state.processes[n].at.clone() {
-            At::Start => self.start(state, n),
-            At::Intended { epoch, known } => {
-                let known = if self.has(Guard::KnownBeforeWord) {
+    pub(super) fn step_process(&self, state: &mut State, index: usize) {
+        match state.processes[index].stage.clone() {
+            Stage::Start => self.start(state, index),
+            Stage::Intended { epoch, known } => {
+                let known = if self.has_guard(Guard::KnownBeforeWord) {
                     known
                 } else {
-                    self.known(state, epoch)
+                    self.last_known_csn(state, epoch)
                 };
-                state.processes[n].at = self.send(state, n, epoch, known);
+                state.processes[index].stage = self.send(state, index, epoch, known);
             }
-            At::Answered { epoch, answer, events } if self.has(Guard::AppendFirst) => {
+            Stage::Replied { epoch, answer, events } if self.has_guard(Guard::AppendFirst) => {
                 let is_empty = events.is_empty();
-                self.append(state, n, epoch, &events);
-                state.processes[n].at = At::Appended { epoch, answer };
+                self.append(state, index, epoch, &events);
+                state.processes[index].stage = Stage::Appended { epoch, answer };
                 if is_empty {
-                    self.look(state, n, epoch, answer);
+                    self.final_check(state, index, epoch, answer);
                 }
             }
-            At::Answered { epoch, answer, events } => {
-                let serves = state.word.epoch.0 == u64::from(epoch) && state.word.phase == Phase::Serving;
-                state.processes[n].at = if serves {
-                    At::Looked { epoch, answer, events }
+            Stage::Replied { epoch, answer, events } => {
+                let is_active = state.word.epoch.0 == u64::from(epoch) && state.word.phase == Phase::Serving;
+                state.processes[index].stage = if is_active {
+                    Stage::Checked { epoch, answer, events }
                 } else {
-                    At::Start
+                    Stage::Start
                 };
             }
-            At::Looked { epoch, answer, events } => {
-                self.append(state, n, epoch, &events);
-                self.acknowledge(state, n, answer);
+            Stage::Checked { epoch, answer, events } => {
+                self.append(state, index, epoch, &events);
+                self.acknowledge(state, index, answer);
             }
-            At::Appended { epoch, answer } => self.look(state, n, epoch, answer),
-            At::Local { epoch } => self.commit(state, n, epoch),
-            At::Slow { epoch } => self.lock(state, n, epoch),
-            At::Locked(step) => self.switch(state, n, step),
-            At::Waiting(_) | At::Unavailable | At::Done | At::Dead => {}
+            Stage::Appended { epoch, answer } => self.final_check(state, index, epoch, answer),
+            Stage::BeforeCommit { epoch } => self.commit_locally(state, index, epoch),
+            Stage::AwaitingLock { epoch } => self.take_mode_lock(state, index, epoch),
+            Stage::Locked(step) => self.step_switch(state, index, step),
+            Stage::Waiting(_) | Stage::Unavailable | Stage::Done | Stage::Dead => {}
         }
     }
 
-    /// Reads the word and sends the request to the engine that it names. The intent is in the journal before anything
-    /// is sent.
-    fn start(&self, state: &mut State, n: usize) {
-        let verb = self.verb(state, n).expect("a request");
-        if let Verb::Void(whose) = verb
-            && (state.processes[usize::from(whose)].at != At::Dead
-                || state.processes[usize::from(whose)].begun.is_none())
+    /// Reads the word and sends the request to the active backend. The intent is in the journal before anything is
+    /// sent.
+    fn start(&self, state: &mut State, index: usize) {
+        let verb = self.verb(state, index).expect("a request");
+        if let Verb::Void(target) = verb
+            && (state.processes[usize::from(target)].stage != Stage::Dead
+                || state.processes[usize::from(target)].started.is_none())
         {
-            return self.advance(state, n);
+            return self.advance(state, index);
         }
+
         let ghost = state.ghost;
-        let process = &mut state.processes[n];
-        if process.begun.is_none() {
-            process.begun = Some(Begun {
+        let process = &mut state.processes[index];
+        if process.started.is_none() {
+            process.started = Some(RequestStart {
                 observed: ghost.observed,
                 fence: ghost.fence,
                 was_sent: false,
             });
         }
         if verb == Verb::Release {
-            process.holds = None;
+            process.held_fence = None;
         }
+
         let word = state.word;
-        let epoch = small(word.epoch);
-        let known = self.known(state, epoch);
-        let at = match (word.phase, word.engine) {
-            (Phase::Serving, ModeEngine::Files) => At::Local { epoch },
-            (Phase::Serving, ModeEngine::Redis) if self.is_unhurried => At::Intended { epoch, known },
-            (Phase::Serving, ModeEngine::Redis) => self.send(state, n, epoch, known),
-            _ => At::Slow { epoch: None },
+        let epoch = epoch_byte(word.epoch);
+        let known = self.last_known_csn(state, epoch);
+        let stage = match (word.phase, word.engine) {
+            (Phase::Serving, ModeEngine::Files) => Stage::BeforeCommit { epoch },
+            (Phase::Serving, ModeEngine::Redis) if self.pauses_before_send => Stage::Intended { epoch, known },
+            (Phase::Serving, ModeEngine::Redis) => self.send(state, index, epoch, known),
+            _ => Stage::AwaitingLock { epoch: None },
         };
-        state.processes[n].at = at;
+        state.processes[index].stage = stage;
     }
 
     /// Sends a request to Redis. Admits the connection first if necessary.
-    fn send(&self, state: &mut State, n: usize, epoch: u8, known: u8) -> At {
+    fn send(&self, state: &mut State, index: usize, epoch: u8, known: u8) -> Stage {
         let run = state.redis.run;
-        let is_admitted = state.processes[n].admitted == Some(run);
-        if !state.reaches(n) || !(is_admitted || state.epoch() == epoch && self.admits(state)) {
-            state.processes[n].admitted = None;
-            return At::Slow { epoch: Some(epoch) };
+        let is_admitted =
+            state.processes[index].admitted == Some(run) || (state.epoch() == epoch && self.admits(state));
+        if !state.can_reach_redis(index) || !is_admitted {
+            state.processes[index].admitted = None;
+            return Stage::AwaitingLock { epoch: Some(epoch) };
         }
+
         if self.is_trimmed {
-            let (csn, now, phase) = (state.files.csn, state.epoch(), state.row.phase);
+            let csn = state.sqlite.csn;
+            let current_epoch = state.epoch();
+            let phase = state.row.phase;
             let is_needed = |record: &Record| {
-                if record.epoch == now {
+                if record.epoch == current_epoch {
                     record.event.after.csn > csn
                 } else {
-                    phase != Phase::Serving && self.has(Guard::TrimAfterInstall)
+                    phase != Phase::Serving && self.has_guard(Guard::TrimAfterInstall)
                 }
             };
-            state.processes[n].journal.retain(is_needed);
+            state.processes[index].journal.retain(is_needed);
         }
-        let process = &mut state.processes[n];
+
+        let process = &mut state.processes[index];
         process.admitted = Some(run);
-        let begun = process.begun.as_mut().expect("begun");
-        let again = std::mem::replace(&mut begun.was_sent, true);
-        At::Waiting(Packet {
-            client: number(n),
-            number: process.over + 1,
+        let started = process.started.as_mut().expect("a started request");
+        let again = std::mem::replace(&mut started.was_sent, true);
+        Stage::Waiting(Packet {
+            client: process_id(index),
+            number: process.finished + 1,
             epoch,
             known,
             run,
@@ -157,84 +166,83 @@ impl Scenario {
         })
     }
 
-    /// Returns up to which number the events of an epoch are on this host, in a journal or in the replica.
-    fn known(&self, state: &State, epoch: u8) -> u8 {
-        let (of, marked) = state.watermark;
-        let counts = of == epoch || !self.has(Guard::EpochOfWatermark);
-        if counts {
-            state.files.csn.max(marked)
+    /// Returns the sequence number up to which this host has an epoch's events, in a journal or in the replica.
+    fn last_known_csn(&self, state: &State, epoch: u8) -> u8 {
+        let (marked_epoch, marked_csn) = state.watermark;
+        if marked_epoch == epoch || !self.has_guard(Guard::EpochOfWatermark) {
+            state.sqlite.csn.max(marked_csn)
         } else {
-            state.files.csn
+            state.sqlite.csn
         }
     }
 
     /// Returns whether a connection to Redis may be used.
     pub(super) fn admits(&self, state: &State) -> bool {
-        match state.row.compare(&state.redis.found()) {
+        match state.row.compare(&state.redis.probe()) {
             Finding::Same => true,
-            Finding::Lost(Loss::Restarted) => !self.has(Guard::RunAdmission),
+            Finding::Lost(Loss::Restarted) => !self.has_guard(Guard::RunAdmission),
             _ => false,
         }
     }
 
-    /// Executes a request in Redis. Returns its answer and the events that come with it, or none when Redis refuses the
-    /// request.
+    /// Executes a request in Redis. Returns the reply and the events that come with it, or `None` if Redis refuses.
     pub(super) fn execute(&self, state: &mut State, packet: Packet) -> Option<(Answer, Vec<Event>)> {
-        let meta = state
-            .redis
-            .meta
-            .filter(|meta| meta.is_ours && !meta.is_closed && meta.epoch == packet.epoch);
-        meta?;
-        state.redis.events_after(packet.known)?;
+        let meta = state.redis.meta?;
+        if !meta.is_ours || meta.is_closed || meta.epoch != packet.epoch || packet.known < state.redis.base.csn {
+            return None;
+        }
+
         let verb = self.scripts[usize::from(packet.client)][usize::from(packet.number) - 1];
         let call = Call {
             client: packet.client,
             number: packet.number,
             verb,
             epoch: packet.epoch,
-            again: packet.again && self.has(Guard::FinalRefusals),
+            again: packet.again && self.has_guard(Guard::FinalRefusals),
         };
+
         let mut world = state.redis.world();
-        let (answer, event) = world.execute(&call, self.others(state));
+        let (answer, event) = world.execute(&call, self.sessions(state));
         state.redis.log.extend(event);
+
         let mut events = state.redis.events_after(packet.known)?;
-        if event.is_none() && !self.has(Guard::PrefixOfReads) {
+        if event.is_none() && !self.has_guard(Guard::PrefixOfReads) {
             events.clear();
         }
-        if event.is_some() && !self.has(Guard::PrefixOfWrites) {
+        if event.is_some() && !self.has_guard(Guard::PrefixOfWrites) {
             events = event.into_iter().collect();
         }
         Some((answer, events))
     }
 
-    pub(super) fn executed(&self, state: &mut State, n: usize) {
-        let At::Waiting(packet) = state.processes[n].at else {
+    pub(super) fn execute_pending(&self, state: &mut State, index: usize) {
+        let Stage::Waiting(packet) = state.processes[index].stage else {
             return;
         };
         let epoch = packet.epoch;
-        state.processes[n].at = match self.execute(state, packet) {
+        state.processes[index].stage = match self.execute(state, packet) {
             Some((answer, events)) => {
-                if !self.has(Guard::WatermarkAfterAppend) {
+                if !self.has_guard(Guard::WatermarkAfterAppend) {
                     Self::raise_watermark(state, epoch, &events);
                 }
-                At::Answered { epoch, answer, events }
+                Stage::Replied { epoch, answer, events }
             }
-            None => At::Slow { epoch: Some(epoch) },
+            None => Stage::AwaitingLock { epoch: Some(epoch) },
         };
     }
 
-    /// Breaks a connection. The request or its answer is lost.
-    pub(super) fn fail(state: &mut State, n: usize) {
-        let process = &mut state.processes[n];
-        if let At::Waiting(Packet { epoch, .. }) | At::Answered { epoch, .. } = process.at {
+    /// Breaks a connection. The request or its reply is lost.
+    pub(super) fn break_connection(state: &mut State, index: usize) {
+        let process = &mut state.processes[index];
+        if let Stage::Waiting(Packet { epoch, .. }) | Stage::Replied { epoch, .. } = process.stage {
             process.admitted = None;
-            process.at = At::Slow { epoch: Some(epoch) };
+            process.stage = Stage::AwaitingLock { epoch: Some(epoch) };
         }
     }
 
     /// Appends the events to the journal, and then raises the watermark.
-    fn append(&self, state: &mut State, n: usize, epoch: u8, events: &[Event]) {
-        let journal = &mut state.processes[n].journal;
+    fn append(&self, state: &mut State, index: usize, epoch: u8, events: &[Event]) {
+        let journal = &mut state.processes[index].journal;
         for event in events {
             let record = Record { epoch, event: *event };
             if !journal.contains(&record) {
@@ -250,90 +258,92 @@ impl Scenario {
         }
     }
 
-    /// Checks the word for the last time. An answer counts only when the word still names its epoch; otherwise the
+    /// Checks the word for the last time. A reply only counts if the word still has its epoch. Otherwise, the
     /// request is repeated.
-    fn look(&self, state: &mut State, n: usize, epoch: u8, answer: Answer) {
-        let serves = state
-            .word
-            .serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Redis);
-        if serves || !self.has(Guard::LastLook) {
-            self.acknowledge(state, n, answer);
+    fn final_check(&self, state: &mut State, index: usize, epoch: u8, answer: Answer) {
+        let is_active = state.word.serves(Epoch(epoch.into()), ModeEngine::Redis);
+        if is_active || !self.has_guard(Guard::FinalCheck) {
+            self.acknowledge(state, index, answer);
         } else {
-            state.processes[n].at = At::Start;
+            state.processes[index].stage = Stage::Start;
         }
     }
 
-    /// Runs one transaction on the files: the check of the row, the ring, and the operation.
-    fn commit(&self, state: &mut State, n: usize, epoch: u8) {
-        let serves = state
-            .row
-            .word()
-            .serves(agentcoord_core::ids::Epoch(epoch.into()), ModeEngine::Files);
-        if !serves && self.has(Guard::RowInFileTransactions) {
-            state.processes[n].at = At::Slow { epoch: None };
+    /// Runs one SQLite transaction, which checks the mode row and the replay slot, and then runs the operation.
+    fn commit_locally(&self, state: &mut State, index: usize, epoch: u8) {
+        let is_active = state.row.word().serves(Epoch(epoch.into()), ModeEngine::Files);
+        if !is_active && self.has_guard(Guard::RowInSqliteTransactions) {
+            state.processes[index].stage = Stage::AwaitingLock { epoch: None };
             return;
         }
-        let process = &state.processes[n];
-        let again = process.begun.is_some_and(|begun| begun.was_sent) && self.has(Guard::FinalRefusals);
-        let verb = self.verb(state, n).expect("a request");
+
+        let process = &state.processes[index];
+        let again = process.started.is_some_and(|started| started.was_sent) && self.has_guard(Guard::FinalRefusals);
+        let verb = self.verb(state, index).expect("a request");
         let call = Call {
-            client: number(n),
-            number: process.over + 1,
+            client: process_id(index),
+            number: process.finished + 1,
             verb,
             epoch,
             again,
         };
-        let others = self.others(state);
-        let (answer, _) = state.files.execute(&call, others);
-        self.acknowledge(state, n, answer);
+
+        let sessions = self.sessions(state);
+        let (answer, _) = state.sqlite.execute(&call, sessions);
+        self.acknowledge(state, index, answer);
     }
 
-    /// Returns the answer to the caller.
-    fn acknowledge(&self, state: &mut State, n: usize, answer: Answer) {
-        let verb = self.verb(state, n).expect("a request");
-        let begun = state.processes[n].begun.expect("begun");
+    /// Returns the reply to the caller.
+    fn acknowledge(&self, state: &mut State, index: usize, answer: Answer) {
+        let verb = self.verb(state, index).expect("a request");
+        let started = state.processes[index].started.expect("a started request");
+
         let ghost = &mut state.ghost;
-        ghost.lost |= begun.observed & !answer.seen != 0;
+        ghost.lost |= started.observed & !answer.seen != 0;
         ghost.observed |= answer.seen;
-        ghost.acked_after_return |= state.row.attempt > 0 && state.row.engine == ModeEngine::Redis;
+        ghost.acked_after_failback |= state.row.attempt > 0 && state.row.engine == ModeEngine::Redis;
+
         if let Reply::Granted(fence) = answer.reply {
-            ghost.fence_went_back |= fence <= begun.fence;
+            ghost.fence_regressed |= fence <= started.fence;
             ghost.fence = ghost.fence.max(fence);
-            state.processes[n].holds = Some(fence);
+            state.processes[index].held_fence = Some(fence);
         }
         if answer.reply == Reply::Refused {
-            ghost.refused |= request(number(n), state.processes[n].over + 1);
+            ghost.refused |= request(process_id(index), state.processes[index].finished + 1);
         }
-        if let (Verb::Void(whose), Reply::Voided) = (verb, answer.reply) {
-            ghost.voided |= request(whose, state.processes[usize::from(whose)].over + 1);
+        if let (Verb::Void(target), Reply::Voided) = (verb, answer.reply) {
+            ghost.voided |= request(target, state.processes[usize::from(target)].finished + 1);
         }
-        self.advance(state, n);
+
+        self.advance(state, index);
     }
 
     /// Continues with the next request. Skips a release when the process holds no lock.
-    fn advance(&self, state: &mut State, n: usize) {
-        let process = &mut state.processes[n];
-        process.over += 1;
-        process.begun = None;
-        while self.scripts[n].get(usize::from(process.over)) == Some(&Verb::Release) && process.holds.is_none() {
-            process.over += 1;
+    fn advance(&self, state: &mut State, index: usize) {
+        let process = &mut state.processes[index];
+        process.finished += 1;
+        process.started = None;
+        while self.scripts[index].get(usize::from(process.finished)) == Some(&Verb::Release)
+            && process.held_fence.is_none()
+        {
+            process.finished += 1;
         }
-        self.resume(state, n);
+        self.resume(state, index);
     }
 
     /// Returns to the requests of the process.
-    pub(super) fn resume(&self, state: &mut State, n: usize) {
-        let is_done = self.verb(state, n).is_none();
-        let process = &mut state.processes[n];
-        process.at = if is_done { At::Done } else { At::Start };
+    pub(super) fn resume(&self, state: &mut State, index: usize) {
+        let is_done = self.verb(state, index).is_none();
+        let process = &mut state.processes[index];
+        process.stage = if is_done { Stage::Done } else { Stage::Start };
         if is_done {
-            // Data that it no longer needs must not distinguish states.
+            // Clear what it won't need again, so that equivalent states compare equal.
             process.admitted = None;
         }
     }
 }
 
-/// Returns the number of a process in one byte.
-pub(super) fn number(n: usize) -> u8 {
-    u8::try_from(n).expect("few processes")
+/// Converts a process's index to one byte, which keeps states small.
+pub(super) fn process_id(index: usize) -> u8 {
+    u8::try_from(index).expect("few processes")
 }

@@ -7,82 +7,85 @@ use agentcoord_testkit::size;
 use stateright::{Checker, Expectation, Model, UniformChooser};
 
 use super::world::Verb::{Acquire, Claim, Complete, Create, Read, Release, Void};
-use super::{Faults, Loss, NONE, PLAIN, QUICK_STATES, Scenario};
+use super::{BASE, Faults, Loss, NO_FAULTS, QUICK_STATES, Scenario};
 
-fn report(name: &str, checker: &impl Checker<Scenario>, began: Instant) {
-    let (states, depth) = (checker.unique_state_count(), checker.max_depth());
-    let seconds = began.elapsed().as_secs_f32();
+fn print_stats(name: &str, checker: &impl Checker<Scenario>, start: Instant) {
+    let states = checker.unique_state_count();
+    let depth = checker.max_depth();
+    let seconds = start.elapsed().as_secs_f32();
     writeln!(
         std::io::stderr(),
         "{name}: {states} states, depth {depth}, {seconds:.1} s"
     )
-    .expect("a stream");
+    .expect("writable stderr");
 }
 
 /// Checks that the properties hold. A failure shows the steps of the counterexample.
-fn nothing_is_broken(scenario: &Scenario, checker: &impl Checker<Scenario>) {
+fn assert_invariants(scenario: &Scenario, checker: &impl Checker<Scenario>) {
     for property in scenario
         .properties()
         .iter()
         .filter(|property| property.expectation == Expectation::Always)
     {
-        let broken = checker.discovery(property.name).map(|path| path.into_actions());
-        assert_eq!(broken, None, "not true: {}", property.name);
+        let counterexample = checker.discovery(property.name).map(|path| path.into_actions());
+        assert_eq!(counterexample, None, "violated: {}", property.name);
     }
 }
 
-/// Checks every order of events, and prints the number of states. At the quick size, checks a sample instead.
-fn holds(name: &str, scenario: Scenario) {
+/// Checks every interleaving, and prints the number of states. At the quick size, checks a sample instead.
+fn check_model(name: &str, scenario: Scenario) {
     if !size::is_full() {
-        return holds_so_far(name, &scenario, QUICK_STATES, 1);
+        return check_sample(name, &scenario, QUICK_STATES, 1);
     }
 
-    let began = Instant::now();
+    let start = Instant::now();
     let checker = scenario.clone().checker().spawn_bfs().join();
-    report(name, &checker, began);
-    nothing_is_broken(&scenario, &checker);
+    print_stats(name, &checker, start);
+    assert_invariants(&scenario, &checker);
     checker.assert_properties();
 }
 
-/// Checks a limited number of states: from the start, which finds near faults, and on random paths to the end, which
-/// find distant ones.
-fn holds_so_far(name: &str, scenario: &Scenario, states: usize, seed: u64) {
+/// Checks a limited number of states. A breadth-first search finds shallow bugs, and random walks find deep ones.
+fn check_sample(name: &str, scenario: &Scenario, states: usize, seed: u64) {
     // With one thread, the seed determines which states are checked.
     let threads = size::pick(1, std::thread::available_parallelism().map_or(1, usize::from));
     let checker = || scenario.clone().checker().threads(threads).target_state_count(states);
-    let began = Instant::now();
+
+    let start = Instant::now();
     let near = checker().spawn_bfs().join();
-    report(&format!("{name}, near"), &near, began);
-    let began = Instant::now();
+    print_stats(&format!("{name}, near"), &near, start);
+
+    let start = Instant::now();
     let far = checker().spawn_simulation(seed, UniformChooser).join();
-    report(&format!("{name}, far"), &far, began);
-    nothing_is_broken(scenario, &near);
-    nothing_is_broken(scenario, &far);
+    print_stats(&format!("{name}, far"), &far, start);
+
+    assert_invariants(scenario, &near);
+    assert_invariants(scenario, &far);
 }
 
 /// Returns a number from the environment, which sets the length of a soak test.
-fn setting(variable: &str, usual: usize) -> usize {
-    std::env::var(variable).map_or(usual, |value| value.parse().expect("a number"))
+fn env_number(variable: &str, default: usize) -> usize {
+    std::env::var(variable).map_or(default, |value| value.parse().expect("a number"))
 }
 
 const TWO_CREATORS: Scenario = Scenario {
     scripts: &[&[Create, Create], &[Create]],
     losses: &[Loss::Everything],
-    returns: 1,
-    ..PLAIN
+    failbacks: 1,
+    ..BASE
 };
 
-const THREE: Scenario = Scenario {
+const THREE_PROCESSES: Scenario = Scenario {
     scripts: &[&[Acquire], &[Acquire], &[Create]],
     faults: Faults {
         crashes: 1,
         kills: 1,
-        lost_answers: 1,
-        ..NONE
+        lost_replies: 1,
+        ..NO_FAULTS
     },
     losses: &[Loss::Everything],
-    returns: 1,
-    ..PLAIN
+    failbacks: 1,
+    ..BASE
 };
 
 const FLAPPING: Scenario = Scenario {
@@ -90,192 +93,178 @@ const FLAPPING: Scenario = Scenario {
         crashes: 1,
         cuts: 1,
         fetches: 1,
-        ..NONE
+        ..NO_FAULTS
     },
     ..TWO_CREATORS
 };
 
 #[test]
-fn three_processes_go_there_and_back_with_a_kill_and_a_lost_answer() {
-    holds("three processes", THREE);
+fn failover_and_failback_survive_a_kill_and_a_lost_reply() {
+    check_model("three processes", THREE_PROCESSES);
 }
 
 #[test]
-fn a_locker_that_is_cut_off_meets_no_late_grant() {
+fn partitioned_process_gets_no_late_grant() {
     let scripts: &[&[_]] = &[&[Acquire, Release], &[Acquire]];
-    holds(
-        "cut off, late execution",
-        Scenario {
-            scripts,
-            faults: Faults {
-                cuts: 1,
-                delays: 1,
-                ..NONE
-            },
-            returns: 1,
-            ..PLAIN
+    let scenario = Scenario {
+        scripts,
+        faults: Faults {
+            cuts: 1,
+            delays: 1,
+            ..NO_FAULTS
         },
-    );
+        failbacks: 1,
+        ..BASE
+    };
+    check_model("cut off, late execution", scenario);
 }
 
 #[test]
-fn the_request_of_a_dead_caller_is_settled_though_it_arrives_late() {
+fn late_request_from_a_dead_caller_is_settled() {
     let scripts: &[&[_]] = &[&[Create], &[Void(0), Read], &[Create]];
-    holds(
-        "dead caller",
-        Scenario {
-            scripts,
-            faults: Faults {
-                cuts: 1,
-                kills: 1,
-                ..NONE
-            },
-            returns: 1,
-            ..PLAIN
+    let scenario = Scenario {
+        scripts,
+        faults: Faults {
+            cuts: 1,
+            kills: 1,
+            ..NO_FAULTS
         },
-    );
+        failbacks: 1,
+        ..BASE
+    };
+    check_model("dead caller", scenario);
 }
 
 #[test]
-fn a_restart_of_redis_without_its_tail_loses_nothing() {
+fn redis_restart_without_its_last_event_loses_nothing() {
     let scripts: &[&[_]] = &[&[Create], &[Create, Create]];
     let losses = &[Loss::Nothing, Loss::Tail];
-    holds(
-        "lost tail",
-        Scenario {
-            scripts,
-            faults: Faults {
-                crashes: 1,
-                kills: 1,
-                fetches: 1,
-                ..NONE
-            },
-            losses,
-            ..TWO_CREATORS
+    let scenario = Scenario {
+        scripts,
+        faults: Faults {
+            crashes: 1,
+            kills: 1,
+            fetches: 1,
+            ..NO_FAULTS
         },
-    );
+        losses,
+        ..TWO_CREATORS
+    };
+    check_model("lost tail", scenario);
 }
 
 #[test]
-fn what_a_read_has_seen_stays() {
+fn observed_writes_are_never_lost() {
     let scripts: &[&[_]] = &[&[Complete], &[Read, Claim]];
-    holds(
-        "read",
-        Scenario {
-            scripts,
-            faults: Faults {
-                crashes: 1,
-                kills: 1,
-                ..NONE
-            },
-            ..TWO_CREATORS
+    let scenario = Scenario {
+        scripts,
+        faults: Faults {
+            crashes: 1,
+            kills: 1,
+            ..NO_FAULTS
         },
-    );
+        ..TWO_CREATORS
+    };
+    check_model("read", scenario);
 }
 
 #[test]
-fn there_and_back_and_there_with_a_writer_and_a_replicator_that_pause() {
-    holds("there, back, there", FLAPPING);
+fn repeated_failover_tolerates_a_paused_writer_and_replicator() {
+    check_model("failover, failback, failover", FLAPPING);
 }
 
 #[test]
-fn a_failback_that_died_does_not_disturb_the_next_one() {
-    holds(
-        "two returns",
-        Scenario {
-            faults: Faults {
-                cuts: 1,
-                kills: 1,
-                delays: 1,
-                ..NONE
-            },
-            returns: 2,
-            ..TWO_CREATORS
+fn killed_failback_does_not_disturb_the_next_one() {
+    let scenario = Scenario {
+        faults: Faults {
+            cuts: 1,
+            kills: 1,
+            delays: 1,
+            ..NO_FAULTS
         },
-    );
+        failbacks: 2,
+        ..TWO_CREATORS
+    };
+    check_model("two failbacks", scenario);
 }
 
 #[test]
-fn a_flush_of_a_running_redis_loses_nothing() {
+fn flushing_a_running_redis_loses_nothing() {
     let losses = &[Loss::Flushed];
     let faults = Faults {
         crashes: 2,
         kills: 1,
         delays: 1,
-        ..NONE
+        ..NO_FAULTS
     };
-    holds(
-        "flush",
-        Scenario {
-            faults,
-            losses,
-            ..TWO_CREATORS
-        },
-    );
+    let scenario = Scenario {
+        faults,
+        losses,
+        ..TWO_CREATORS
+    };
+    check_model("flush", scenario);
 }
 
 #[test]
-fn an_old_dump_is_not_taken_for_the_state() {
+fn old_dump_is_not_mistaken_for_the_current_state() {
     let losses = &[Loss::Everything, Loss::OldDump];
-    holds(
-        "old dump",
-        Scenario {
-            faults: Faults { crashes: 2, ..NONE },
-            losses,
-            is_trimmed: true,
-            ..TWO_CREATORS
+    let scenario = Scenario {
+        faults: Faults {
+            crashes: 2,
+            ..NO_FAULTS
         },
-    );
+        losses,
+        is_trimmed: true,
+        ..TWO_CREATORS
+    };
+    check_model("old dump", scenario);
 }
 
 #[test]
-fn a_namespace_of_another_host_is_left_alone() {
-    holds(
-        "another host",
-        Scenario {
-            faults: Faults {
-                crashes: 1,
-                foundings: 1,
-                kills: 1,
-                ..NONE
-            },
-            ..TWO_CREATORS
+fn foreign_namespace_is_left_alone() {
+    let scenario = Scenario {
+        faults: Faults {
+            crashes: 1,
+            foreign_creations: 1,
+            kills: 1,
+            ..NO_FAULTS
         },
-    );
+        ..TWO_CREATORS
+    };
+    check_model("another host", scenario);
 }
 
 #[test]
-fn a_cold_replica_does_not_take_over() {
+fn cold_replica_does_not_take_over() {
     let faults = Faults {
         crashes: 1,
         kills: 1,
-        ..NONE
+        ..NO_FAULTS
     };
     let losses = &[Loss::Nothing, Loss::Everything];
-    holds(
-        "cold replica",
-        Scenario {
-            faults,
-            losses,
-            returns: 0,
-            is_cold: true,
-            ..TWO_CREATORS
-        },
-    );
+    let scenario = Scenario {
+        faults,
+        losses,
+        failbacks: 0,
+        is_cold: true,
+        ..TWO_CREATORS
+    };
+    check_model("cold replica", scenario);
 }
 
-/// Checks that a larger scenario holds, as far as the number of states from `cargo xtask soak model` allows.
+/// These scenarios are too large to check exhaustively. `cargo xtask soak model` sets the size of the sample.
 #[test]
-fn more_of_everything_holds_as_far_as_one_likes() {
-    let states = setting("AGENTCOORD_SOAK_STATES", size::pick(QUICK_STATES, 100_000));
-    let seed = u64::try_from(setting("AGENTCOORD_SOAK_SEED", 1)).expect("a number");
-    let all = Faults {
+fn properties_hold_in_a_sample_of_large_scenarios() {
+    let states = env_number("AGENTCOORD_SOAK_STATES", size::pick(QUICK_STATES, 100_000));
+    let seed = u64::try_from(env_number("AGENTCOORD_SOAK_SEED", 1)).expect("a number");
+
+    let all_faults = Faults {
         kills: 1,
-        lost_answers: 1,
+        lost_replies: 1,
         delays: 1,
         crashes: 1,
         cuts: 1,
-        foundings: 0,
+        foreign_creations: 0,
         fetches: 1,
     };
     let losses = &[
@@ -286,65 +275,67 @@ fn more_of_everything_holds_as_far_as_one_likes() {
         Loss::Flushed,
     ];
     let lockers: &[&[_]] = &[&[Acquire, Release], &[Acquire, Release], &[Create, Complete]];
-    let more = [
+
+    let scenarios = [
         (
             "three, two operations each",
             Scenario {
                 scripts: lockers,
-                ..THREE
+                ..THREE_PROCESSES
             },
         ),
         (
             "three, all faults",
             Scenario {
-                faults: all,
+                faults: all_faults,
                 losses,
-                is_unhurried: true,
-                ..THREE
+                pauses_before_send: true,
+                ..THREE_PROCESSES
             },
         ),
         (
             "three, dependent tasks",
             Scenario {
                 scripts: &[&[Complete], &[Claim], &[Read, Claim]],
-                faults: all,
-                ..THREE
+                faults: all_faults,
+                ..THREE_PROCESSES
             },
         ),
         (
             "three, a dead caller",
             Scenario {
                 scripts: &[&[Create, Create], &[Void(0), Read], &[Create]],
-                faults: all,
+                faults: all_faults,
                 losses,
-                ..THREE
+                ..THREE_PROCESSES
             },
         ),
         (
-            "two, all faults, two returns",
+            "two, all faults, two failbacks",
             Scenario {
-                faults: all,
+                faults: all_faults,
                 losses,
-                returns: 2,
-                is_unhurried: true,
+                failbacks: 2,
+                pauses_before_send: true,
                 ..TWO_CREATORS
             },
         ),
         (
-            "two, journals trimmed, two returns",
+            "two, journals trimmed, two failbacks",
             Scenario {
                 faults: Faults {
                     crashes: 2,
                     ..FLAPPING.faults
                 },
                 losses,
-                returns: 2,
+                failbacks: 2,
                 is_trimmed: true,
                 ..FLAPPING
             },
         ),
     ];
-    for (name, scenario) in more {
-        holds_so_far(name, &scenario, states, seed);
+
+    for (name, scenario) in scenarios {
+        check_sample(name, &scenario, states, seed);
     }
 }

@@ -1,13 +1,13 @@
-//! The state of the model: the host's row and word, the two engines, the journals, the processes and the network.
+//! The model's state: the host's mode row and mode word, both backends, the journals, the processes and the network.
 
 use std::sync::{Arc, LazyLock};
 
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{Found, FoundMeta, ModeEngine, ModeRow, ModeWord};
 
-use super::world::{Answer, Event, Requests, World};
+use super::world::{Answer, BackendState, Event, Requests};
 
-/// The ids of this host and of another one.
+/// The IDs of this host and another one.
 pub(super) static HOSTS: LazyLock<[Id; 2]> =
     LazyLock::new(|| ["1", "2"].map(|digit| digit.repeat(32).parse().expect("an id")));
 
@@ -15,18 +15,18 @@ pub(super) static HOSTS: LazyLock<[Id; 2]> =
 pub(super) struct State {
     pub(super) row: Arc<ModeRow>,
     pub(super) word: ModeWord,
-    /// The host's database: the replica while Redis serves, else the engine.
-    pub(super) files: World,
+    /// The host's SQLite database, which is the replica while Redis is active.
+    pub(super) sqlite: BackendState,
     pub(super) redis: Redis,
     pub(super) processes: Vec<Process>,
-    /// Requests that are still on their way although their callers have given up.
-    pub(super) late: Vec<Late>,
+    /// Requests that are still in flight even though their callers have given up.
+    pub(super) late: Vec<DelayedMessage>,
     /// The epoch and the events that the replicator has fetched but not yet applied.
     pub(super) batch: Option<(u8, Vec<Event>)>,
-    /// The epoch and the number up to which its events are in some journal or in the replica.
+    /// An epoch, and the sequence number up to which its events are in a journal or in the replica.
     pub(super) watermark: (u8, u8),
     /// The processes that cannot reach Redis, as a bit set.
-    pub(super) cut: u8,
+    pub(super) partitioned: u8,
     /// The faults that may still happen.
     pub(super) faults: Faults,
     pub(super) ghost: Ghost,
@@ -37,21 +37,21 @@ pub(super) struct State {
 pub(super) struct Faults {
     /// A process is killed.
     pub(super) kills: u8,
-    /// Redis executes, and the answer is lost.
-    pub(super) lost_answers: u8,
+    /// Redis executes, and the reply is lost.
+    pub(super) lost_replies: u8,
     /// A caller gives up a request, and Redis executes it later.
     pub(super) delays: u8,
     /// Redis is killed.
     pub(super) crashes: u8,
     /// A process is cut off from Redis.
     pub(super) cuts: u8,
-    /// Another host founds the namespace in an empty Redis.
-    pub(super) foundings: u8,
+    /// Another host creates the namespace in an empty Redis.
+    pub(super) foreign_creations: u8,
     /// The replicator fetches events. Not a fault, but without a bound it would double the states.
     pub(super) fetches: u8,
 }
 
-/// What callers were told, and the violations found.
+/// Ghost state, which only the properties read: what callers have observed, and any violations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Ghost {
     /// All requests that acknowledged operations have applied or seen.
@@ -61,11 +61,11 @@ pub(super) struct Ghost {
     /// The highest fence that was acknowledged.
     pub(super) fence: u8,
     pub(super) lost: bool,
-    pub(super) fence_went_back: bool,
+    pub(super) fence_regressed: bool,
     pub(super) gap: bool,
-    pub(super) trespass: bool,
-    /// An acknowledgement after a failback.
-    pub(super) acked_after_return: bool,
+    pub(super) overwrote_foreign: bool,
+    /// Whether Redis has acknowledged a request after a failback.
+    pub(super) acked_after_failback: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -75,7 +75,7 @@ pub(super) struct Redis {
     pub(super) run: u8,
     pub(super) meta: Option<Meta>,
     /// The state before the first event of the log.
-    pub(super) base: World,
+    pub(super) base: BackendState,
     pub(super) log: Vec<Event>,
 }
 
@@ -89,19 +89,30 @@ pub(super) struct Meta {
     pub(super) attempt: u64,
 }
 
+impl Meta {
+    /// The meta record that every scenario starts with.
+    pub(super) const INITIAL: Self = Self {
+        epoch: 1,
+        instance: 0,
+        is_ours: true,
+        is_closed: false,
+        attempt: 0,
+    };
+}
+
 impl Redis {
-    pub(super) fn world(&self) -> World {
+    pub(super) fn world(&self) -> BackendState {
         self.log.last().map_or(self.base, |event| event.after)
     }
 
-    /// Restarts the log after a state.
-    pub(super) fn restart_log(&mut self, base: World) {
+    /// Replaces the state with `base`, and empties the log.
+    pub(super) fn restart_log(&mut self, base: BackendState) {
         self.base = base;
         self.log.clear();
     }
 
-    /// Returns what an inspection of the server finds.
-    pub(super) fn found(&self) -> Found {
+    /// Returns what a probe of the server would find.
+    pub(super) fn probe(&self) -> Found {
         let meta = self.meta.map(|meta| FoundMeta {
             epoch: Epoch(u64::from(meta.epoch)),
             instance: meta.instance.to_string(),
@@ -116,10 +127,12 @@ impl Redis {
         }
     }
 
-    /// Returns the events after a number, if the log still has all of them.
+    /// Returns the events after `csn`, if the log still has all of them.
     pub(super) fn events_after(&self, csn: u8) -> Option<Vec<Event>> {
-        let known = self.log.iter().filter(|event| event.after.csn > csn).copied();
-        (csn >= self.base.csn).then(|| known.collect())
+        if csn < self.base.csn {
+            return None;
+        }
+        Some(self.log.iter().filter(|event| event.after.csn > csn).copied().collect())
     }
 }
 
@@ -136,7 +149,7 @@ pub(super) struct Packet {
 
 /// A message on its way to Redis after its caller has given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Late {
+pub(super) enum DelayedMessage {
     Request(Packet),
     WriteBack(WriteBack),
 }
@@ -150,7 +163,7 @@ pub(super) struct WriteBack {
     pub(super) attempt: u64,
     pub(super) instance: u8,
     /// The state to write.
-    pub(super) world: World,
+    pub(super) world: BackendState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -170,20 +183,20 @@ pub(super) struct Record {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Process {
-    pub(super) at: At,
+    pub(super) stage: Stage,
     /// How many of its requests are finished.
-    pub(super) over: u8,
-    /// What any process had been told when its request began. None: the request has not begun.
-    pub(super) begun: Option<Begun>,
+    pub(super) finished: u8,
+    /// What had been acknowledged to any process when its request started, or `None` if it hasn't started.
+    pub(super) started: Option<RequestStart>,
     /// The run of Redis that its connection was admitted to.
     pub(super) admitted: Option<u8>,
     /// The fence of the lock that it believes it holds.
-    pub(super) holds: Option<u8>,
+    pub(super) held_fence: Option<u8>,
     pub(super) journal: Vec<Record>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Begun {
+pub(super) struct RequestStart {
     pub(super) observed: Requests,
     pub(super) fence: u8,
     /// Whether the request was sent to Redis before.
@@ -192,7 +205,7 @@ pub(super) struct Begun {
 
 /// The position of a process in its request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum At {
+pub(super) enum Stage {
     /// Reads the word next, and sends its request.
     Start,
     /// Has looked up the known events, read the word and written its intent. Sends the request next.
@@ -201,7 +214,7 @@ pub(super) enum At {
         known: u8,
     },
     Waiting(Packet),
-    Answered {
+    Replied {
         epoch: u8,
         answer: Answer,
         events: Vec<Event>,
@@ -212,22 +225,22 @@ pub(super) enum At {
         answer: Answer,
     },
     /// The word was checked too early; the journal comes next. Only without the guard.
-    Looked {
+    Checked {
         epoch: u8,
         answer: Answer,
         events: Vec<Event>,
     },
-    /// Before the transaction on the files.
-    Local {
+    /// Runs its SQLite transaction next.
+    BeforeCommit {
         epoch: u8,
     },
     /// Wants `mode.lock` because of a failure in this epoch.
-    Slow {
+    AwaitingLock {
         epoch: Option<u8>,
     },
     /// Holds `mode.lock`.
     Locked(Step),
-    /// Has reported to its caller that no engine can be used.
+    /// Has reported to its caller that no backend can be used.
     Unavailable,
     Done,
     Dead,
@@ -235,17 +248,17 @@ pub(super) enum At {
 
 impl Ghost {
     /// Returns whether a property is already violated. Later states add nothing.
-    pub(super) fn is_broken(&self) -> bool {
-        self.lost || self.fence_went_back || self.gap || self.trespass
+    pub(super) fn has_violation(&self) -> bool {
+        self.lost || self.fence_regressed || self.gap || self.overwrote_foreign
     }
 }
 
-impl At {
-    /// Returns whether an answer from Redis, present or future, may still be appended to the journal.
+impl Stage {
+    /// Returns whether a reply from Redis, present or future, may still be appended to the journal.
     pub(super) fn may_append(&self) -> bool {
         matches!(
             self,
-            Self::Intended { .. } | Self::Waiting(_) | Self::Answered { .. } | Self::Looked { .. }
+            Self::Intended { .. } | Self::Waiting(_) | Self::Replied { .. } | Self::Checked { .. }
         )
     }
 }
@@ -253,7 +266,7 @@ impl At {
 /// The next step of a process that holds `mode.lock`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Step {
-    Publish(Then),
+    Publish(AfterPublish),
     /// Reads the journal of this process next.
     Read {
         journal: u8,
@@ -263,53 +276,57 @@ pub(super) enum Step {
         found: Vec<Event>,
     },
     WriteBack(WriteBack),
-    Arrive {
+    CompleteFailback {
         run: u8,
     },
-    Stay,
+    AbortFailback,
 }
 
 /// What follows the publication of the row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Then {
-    /// What the row demands: nothing more, or the completion of a switch that another process began.
-    AsTheRowSays,
+pub(super) enum AfterPublish {
+    /// Whatever the row calls for: either nothing, or finishing a switch that another process started.
+    FollowRow,
     /// The failback that this process has begun.
-    Return,
-    /// The failover, although the row says that files serve. Only without the guard.
+    Failback,
+    /// The failover, even though the row says that SQLite is active. Only without the guard.
     Install,
 }
 
 impl State {
     pub(super) fn epoch(&self) -> u8 {
-        small(self.row.epoch)
+        epoch_byte(self.row.epoch)
     }
 
     /// Returns whether a process can reach a running server.
-    pub(super) fn reaches(&self, process: usize) -> bool {
-        self.redis.is_up && self.cut & (1 << process) == 0
+    pub(super) fn can_reach_redis(&self, process: usize) -> bool {
+        self.redis.is_up && self.partitioned & (1 << process) == 0
     }
 
     pub(super) fn is_locked(&self) -> bool {
-        self.processes.iter().any(|process| matches!(process.at, At::Locked(_)))
+        self.processes
+            .iter()
+            .any(|process| matches!(process.stage, Stage::Locked(_)))
     }
 
-    /// Returns the current state, if an engine serves.
-    pub(super) fn live(&self) -> Option<World> {
+    /// Returns the active backend's state, if there is an active backend.
+    pub(super) fn active_state(&self) -> Option<BackendState> {
         let row = &self.row;
         if row.word().serves(row.epoch, ModeEngine::Files) {
-            return Some(self.files);
+            return Some(self.sqlite);
         }
-        let meta = self.redis.meta.filter(|meta| {
-            meta.is_ours && !meta.is_closed && meta.epoch == self.epoch() && row.engine == ModeEngine::Redis
-        });
-        let is_bound = row.run_id.as_ref().and_then(|run| run.parse().ok()) == Some(self.redis.run);
-        meta.filter(|_| self.redis.is_up && is_bound)
-            .map(|_| self.redis.world())
+
+        let meta = self.redis.meta?;
+        let is_current = meta.is_ours && !meta.is_closed && meta.epoch == self.epoch();
+        let is_same_run = row.run_id.as_ref().and_then(|run| run.parse().ok()) == Some(self.redis.run);
+        if row.engine != ModeEngine::Redis || !self.redis.is_up || !is_current || !is_same_run {
+            return None;
+        }
+        Some(self.redis.world())
     }
 }
 
-/// Returns an epoch in one byte.
-pub(super) fn small(epoch: Epoch) -> u8 {
+/// Converts an epoch to one byte, which keeps states small.
+pub(super) fn epoch_byte(epoch: Epoch) -> u8 {
     u8::try_from(epoch.0).expect("a small epoch")
 }

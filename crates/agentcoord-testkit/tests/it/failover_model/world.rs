@@ -1,17 +1,20 @@
-//! The model of an engine: its state, its operations, and its events. Both engines run the same rules here; the
-//! differential test checks that the real engines do.
+//! The model of a backend: its state, operations and events. Both backends run the same rules here, and the
+//! differential test checks that the real ones do too.
 
 use agentcoord_core::ids::Csn;
 
 /// A set of requests.
 pub(super) type Requests = u16;
 
-const REQUESTS: u8 = 5;
+const REQUESTS_PER_CLIENT: u8 = 5;
 
 /// Returns a request of a client as a set. Requests are numbered from 1.
 pub(super) fn request(client: u8, number: u8) -> Requests {
-    assert!((1..=REQUESTS).contains(&number), "request {number} of client {client}");
-    1 << (client * REQUESTS + number - 1)
+    assert!(
+        (1..=REQUESTS_PER_CLIENT).contains(&number),
+        "request {number} of client {client}"
+    );
+    1 << (client * REQUESTS_PER_CLIENT + number - 1)
 }
 
 /// An operation that a process requests.
@@ -27,16 +30,16 @@ pub(super) enum Verb {
     Complete,
     /// Claims a task that depends on the completed one. Refused until that is completed.
     Claim,
-    /// A read with an answer that people act on.
+    /// A read whose result someone acts on.
     Read,
     /// Voids the last request of a dead process.
     Void(u8),
 }
 
-/// An answer.
+/// The result of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) enum Reply {
-    /// No answer: a tombstone.
+    /// No reply, as in a tombstone.
     #[default]
     None,
     Done,
@@ -49,7 +52,7 @@ pub(super) enum Reply {
     Voided,
 }
 
-/// The last answer of a client. The real ring has more slots; here a client has one request at a time.
+/// A client's replay slot. Real clients have several, but in the model each has one request at a time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Slot {
     number: u8,
@@ -64,7 +67,7 @@ pub(super) struct Answer {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct World {
+pub(super) struct BackendState {
     pub(super) csn: u8,
     /// The counter of fences.
     sequence: u8,
@@ -75,10 +78,10 @@ pub(super) struct World {
     /// The requests that have taken effect in this state. Only for the properties.
     pub(super) applied: Requests,
     /// Whether a request took effect twice. Only for the properties.
-    pub(super) twice: bool,
+    pub(super) applied_twice: bool,
 }
 
-/// The record that an operation changes besides the ring slot of its client.
+/// The record that an operation changes besides its client's replay slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Touched {
     Lock,
@@ -95,10 +98,10 @@ pub(super) struct Event {
     client: u8,
     number: u8,
     touched: Touched,
-    pub(super) after: World,
+    pub(super) after: BackendState,
 }
 
-/// A request with what the engine needs to run it.
+/// A request with what the backend needs to run it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Call {
     pub(super) client: u8,
@@ -109,9 +112,9 @@ pub(super) struct Call {
     pub(super) again: bool,
 }
 
-/// What the engine knows about the processes.
+/// What the backend knows about the processes.
 #[derive(Clone, Copy)]
-pub(super) struct Others {
+pub(super) struct Sessions {
     /// The processes with an ended session, as a bit set.
     pub(super) dead: u8,
     /// The last request of each process.
@@ -120,13 +123,13 @@ pub(super) struct Others {
     pub(super) tombstones: bool,
 }
 
-impl World {
+impl BackendState {
     pub(super) fn csn(&self) -> Csn {
         Csn(u64::from(self.csn))
     }
 
-    /// Runs a request, or returns the first answer when it is repeated.
-    pub(super) fn execute(&mut self, call: &Call, others: Others) -> (Answer, Option<Event>) {
+    /// Runs a request, or returns the original reply if it's a repeat.
+    pub(super) fn execute(&mut self, call: &Call, sessions: Sessions) -> (Answer, Option<Event>) {
         let slot = self.ring[usize::from(call.client)];
         if slot.number == call.number {
             return (slot.answer, None);
@@ -134,42 +137,41 @@ impl World {
         if slot.number > call.number {
             return (Answer::default(), None);
         }
-        let Some((reply, touched)) = self.rule(call, others) else {
+
+        let Some((reply, touched)) = self.apply_rule(call, sessions) else {
             let answer = Answer {
                 reply: Reply::Refused,
                 seen: self.applied,
             };
-            // A refusal is recorded when an earlier copy of the request may still arrive.
-            let event = call.again.then(|| self.commit(call, answer.reply, Touched::Nothing));
-            return (answer, event);
+            // A refusal is only recorded if an earlier copy of the request may still arrive.
+            if !call.again {
+                return (answer, None);
+            }
+            return (answer, Some(self.commit(call, answer.reply, Touched::Nothing)));
         };
         if touched == Touched::Nothing {
-            return (
-                Answer {
-                    reply,
-                    seen: self.applied,
-                },
-                None,
-            );
+            let seen = self.applied;
+            return (Answer { reply, seen }, None);
         }
+
         let event = self.commit(call, reply, touched);
         (self.ring[usize::from(call.client)].answer, Some(event))
     }
 
-    /// Applies the rule of a request and returns its answer, or none when it is refused.
-    fn rule(&mut self, call: &Call, others: Others) -> Option<(Reply, Touched)> {
-        let me = Some(call.client);
+    /// Applies a request's rule and returns the reply, or `None` if the request is refused.
+    fn apply_rule(&mut self, call: &Call, sessions: Sessions) -> Option<(Reply, Touched)> {
+        let caller = Some(call.client);
         Some(match call.verb {
             Verb::Acquire => {
-                let is_held = self.holder.is_some_and(|holder| others.dead & (1 << holder) == 0);
+                let is_held = self.holder.is_some_and(|holder| sessions.dead & (1 << holder) == 0);
                 if is_held {
                     return None;
                 }
-                self.holder = me;
+                self.holder = caller;
                 self.sequence += 1;
                 (Reply::Granted(call.epoch * 16 + self.sequence), Touched::Lock)
             }
-            Verb::Release if self.holder == me => {
+            Verb::Release if self.holder == caller => {
                 self.holder = None;
                 (Reply::Done, Touched::Lock)
             }
@@ -180,21 +182,22 @@ impl World {
                 (Reply::Done, Touched::Task)
             }
             Verb::Claim if self.completed => {
-                self.claimed = me;
+                self.claimed = caller;
                 (Reply::Done, Touched::Dependent)
             }
             Verb::Claim => return None,
             Verb::Read => (Reply::Done, Touched::Nothing),
-            Verb::Void(whose) => {
-                let (slot, number) = (&mut self.ring[usize::from(whose)], others.numbers[usize::from(whose)]);
+            Verb::Void(target) => {
+                let slot = &mut self.ring[usize::from(target)];
+                let number = sessions.numbers[usize::from(target)];
                 if slot.number >= number {
                     (Reply::Settled, Touched::Nothing)
-                } else if others.tombstones {
+                } else if sessions.tombstones {
                     *slot = Slot {
                         number,
                         answer: Answer::default(),
                     };
-                    (Reply::Voided, Touched::SlotOf(whose))
+                    (Reply::Voided, Touched::SlotOf(target))
                 } else {
                     (Reply::Voided, Touched::Nothing)
                 }
@@ -204,7 +207,8 @@ impl World {
 
     fn commit(&mut self, call: &Call, reply: Reply, touched: Touched) -> Event {
         self.csn += 1;
-        self.mark(call.client, call.number, touched);
+        self.mark_applied(call.client, call.number, touched);
+
         let answer = Answer {
             reply,
             seen: self.applied,
@@ -213,6 +217,7 @@ impl World {
             number: call.number,
             answer,
         };
+
         Event {
             client: call.client,
             number: call.number,
@@ -221,10 +226,10 @@ impl World {
         }
     }
 
-    fn mark(&mut self, client: u8, number: u8, touched: Touched) {
+    fn mark_applied(&mut self, client: u8, number: u8, touched: Touched) {
         if touched != Touched::Nothing {
             let request = request(client, number);
-            self.twice |= self.applied & request != 0;
+            self.applied_twice |= self.applied & request != 0;
             self.applied |= request;
         }
     }
@@ -236,10 +241,11 @@ impl World {
             Touched::Lock => self.holder = after.holder,
             Touched::Task => self.completed = after.completed,
             Touched::Dependent => self.claimed = after.claimed,
-            Touched::SlotOf(whose) if with_ring => self.ring[usize::from(whose)] = after.ring[usize::from(whose)],
+            Touched::SlotOf(target) if with_ring => self.ring[usize::from(target)] = after.ring[usize::from(target)],
             Touched::SlotOf(_) | Touched::Creation | Touched::Nothing => {}
         }
-        self.mark(event.client, event.number, event.touched);
+
+        self.mark_applied(event.client, event.number, event.touched);
         if with_ring {
             self.ring[usize::from(event.client)] = after.ring[usize::from(event.client)];
         }
@@ -256,10 +262,10 @@ impl World {
         }
     }
 
-    /// The earlier effect of [`World::with_history`].
+    /// The earlier effect of [`BackendState::with_history`].
     pub(super) const HISTORY: Requests = 1 << 15;
 
-    /// Returns the same state with the ring of another one.
+    /// Returns the same state with another state's replay slots.
     pub(super) fn with_ring_of(&self, other: &Self) -> Self {
         Self {
             ring: other.ring,
