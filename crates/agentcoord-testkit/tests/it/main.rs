@@ -1,4 +1,4 @@
-//! Tests of the test kit itself: its list has every case, and its tools work as described.
+//! Tests for the test kit's own tools, and the model checks of the lock rules and of failover.
 
 mod cases;
 mod decisions;

@@ -1,4 +1,4 @@
-//! The private server: after a crash it has the data of the append-only file, and a pause keeps connections open.
+//! Tests the private Redis server: its data survives a crash, and pausing it keeps connections open.
 
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
@@ -6,29 +6,35 @@ use std::os::unix::net::UnixStream;
 use agentcoord_testkit::redis_server::RedisServer;
 
 #[test]
-fn a_killed_server_comes_back_on_its_port_with_its_data() {
+fn killed_server_restarts_with_its_port_and_data() {
     let mut server = RedisServer::start_with(&RedisServer::binaries()[0], &["--appendfsync", "always"]);
+
     assert_eq!(server.command(&["SET", "a", "1"]), "+OK");
     let port = server.port();
     server.kill9();
-    assert!(TcpStream::connect(("127.0.0.1", port)).is_err(), "it is gone");
+    assert!(
+        TcpStream::connect(("127.0.0.1", port)).is_err(),
+        "the port should be closed"
+    );
+
     server.restart();
     assert_eq!(server.port(), port);
     assert_eq!(server.command(&["EXISTS", "a"]), ":1");
-    UnixStream::connect(server.socket()).expect("it listens on its socket too");
+    UnixStream::connect(server.socket()).expect("the Unix socket should be open");
 }
 
 #[test]
-fn a_paused_server_accepts_but_does_not_answer_until_it_is_resumed() {
+fn paused_server_accepts_connections_but_replies_only_when_resumed() {
     let server = RedisServer::start();
     server.pause();
-    let waiting = std::thread::scope(|scope| {
-        let asking = scope.spawn(|| server.command(&["PING"]));
-        // The kernel completes the connection; only the answer is missing.
+
+    let reply = std::thread::scope(|scope| {
+        let ping = scope.spawn(|| server.command(&["PING"]));
+        // The kernel still accepts connections.
         TcpStream::connect(("127.0.0.1", server.port())).expect("the port is open");
-        assert!(!asking.is_finished());
+        assert!(!ping.is_finished());
         server.resume();
-        asking.join().expect("no panic")
+        ping.join().expect("no panic")
     });
-    assert_eq!(waiting, "+PONG");
+    assert_eq!(reply, "+PONG");
 }
