@@ -35,9 +35,11 @@ pub struct Anchor {
 pub async fn anchor(connection: &Connection) -> Result<Anchor> {
     seal::seal(connection, u64::MAX).await?;
     let head = seal::head(connection).await?;
+
     let time = OffsetDateTime::from(SystemTime::now())
         .format(&Rfc3339)
         .unwrap_or_default();
+
     Ok(Anchor {
         namespace: connection.namespace().to_owned(),
         head,
@@ -55,17 +57,18 @@ impl FromStr for Anchor {
     type Err = Error;
 
     fn from_str(line: &str) -> Result<Self> {
+        let invalid = || Error::invalid("anchor", line, format!("`{MARK} NAMESPACE SEQ HASH TIME`"));
+
         let words: Vec<&str> = line.split(' ').collect();
-        let anchor = match words[..] {
-            [MARK, namespace, seq, hash, time] => format!("{seq} {hash}").parse().ok().map(|head| Self {
-                namespace: namespace.to_owned(),
-                head,
-                time: time.to_owned(),
-            }),
-            _ => None,
+        let [MARK, namespace, seq, hash, time] = words[..] else {
+            return Err(invalid());
         };
-        let allowed = || format!("`{MARK} NAMESPACE SEQ HASH TIME`");
-        anchor.ok_or_else(|| Error::invalid("anchor", line, allowed()))
+
+        Ok(Self {
+            namespace: namespace.to_owned(),
+            head: format!("{seq} {hash}").parse().map_err(|_| invalid())?,
+            time: time.to_owned(),
+        })
     }
 }
 
@@ -74,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn anchor_is_read_back_as_it_was_written() {
+    fn anchor_round_trips_and_malformed_lines_are_rejected() {
         let head = Head::START.then(1, "x");
         let anchor = Anchor {
             namespace: "shop".into(),
@@ -82,6 +85,7 @@ mod tests {
             time: "2026-01-31T12:00:00Z".into(),
         };
         assert_eq!(anchor.to_string().parse::<Anchor>().expect("an anchor"), anchor);
+
         for bad in [
             "",
             "agentcoord-audit shop 1",

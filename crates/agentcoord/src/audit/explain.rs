@@ -19,9 +19,11 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
         policy: "audit_loss",
         reason,
     };
+
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
     let heads = checkpoint.read()?;
     let report = verify(connection, Vec::new(), |_| ()).await?;
+
     let missing = match (report.missing(), report.finding) {
         (Some(missing), _) => missing,
         (None, Some(finding)) => {
@@ -35,19 +37,17 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
             ));
         }
     };
-    let entry = Entry::new(
-        format!("human:{person}"),
-        "audit_loss",
-        format!("missing: {missing}"),
-        reason,
-    );
-    let entry = entry.encode()?;
-    let append = AppendAudit { entry: entry.clone() };
+
+    let context = format!("missing: {missing}");
+    let entry = Entry::new(format!("human:{person}"), "audit_loss", context, reason).encode()?;
+    let append = AppendAudit { entry };
     let seq = connection.run(&Actor::Human(person.to_owned()), append).await?.seq;
+
     // Update the checkpoint after appending, so that a loss is never forgotten without being recorded.
-    let known = heads.iter().filter(|head| head.seq < missing.first).copied().collect();
-    checkpoint.replace(&heads, known)?;
+    let remaining = heads.iter().filter(|head| head.seq < missing.first).copied().collect();
+    checkpoint.replace(&heads, remaining)?;
     seal(connection, u64::MAX).await?;
+
     let stored = connection.store().await?.read(seq - 1, 1).await?;
     stored.items.into_iter().next().ok_or_else(|| Error::Corrupt {
         key: format!("audit/{seq}"),

@@ -19,34 +19,39 @@ use crate::connection::Connection;
 /// `Corrupt` if an entry or the latest seal is missing. Call [`verify`](super::verify) for details.
 pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let store = connection.store().await?;
-    let kept = AuditCheckpoint::of(connection.host().namespace()).read().ok();
-    let kept = kept
-        .and_then(|heads| heads.first().map(|head| head.seq))
+    let saved_heads = AuditCheckpoint::of(connection.host().namespace())
+        .read()
         .unwrap_or_default();
+    let saved_seq = saved_heads.first().map_or(0, |head| head.seq);
+
     // Usually just one entry has been added since this machine last sealed the log, so prefetch it.
-    let ahead = (kept, kept + 1);
-    let (mut extent, places) = tokio::try_join!(biased; store.extent(), store.inspect(ahead.0, ahead.1))?;
-    let mut places = Some(places);
-    let goal = extent.entries.min(extent.sealed.saturating_add(most));
+    let prefetch_range = (saved_seq, saved_seq + 1);
+    let (mut extent, prefetched) = tokio::try_join!(biased; store.extent(), store.inspect(saved_seq, saved_seq + 1))?;
+    let mut prefetched = Some(prefetched);
+
+    let target = extent.entries.min(extent.sealed.saturating_add(most));
     let mut heads = Vec::new();
-    while extent.sealed < goal {
-        let run_ends = (extent.sealed / SEAL_RUN + 1) * SEAL_RUN;
-        let wanted = (extent.sealed, goal.min(run_ends));
-        let places = match places.take().filter(|_| wanted == ahead) {
-            Some(places) => places,
-            None => store.inspect(wanted.0, wanted.1).await?,
+    while extent.sealed < target {
+        let run_end = (extent.sealed / SEAL_RUN + 1) * SEAL_RUN;
+        let last = target.min(run_end);
+        let places = match prefetched.take() {
+            Some(places) if (extent.sealed, last) == prefetch_range => places,
+            _ => store.inspect(extent.sealed, last).await?,
         };
-        let from = head_in(&places, extent.sealed)?;
-        let (body, to) = seals(places, from)?;
+
+        let from = find_head(&places, extent.sealed)?;
+        let (body, to) = compute_seals(places, from)?;
         let sealed = connection.run(&Actor::System, body).await?.sealed;
         if sealed <= extent.sealed {
             // The log has just been replaced. The next call will seal it.
             break;
         }
+
         extent.sealed = sealed;
         heads = vec![from, to];
     }
-    keep(connection, &store, extent.sealed, &heads).await?;
+
+    save_checkpoint(connection, &store, extent.sealed, &heads).await?;
     Ok(extent)
 }
 
@@ -56,11 +61,14 @@ pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
 /// `Corrupt` if the latest seal is missing.
 pub async fn head(connection: &Connection) -> Result<Head> {
     let store = connection.store().await?;
-    head_at(&store, store.extent().await?.sealed).await
+    read_head(&store, store.extent().await?.sealed).await
 }
 
-fn seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
-    let (mut head, mut hashes, mut labels) = (from, String::new(), String::new());
+fn compute_seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
+    let mut head = from;
+    let mut hashes = String::new();
+    let mut labels = String::new();
+
     for place in places.into_iter().filter(|place| place.seq > from.seq) {
         let Stored::Entry(record) = place.stored else {
             let source = Some("it cannot be sealed; run `agentcoord audit verify` for details".into());
@@ -69,29 +77,30 @@ fn seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
                 source,
             });
         };
+
         head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
         labels.push_str(&label::of(&record.entry));
     }
-    Ok((
-        SealAudit {
-            after: from.seq,
-            hashes,
-            labels,
-        },
-        head,
-    ))
+
+    let body = SealAudit {
+        after: from.seq,
+        hashes,
+        labels,
+    };
+    Ok((body, head))
 }
 
 #[boxed]
-async fn head_at(store: &Store, seq: u64) -> Result<Head> {
-    head_in(&store.inspect(seq, seq).await?, seq)
+async fn read_head(store: &Store, seq: u64) -> Result<Head> {
+    find_head(&store.inspect(seq, seq).await?, seq)
 }
 
-fn head_in(places: &[Place], seq: u64) -> Result<Head> {
+fn find_head(places: &[Place], seq: u64) -> Result<Head> {
     if seq == 0 {
         return Ok(Head::START);
     }
+
     let seal = places
         .iter()
         .find(|place| place.seq == seq)
@@ -106,20 +115,22 @@ fn head_in(places: &[Place], seq: u64) -> Result<Head> {
 /// Saves the new head outside the backend, provided that the log still contains the previously saved one. `heads` are
 /// already known to be in the log.
 #[boxed]
-async fn keep(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
+async fn save_checkpoint(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
-    let at = async |seq| match heads.iter().find(|head| head.seq == seq) {
+    let look_up_head = async |seq| match heads.iter().find(|head| head.seq == seq) {
         Some(head) => Ok(*head),
-        None => head_at(store, seq).await,
+        None => read_head(store, seq).await,
     };
+
     loop {
-        let kept = checkpoint.read()?;
-        let last = kept.first();
+        let saved = checkpoint.read()?;
+        let last = saved.first();
         if sealed == 0 || last.is_some_and(|last| last.seq >= sealed) {
             return Ok(());
         }
+
         if let Some(last) = last
-            && at(last.seq).await.ok() != Some(*last)
+            && look_up_head(last.seq).await.ok() != Some(*last)
         {
             // Keep the older head, because it's the evidence of tampering.
             tracing::warn!(
@@ -128,9 +139,10 @@ async fn keep(connection: &Connection, store: &Store, sealed: u64, heads: &[Head
             );
             return Ok(());
         }
-        let heads = [&[at(sealed).await?], &kept[..]].concat();
+
+        let updated = [&[look_up_head(sealed).await?], &saved[..]].concat();
         // If another process has saved a head in the meantime, go around again to check that one.
-        if checkpoint.replace(&kept, heads)? {
+        if checkpoint.replace(&saved, updated)? {
             return Ok(());
         }
     }

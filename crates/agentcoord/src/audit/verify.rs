@@ -15,9 +15,9 @@ use super::seal;
 use crate::connection::Connection;
 
 /// The number of entries to read at a time.
-const PAGE: u64 = 8 * SEAL_RUN;
+const PAGE_SIZE: u64 = 8 * SEAL_RUN;
 /// The number of pages to read ahead.
-const AHEAD: usize = 3;
+const READ_AHEAD_PAGES: usize = 3;
 
 /// The result of verifying the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,11 +58,9 @@ impl Report {
     #[must_use]
     pub fn missing(&self) -> Option<Missing> {
         let finding = self.finding.as_ref()?;
-        let last = [self.kept, self.anchored]
-            .into_iter()
-            .flatten()
-            .map(|head| head.seq)
-            .max()?;
+        let heads = [self.kept, self.anchored].into_iter().flatten();
+        let last = heads.map(|head| head.seq).max()?;
+
         let is_missing = matches!(finding.what, Tampering::Truncated | Tampering::Recomputed);
         (is_missing && finding.seq <= last).then_some(Missing {
             first: finding.seq,
@@ -82,16 +80,19 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
     let checkpoint = AuditCheckpoint::of(connection.host().namespace());
     let heads = checkpoint.read()?;
     let anchored = anchors.iter().map(|anchor| anchor.head).max_by_key(|head| head.seq);
+
     let mut witnesses = anchors;
     let file = checkpoint.path().display();
     witnesses.extend(heads.first().map(|head| Witness {
         head: *head,
         kept: file.to_string(),
     }));
+
     let store = connection.store().await?;
     // Read this after the witnesses, because the log may have grown in the meantime but can't have shrunk.
     let mut extent = store.extent().await?;
     let mut verifier = Verifier::new(extent, witnesses).with_history(heads);
+
     let mut pages = read_ahead(&store, extent.entries);
     let mut stopped = None;
     while let Some(page) = pages.recv().await {
@@ -102,6 +103,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
         progress(verifier.head().seq);
     }
     drop(pages);
+
     let head = verifier.head();
     let finding = match stopped {
         None => verifier.end().err(),
@@ -114,6 +116,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
             Some(search.conclude())
         }
     };
+
     if finding.is_none() {
         let sealed = seal::seal(connection, extent.entries - extent.sealed).await?.sealed;
         extent.sealed = sealed.min(extent.entries);
@@ -130,14 +133,16 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
 
 /// Streams the log in pages, staying a few pages ahead of the receiver.
 fn read_ahead(store: &Store, entries: u64) -> mpsc::Receiver<Result<Vec<Place>>> {
-    let (sender, pages) = mpsc::channel(AHEAD);
+    let (sender, pages) = mpsc::channel(READ_AHEAD_PAGES);
     let store = store.clone();
+
     tokio::spawn(async move {
         let mut first = 1;
         while first <= entries {
-            let last = entries.min(first + PAGE - 1);
+            let last = entries.min(first + PAGE_SIZE - 1);
             let page = store.inspect(first, last).await;
             let failed = page.is_err();
+
             // The receiver is dropped when verification stops early at a bad entry.
             if sender.send(page).await.is_err() || failed {
                 return;
