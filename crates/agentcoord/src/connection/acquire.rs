@@ -7,11 +7,11 @@ use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks, Turned};
 use agentcoord_core::time::millis;
-use agentcoord_core::{Disposition, Error, Result, boxed};
+use agentcoord_core::{Error, Result, boxed};
 
-use super::cancellations::InFlight;
+use super::cancellations::{InFlight, is_definite};
 use super::housekeeping::Blockers;
-use super::queued::queue;
+use super::queued::send_and_wait;
 use super::{Cancellation, Connection};
 
 impl Connection {
@@ -25,8 +25,9 @@ impl Connection {
     pub async fn acquire(&self, actor: &Actor, mut body: AcquireLock) -> Result<Acquire> {
         body.paths = self.spell_for_locking(&self.config().root, &body.paths).await?;
 
-        let (wait, blockers) = (body.wait, Blockers::Holders(body.paths.clone()));
-        queue(self, actor, body, wait, &blockers).await
+        let wait = body.wait;
+        let blockers = Blockers::Holders(body.paths.clone());
+        send_and_wait(self, actor, body, wait, &blockers).await
     }
 
     /// Waits up to `body.wait` for the locks to become available, without acquiring them. Returns [`Acquire::Free`]
@@ -40,14 +41,16 @@ impl Connection {
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         body.paths = self.spell_as_locked(&body.paths).await?;
 
-        let give_up = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
+        let deadline = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
         let blockers = Blockers::Holders(body.paths.clone());
+
         loop {
-            let outcome = queue(self, actor, body.clone(), body.wait, &blockers).await?;
-            let left = give_up.map(|at| at.saturating_duration_since(Instant::now()));
+            let outcome = send_and_wait(self, actor, body.clone(), body.wait, &blockers).await?;
+            let time_left = deadline.map(|at| at.saturating_duration_since(Instant::now()));
+
             match outcome {
                 // The reply arrived while this process was suspended, so it may be out of date.
-                Acquire::Lapsed { .. } if left.is_none_or(|left| !left.is_zero()) => body.wait = left.map(millis),
+                Acquire::Lapsed { .. } if time_left != Some(Duration::ZERO) => body.wait = time_left.map(millis),
                 outcome => return Ok(outcome),
             }
         }
@@ -61,8 +64,9 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
-        let (wait, blockers) = (body.wait, Blockers::Workers(body.id.clone()));
-        queue(self, actor, body, wait, &blockers).await
+        let wait = body.wait;
+        let blockers = Blockers::Workers(body.id.clone());
+        send_and_wait(self, actor, body, wait, &blockers).await
     }
 
     /// Claims a task and reads it. The caller finishes the task in a later call, as shell commands do.
@@ -78,14 +82,16 @@ impl Connection {
             return Ok(None);
         };
         let claimed = Claimed::new(self.clone(), actor.clone(), claim);
-        let read = claimed.read().await;
-        if read.is_err() {
+
+        let detail = claimed.read().await;
+        if detail.is_err() {
             // Wait for the reply. A command may have no session, and so no thread that sends cancellations in the
             // background.
             claimed.put_back().await?;
         }
+
         claimed.keep();
-        read.map(Some)
+        detail.map(Some)
     }
 
     /// Finishes tasks and claims the next ones in a single step. Returns the outcome for each finished task, and the
@@ -98,24 +104,23 @@ impl Connection {
     /// Cancel-safe. If the future is dropped while the request is in flight, the tasks still finish and nothing stays
     /// claimed.
     #[boxed]
+    // RENAME: finish_and_claim
     pub(crate) async fn turn(&self, actor: &Actor, body: TurnTasks) -> Result<(Vec<Ended>, Vec<Claimed>)> {
         let request = self.next_number().await;
         let number = request.number;
+
         // If the reply is lost, the only way to learn what was claimed is to resend the request with the same number.
         let turn = Cancellation::Turn(actor.clone(), Box::new(body.clone()), request, self.fence);
-        let mut flight = InFlight {
+        let mut in_flight = InFlight {
             cancellations: self.cancellations(),
             if_dropped: Some(turn),
         };
+
         let outcome = self.send(number, actor, body).await;
-        // Any reply, even a refusal, leaves nothing to clean up.
-        if outcome
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.disposition() == Disposition::Permanent)
-        {
-            flight.if_dropped = None;
+        if is_definite(&outcome) {
+            in_flight.if_dropped = None;
         }
+
         let Turned { ends, claims } = outcome?;
         let claims = claims
             .into_iter()
@@ -133,10 +138,13 @@ impl Connection {
     }
 }
 
+/// The result of finishing one task.
+// RENAME: FinishResult
 pub(crate) type Ended = Result<TaskChanged, Refusal>;
 
 /// A claim that is released on drop unless it is kept.
 #[derive(Debug)]
+// RENAME: ClaimGuard
 pub(crate) struct Claimed {
     connection: Connection,
     actor: Actor,
@@ -167,6 +175,7 @@ impl Claimed {
             key: self.claim.key.clone(),
             token: self.claim.token,
         };
+
         // Under a lost lock, the release would fail with `Stale`, which here would be mistaken for a claim that's over.
         match self.connection.unfenced().send(request.number, &self.actor, body).await {
             Ok(_) | Err(Error::Stale { .. }) => Ok(()),

@@ -94,11 +94,11 @@ impl Asked {
         }
     }
 
-    fn of(request: RequestApproval, answer: ApprovalRef) -> Self {
+    fn from_request(request: RequestApproval, reply: ApprovalRef) -> Self {
         // If the idempotency key was used before, the approval is an earlier record with its own terms.
-        let terms = (!answer.duplicate).then(|| Terms::from(&request));
+        let terms = (!reply.duplicate).then(|| Terms::from(&request));
         Self {
-            key: answer.key,
+            key: reply.key,
             idempotency_key: request.key,
             digest: Some(request.digest),
             terms,
@@ -113,9 +113,9 @@ impl Asked {
     }
 
     /// Prepares a verdict for the caller. Only the first one that's reported counts as having consumed the approval.
-    pub(crate) fn report(&self, answer: Consumed) -> Consumed {
-        let consumed = answer.status == ApprovalStatus::Approved && self.consumer.take_credit();
-        Consumed { consumed, ..answer }
+    pub(crate) fn report(&self, decision: Consumed) -> Consumed {
+        let consumed = decision.status == ApprovalStatus::Approved && self.consumer.take_credit();
+        Consumed { consumed, ..decision }
     }
 }
 
@@ -128,8 +128,9 @@ impl Connection {
     pub async fn request_approval(&self, actor: &Actor, mut body: RequestApproval) -> Result<Asked> {
         body.signed |= self.config().approvers.is_some();
         let body = body.seal();
-        let answer = self.run(actor, body.clone()).await?;
-        Ok(Asked::of(body, answer))
+
+        let reply = self.run(actor, body.clone()).await?;
+        Ok(Asked::from_request(body, reply))
     }
 
     /// Casts a person's vote on an approval as it was shown to them, and writes it to the audit log.
@@ -143,86 +144,80 @@ impl Connection {
     /// Otherwise the same as for [`Connection::run`].
     pub async fn vote(&self, name: &str, approval: &Approval, ballot: Ballot) -> Result<ApprovalRef> {
         let actor = Actor::Human(name.to_owned());
-        let cast = self.cast(&actor, name, approval, &ballot).await;
+        let outcome = self.cast_vote(&actor, name, approval, &ballot).await;
+
         // The backend keeps no record of a refused vote, so this entry is the only trace.
-        if let Err(Error::Refused { policy, reason }) = &cast {
-            let what = format!("{}: {}", approval.action_type, approval.description);
-            let mut entry = Entry::new(format!("human:{name}"), "vote_refused", what, reason);
+        if let Err(Error::Refused { policy, reason }) = &outcome {
+            let mut entry = Entry::new(format!("human:{name}"), "vote_refused", audit_context(approval), reason);
             entry.details = Some(json!({
                 "approval": approval.id, "verdict": ballot.verdict, "digest": approval.digest, "policy": policy,
             }));
             self.run(&actor, AppendAudit { entry: entry.encode()? }).await?;
         }
-        cast
+        outcome
     }
 
     #[boxed]
-    async fn cast(&self, actor: &Actor, name: &str, approval: &Approval, ballot: &Ballot) -> Result<ApprovalRef> {
-        let Ballot {
-            verdict,
-            note,
-            signature,
-        } = ballot.clone();
-        if let Some(approvers) = &self.config().approvers {
-            let roll = approvers.read()?;
-            let (terms, record) = (
-                Terms::from(approval),
-                (approval.expires_at, approval.requested_by.as_str()),
-            );
-            let mut counting = Counting::new(&roll, self.namespace(), &terms, record, now());
-            for earlier in &approval.votes {
-                // Earlier votes that do not count are ignored.
-                drop(counting.add(earlier));
-            }
-            let by = format!("human:{name}");
-            // The signature covers neither the note nor the time.
-            let vote = Vote {
-                by,
-                verdict,
-                note: None,
-                at: 0,
-                signature: signature.clone(),
-            };
-            if let Err(doubt) = counting.add(&vote) {
-                let reason = format!("the vote does not count: {doubt}");
-                return Err(Error::Refused {
-                    policy: doubt.word(),
-                    reason,
-                });
-            }
-        }
-        let what = format!("{}: {}", approval.action_type, approval.description);
-        let word = match verdict {
+    async fn cast_vote(&self, actor: &Actor, name: &str, approval: &Approval, ballot: &Ballot) -> Result<ApprovalRef> {
+        let voter = format!("human:{name}");
+        self.check_ballot(&voter, approval, ballot)?;
+
+        let default_reason = match ballot.verdict {
             Verdict::Approve => "approved",
             Verdict::Reject => "rejected",
         };
-        let mut entry = Entry::new(
-            format!("human:{name}"),
-            "approval",
-            what,
-            note.as_deref().unwrap_or(word),
-        );
+        let reason = ballot.note.as_deref().unwrap_or(default_reason);
+        let mut entry = Entry::new(voter, "approval", audit_context(approval), reason);
         entry.details = Some(json!({
             "approval": approval.id,
-            "verdict": verdict,
+            "verdict": ballot.verdict,
             "digest": approval.digest,
             "requested_by": approval.requested_by,
-            "signed": signature.is_some(),
-            "signature": signature,
+            "signed": ballot.signature.is_some(),
+            "signature": ballot.signature,
         }));
-        let (key, digest) = (approval.key.clone(), Some(approval.digest.clone()));
-        self.run(
-            actor,
-            CastVote {
-                approval: key,
-                verdict,
-                digest,
-                note,
-                signature,
-                audit: entry.encode()?,
-            },
-        )
-        .await
+
+        let body = CastVote {
+            approval: approval.key.clone(),
+            verdict: ballot.verdict,
+            digest: Some(approval.digest.clone()),
+            note: ballot.note.clone(),
+            signature: ballot.signature.clone(),
+            audit: entry.encode()?,
+        };
+        self.run(actor, body).await
+    }
+
+    /// Fails if approvers are configured and the vote wouldn't count.
+    fn check_ballot(&self, voter: &str, approval: &Approval, ballot: &Ballot) -> Result<()> {
+        let Some(approvers) = &self.config().approvers else {
+            return Ok(());
+        };
+
+        let roll = approvers.read()?;
+        let terms = Terms::from(approval);
+        let record = (approval.expires_at, approval.requested_by.as_str());
+        let mut tally = Counting::new(&roll, self.namespace(), &terms, record, wall_time());
+        for earlier in &approval.votes {
+            // Earlier votes that don't count are ignored.
+            drop(tally.add(earlier));
+        }
+
+        // The signature covers neither the note nor the time.
+        let vote = Vote {
+            by: voter.to_owned(),
+            verdict: ballot.verdict,
+            note: None,
+            at: 0,
+            signature: ballot.signature.clone(),
+        };
+        if let Err(doubt) = tally.add(&vote) {
+            return Err(Error::Refused {
+                policy: doubt.word(),
+                reason: format!("the vote does not count: {doubt}"),
+            });
+        }
+        Ok(())
     }
 
     /// Returns, for each vote on an approval in order, why it doesn't count, or `None` if it does. The outer `Option`
@@ -234,15 +229,14 @@ impl Connection {
         let Some(approvers) = &self.config().approvers else {
             return Ok(None);
         };
+
         let roll = approvers.read()?;
-        let (terms, record) = (
-            Terms::from(approval),
-            (approval.expires_at, approval.requested_by.as_str()),
-        );
-        let mut counting = Counting::new(&roll, self.namespace(), &terms, record, now());
-        Ok(Some(
-            approval.votes.iter().map(|vote| counting.add(vote).err()).collect(),
-        ))
+        let terms = Terms::from(approval);
+        let record = (approval.expires_at, approval.requested_by.as_str());
+        let mut tally = Counting::new(&roll, self.namespace(), &terms, record, wall_time());
+
+        let doubts = approval.votes.iter().map(|vote| tally.add(vote).err()).collect();
+        Ok(Some(doubts))
     }
 
     /// Waits until `deadline` for the verdict on an approval, and consumes the approval if it's granted.
@@ -261,7 +255,7 @@ impl Connection {
         Ok(asked.report(self.unreported_verdict(actor, asked, deadline).await?))
     }
 
-    /// Like [`Connection::verdict`], but `consumed` means nothing until the answer has gone through [`Asked::report`].
+    /// Like [`Connection::verdict`], but `consumed` means nothing until the result has gone through [`Asked::report`].
     pub(crate) async fn unreported_verdict(
         &self,
         actor: &Actor,
@@ -272,35 +266,34 @@ impl Connection {
         let Some(approvers) = &self.config().approvers else {
             return connection.wait_for_decision(actor, asked, deadline).await;
         };
+
         // Check this before the wait consumes the approval, so that it stays unused if its content was changed.
-        let terms = connection.terms(asked).await?;
-        let answer = connection.wait_for_decision(actor, asked, deadline).await?;
+        let terms = connection.resolve_terms(asked).await?;
+        let decision = connection.wait_for_decision(actor, asked, deadline).await?;
+
         // The keys are read after the wait, so that a key revoked in the meantime doesn't count.
-        connection
-            .verify_votes(actor, &terms, &answer, &approvers.read()?)
-            .await?;
-        Ok(answer)
+        let roll = approvers.read()?;
+        connection.verify_votes(actor, &terms, &decision, &roll).await?;
+        Ok(decision)
     }
 
     /// Returns the approval's terms. If the requester doesn't know them, they're read from the backend and checked
     /// against the digest.
     #[boxed]
-    async fn terms(&self, asked: &Asked) -> Result<Terms> {
+    async fn resolve_terms(&self, asked: &Asked) -> Result<Terms> {
         if let Some(terms) = &asked.terms {
             return Ok(terms.clone());
         }
-        let stored = self
-            .store()
-            .await?
-            .approvals()
-            .show(&IdPrefix::parse("approval", &asked.key)?)
-            .await?;
+
+        let store = self.store().await?;
+        let id = IdPrefix::parse("approval", &asked.key)?;
+        let stored = store.approvals().show(&id).await?;
+
         let digest = stored.digest();
         if digest != stored.approval.digest || asked.digest.as_ref().is_some_and(|known| *known != digest) {
-            let reason = format!("the stored content of approval {} differs from the request", asked.key);
             return Err(Error::Refused {
                 policy: "digest_mismatch",
-                reason,
+                reason: format!("the stored content of approval {} differs from the request", asked.key),
             });
         }
         Ok(Terms::from(&stored.approval))
@@ -308,44 +301,44 @@ impl Connection {
 
     /// Verifies a verdict against its votes, and records any votes that don't count in the audit log.
     #[boxed]
-    async fn verify_votes(&self, actor: &Actor, terms: &Terms, answer: &Consumed, roll: &Roll) -> Result<()> {
-        let needed = match answer.status {
+    async fn verify_votes(&self, actor: &Actor, terms: &Terms, decision: &Consumed, roll: &Roll) -> Result<()> {
+        let needed = match decision.status {
             ApprovalStatus::Approved => terms.quorum,
             ApprovalStatus::Rejected => terms.rejections,
             ApprovalStatus::Pending | ApprovalStatus::Expired | ApprovalStatus::Cancelled => return Ok(()),
         };
+
         // Requesters can't vote. A tampered record could name a different requester, so for a person, use their own
         // name instead.
         let requester = match actor {
             Actor::Human(name) => format!("human:{name}"),
-            Actor::Session(_) | Actor::System => answer.requested_by.clone(),
+            Actor::Session(_) | Actor::System => decision.requested_by.clone(),
         };
-        let mut counting = Counting::new(
-            roll,
-            self.namespace(),
-            terms,
-            (answer.expires_at, requester.as_str()),
-            now(),
-        );
-        let mut doubts = Vec::new();
-        for vote in &answer.votes {
-            if let Err(doubt) = counting.add(vote) {
-                doubts.push(format!("vote by {}: {doubt}", vote.by));
-                self.log_refused_vote(actor, terms, answer, vote, &doubt).await?;
+        let record = (decision.expires_at, requester.as_str());
+        let mut tally = Counting::new(roll, self.namespace(), terms, record, wall_time());
+
+        let mut problems = Vec::new();
+        for vote in &decision.votes {
+            if let Err(doubt) = tally.add(vote) {
+                problems.push(format!("vote by {}: {doubt}", vote.by));
+                self.log_refused_vote(actor, terms, decision, vote, &doubt).await?;
             }
         }
-        let (yes, no) = counting.result();
-        let counted = if answer.status == ApprovalStatus::Approved {
-            yes
-        } else {
-            no
+
+        let (approvals, rejections) = tally.result();
+        let counted = match decision.status {
+            ApprovalStatus::Approved => approvals,
+            _ => rejections,
         };
         if counted >= needed {
             return Ok(());
         }
-        let (status, why) = (answer.status.word(), doubts.join("; "));
-        let reason =
-            format!("the approval is marked {status}, but only {counted} of {needed} required votes are valid ({why})");
+
+        let status = decision.status.word();
+        let problems = problems.join("; ");
+        let reason = format!(
+            "the approval is marked {status}, but only {counted} of {needed} required votes are valid ({problems})"
+        );
         Err(Error::Refused {
             policy: "votes_not_verified",
             reason,
@@ -356,15 +349,21 @@ impl Connection {
         &self,
         actor: &Actor,
         terms: &Terms,
-        answer: &Consumed,
+        decision: &Consumed,
         vote: &Vote,
         doubt: &Doubt,
     ) -> Result<()> {
-        let what = format!("the vote of {} on approval {}", vote.by, answer.key);
-        let mut entry = Entry::new(answer.requested_by.as_str(), "vote_refused", what, doubt.to_string());
+        let context = format!("the vote of {} on approval {}", vote.by, decision.key);
+        let mut entry = Entry::new(
+            decision.requested_by.as_str(),
+            "vote_refused",
+            context,
+            doubt.to_string(),
+        );
         entry.details = Some(json!({
             "approval": terms.id, "by": vote.by, "verdict": vote.verdict, "digest": terms.digest, "policy": doubt.word(),
         }));
+
         self.run(actor, AppendAudit { entry: entry.encode()? }).await.map(drop)
     }
 
@@ -372,26 +371,33 @@ impl Connection {
     async fn wait_for_decision(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
         // An approval that's already decided needs no subscription.
         let mut subscription = None;
+
         loop {
             let body = ConsumeApproval {
                 approval: asked.key.clone(),
                 key: asked.idempotency_key.clone(),
             };
-            let answer = asked.consumer.ask(self, actor, body, deadline).await?;
-            if answer.status != ApprovalStatus::Pending || deadline.is_some_and(|at| at <= Instant::now()) {
+            let decision = asked.consumer.try_consume(self, actor, body, deadline).await?;
+
+            if decision.status != ApprovalStatus::Pending || deadline.is_some_and(|at| at <= Instant::now()) {
                 // Each approval has its own channel. Without this, an agent would stay subscribed to every approval it
                 // ever requested.
                 if let Some(subscription) = subscription {
-                    Subscription::end(subscription).await;
+                    Subscription::unsubscribe(subscription).await;
                 }
-                return Ok(answer);
+                return Ok(decision);
             }
-            let new = || Subscription::to(self, [Channel::Approval(answer.key.clone())]);
-            subscription.get_or_insert_with(new).wait(deadline).await?;
+
+            let subscribe = || Subscription::new(self, [Channel::Approval(decision.key.clone())]);
+            subscription.get_or_insert_with(subscribe).wait(deadline).await?;
         }
     }
 }
 
-fn now() -> WallMs {
+fn audit_context(approval: &Approval) -> String {
+    format!("{}: {}", approval.action_type, approval.description)
+}
+
+fn wall_time() -> WallMs {
     millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
 }

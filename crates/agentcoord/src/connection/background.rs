@@ -14,18 +14,22 @@ pub(super) struct Background {
 
 impl Background {
     pub(super) fn start() -> Result<Self> {
-        let failed = |error| Error::backend("could not start the heartbeat thread", error);
+        let start_error = |error| Error::backend("could not start the heartbeat thread", error);
         let (stop, stopped) = oneshot::channel();
 
         // The thread comes first, because dropping a runtime here would panic.
-        let (give, take) = mpsc::channel::<Runtime>();
-        let run = move || drop(take.recv().map(|runtime| runtime.block_on(stopped)));
+        let (runtime_sender, runtime_receiver) = mpsc::channel::<Runtime>();
+        let run = move || drop(runtime_receiver.recv().map(|runtime| runtime.block_on(stopped)));
         let thread = std::thread::Builder::new().name("agentcoord".into());
-        drop(thread.spawn(run).map_err(failed)?);
+        drop(thread.spawn(run).map_err(start_error)?);
 
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let runtime = Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(start_error)?;
         let handle = runtime.handle().clone();
-        drop(give.send(runtime));
+        drop(runtime_sender.send(runtime));
+
         Ok(Self {
             runtime: handle,
             _stop: stop,

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use agentcoord_core::ids::{RequestNo, Token};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{ReleaseTask, TurnTasks};
+use agentcoord_core::{Disposition, Result};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -21,7 +22,7 @@ pub(crate) struct CancelledRequest {
 
 impl CancelledRequest {
     /// The request has been sent, but its reply is unknown.
-    pub(super) fn asked(request: Unresolved) -> Self {
+    pub(super) fn sent(request: Unresolved) -> Self {
         Self {
             request: request.number,
             confirm: None,
@@ -31,7 +32,7 @@ impl CancelledRequest {
 
     /// The request is queued. Its ticket stays in the backend, but the reply to a confirmation is only kept while it's
     /// unknown.
-    pub(super) fn waiting(request: RequestNo, confirm: Option<Unresolved>) -> Self {
+    pub(super) fn queued(request: RequestNo, confirm: Option<Unresolved>) -> Self {
         Self {
             request,
             confirm: confirm.as_ref().map(|confirm| confirm.number),
@@ -56,7 +57,7 @@ pub(crate) enum Cancellation {
 #[derive(Debug)]
 pub(crate) struct Cancellations {
     // Never held across an await.
-    waiting: Mutex<VecDeque<Cancellation>>,
+    queue: Mutex<VecDeque<Cancellation>>,
     ready: Notify,
     /// The number of queued and running cancellations.
     outstanding: watch::Sender<usize>,
@@ -77,10 +78,18 @@ impl Drop for InFlight<'_> {
     }
 }
 
+/// Returns whether a request got a reply. Any reply, even a refusal, leaves nothing to clean up or retry.
+pub(super) fn is_definite<T>(outcome: &Result<T>) -> bool {
+    match outcome {
+        Ok(_) => true,
+        Err(error) => error.disposition() == Disposition::Permanent,
+    }
+}
+
 /// A running cancellation. If it's dropped before it's done, it returns to its place in the queue, because a task
 /// mustn't be put back before its result is recorded.
 #[derive(Debug)]
-pub(crate) struct UnderWay<'a> {
+pub(crate) struct RunningCancellation<'a> {
     cancellations: &'a Cancellations,
     pub(super) cancellation: Option<Cancellation>,
 }
@@ -88,7 +97,7 @@ pub(crate) struct UnderWay<'a> {
 impl Cancellations {
     pub(crate) fn new() -> Self {
         Self {
-            waiting: Mutex::default(),
+            queue: Mutex::default(),
             ready: Notify::new(),
             outstanding: watch::Sender::new(0),
         }
@@ -97,37 +106,38 @@ impl Cancellations {
     pub(crate) fn add(&self, cancellation: Cancellation) {
         // Count it before queuing it, since another thread may complete it right away and decrement the count.
         self.outstanding.send_modify(|n| *n += 1);
-        self.waiting.lock().push_back(cancellation);
+        self.queue.lock().push_back(cancellation);
         self.ready.notify_one();
     }
 
     /// Resolves when a cancellation is added, or when the queued ones should be retried.
-    pub(crate) async fn ready(&self) {
+    pub(crate) async fn wait_for_work(&self) {
         self.ready.notified().await;
     }
 
-    pub(crate) fn try_again(&self) {
+    pub(crate) fn retry_queued(&self) {
         self.ready.notify_one();
     }
 
-    pub(crate) fn begin(&self) -> Option<UnderWay<'_>> {
-        let cancellation = self.waiting.lock().pop_front()?;
-        Some(UnderWay {
+    pub(crate) fn start_next(&self) -> Option<RunningCancellation<'_>> {
+        let cancellation = self.queue.lock().pop_front()?;
+        Some(RunningCancellation {
             cancellations: self,
             cancellation: Some(cancellation),
         })
     }
 
+    // RENAME: wait_until_empty
     pub(crate) async fn all_over(&self) {
         // This only fails if there's no sender, and `self` is the sender.
         drop(self.outstanding.subscribe().wait_for(|n| *n == 0).await);
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for RunningCancellation<'_> {
     fn drop(&mut self) {
         match self.cancellation.take() {
-            Some(cancellation) => self.cancellations.waiting.lock().push_front(cancellation),
+            Some(cancellation) => self.cancellations.queue.lock().push_front(cancellation),
             None => self.cancellations.outstanding.send_modify(|n| *n -= 1),
         }
     }
@@ -138,15 +148,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_cancellation_that_was_dropped_under_way_waits_for_another_try() {
+    async fn interrupted_cancellation_keeps_its_place_in_the_queue() {
         let cancellations = Cancellations::new();
         cancellations.add(Cancellation::Release(Actor::System, Token(1)));
         cancellations.add(Cancellation::Release(Actor::System, Token(2)));
-        drop(cancellations.begin());
+
+        drop(cancellations.start_next());
+
         let mut order = Vec::new();
-        while let Some(mut under_way) = cancellations.begin() {
-            order.extend(under_way.cancellation.take());
+        while let Some(mut running) = cancellations.start_next() {
+            order.extend(running.cancellation.take());
         }
+
         assert!(
             matches!(
                 order[..],

@@ -21,14 +21,14 @@ use super::Connection;
 pub(super) struct Consumer {
     /// The request in flight, if any. It's aborted when the last clone is dropped.
     request: Arc<Mutex<JoinSet<Result<Consumed>>>>,
-    /// Whether a request has consumed the approval, and no caller has been told yet.
+    /// Whether a request has consumed the approval, and that hasn't been reported to a caller yet.
     has_credit: Arc<AtomicBool>,
 }
 
 impl Consumer {
     /// Returns an approval's status, and consumes it if it's approved.
     #[boxed]
-    pub(super) async fn ask<'a>(
+    pub(super) async fn try_consume<'a>(
         &'a self,
         connection: &'a Connection,
         actor: &'a Actor,
@@ -36,17 +36,18 @@ impl Consumer {
         deadline: Option<Instant>,
     ) -> Result<Consumed> {
         // An earlier request has to finish first. During an outage, it may keep trying for longer than we can wait.
-        let turn = async {
+        let acquire_slot = async {
             let mut request = self.request.lock().await;
             let earlier = request.join_next().await;
             (request, earlier)
         };
         let time_left = deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
-        let (mut request, earlier) = timeout(time_left.max(connection.config().patience), turn)
+        let (mut request, earlier) = timeout(time_left.max(connection.config().patience), acquire_slot)
             .await
             .map_err(|_| Error::unavailable("the backend is not responding, so the approval's status is unknown"))?;
+
         match earlier {
-            Some(Ok(Ok(answer))) if answer.status != ApprovalStatus::Pending => return Ok(answer),
+            Some(Ok(Ok(decision))) if decision.status != ApprovalStatus::Pending => return Ok(decision),
             // Asking again could report that someone else has consumed the approval, when it was this request.
             Some(Ok(Err(error @ Error::OutcomeUnknown { .. }))) => return Err(error),
             _ => {}
@@ -57,11 +58,12 @@ impl Consumer {
         loop {
             let has_credit = Arc::clone(&self.has_credit);
             request.spawn(consume(connection.clone(), actor.clone(), body.clone(), has_credit));
+
             match request.join_next().await.and_then(Result::ok) {
                 Some(Err(error)) if error.disposition() == Disposition::Unavailable => {
                     retries.wait_or_fail(error).await?;
                 }
-                Some(answer) => return answer,
+                Some(outcome) => return outcome,
                 None => return Err(Error::unavailable("the runtime is shutting down")),
             }
         }
@@ -81,12 +83,14 @@ async fn consume(
     has_credit: Arc<AtomicBool>,
 ) -> Result<Consumed> {
     let request = connection.next_number().await;
-    let call = connection.call(request.number, &actor, body.clone())?;
+    let call = connection.encode_call(request.number, &actor, body.clone())?;
+
     let consumed = match connection.send_once(&call).await {
         Ok(reply) => answer::<ConsumeApproval>(&reply)?,
-        Err(Error::OutcomeUnknown { .. }) => connection.send_again(request.number, &actor, body).await?,
+        Err(Error::OutcomeUnknown { .. }) => connection.resend(request.number, &actor, body).await?,
         Err(error) => return Err(error),
     };
+
     has_credit.fetch_or(consumed.consumed, Ordering::SeqCst);
     Ok(consumed)
 }

@@ -12,10 +12,10 @@ use agentcoord_fs::sessions;
 use super::{Connection, in_doubt};
 use crate::audit_entry::Entry;
 use crate::engine::Style;
-use crate::failover::failback::timing::{is_due_for_command, probe_interval, withdraw_outage_report};
+use crate::failover::failback::timing::{probe_interval, take_leadership_if_due, withdraw_outage_report};
 
 /// The most sessions that one waiting command evicts, since each costs it a round trip.
-const MOST: usize = 4;
+const MAX_EVICTIONS: usize = 4;
 
 /// The sessions that can block a request.
 #[derive(Clone, Debug)]
@@ -32,7 +32,8 @@ impl Connection {
     ///
     /// [`Connection::open`] does this too, and commands repeat it during long waits.
     pub async fn housekeeping(&self) {
-        self.settle_in_doubt().await;
+        self.resolve_in_doubt().await;
+
         if self.engine().style() == Style::OneShot
             && let Err(error) = self.fail_back_if_due().await
         {
@@ -42,21 +43,21 @@ impl Connection {
 
     /// Does this process's share of the failover work, until it's dropped. The leader does the rest.
     #[boxed]
-    pub(super) async fn help_failover(self) {
+    pub(super) async fn run_failover_duties(self) {
         loop {
             tokio::time::sleep(probe_interval(self.config().return_after)).await;
             if let Err(error) = withdraw_outage_report(self.host()).await {
                 tracing::debug!(%error, "could not withdraw this process's outage report, which may delay the switch \
                                          back to Redis");
             }
-            self.settle_in_doubt().await;
+            self.resolve_in_doubt().await;
         }
     }
 
     /// Resolves this process's in-doubt requests. Anything that fails is left for the next call.
     #[boxed]
-    async fn settle_in_doubt(&self) {
-        if let Err(error) = in_doubt::settle_own(self).await {
+    async fn resolve_in_doubt(&self) {
+        if let Err(error) = in_doubt::resolve_own(self).await {
             tracing::debug!(%error, "could not resolve abandoned requests yet");
         }
     }
@@ -64,7 +65,7 @@ impl Connection {
     #[boxed]
     async fn fail_back_if_due(&self) -> Result<()> {
         // Held throughout, so that no other process starts its own failback.
-        if let Some(_leadership) = is_due_for_command(self.host()).await? {
+        if let Some(_leadership) = take_leadership_if_due(self.host()).await? {
             self.fail_back().await?;
         }
         Ok(())
@@ -83,23 +84,24 @@ impl Connection {
     /// Evicts the agents whose process has died. Returns whether there were any, in which case anything that was read
     /// along with these agents is out of date.
     pub async fn evict_ended(&self, agents: &[Agent]) -> bool {
-        let mut any = false;
+        let mut has_evicted = false;
+
         for agent in agents.iter().filter(|agent| agent.ended.is_none()) {
-            let Some(pid) = self.dead(&agent.session, agent.process.as_ref()) else {
+            let Some(pid) = self.pid_if_dead(&agent.session, agent.process.as_ref()) else {
                 continue;
             };
             match self.evict(&agent.session, pid).await {
-                Ok(()) => any = true,
+                Ok(()) => has_evicted = true,
                 // It will still expire when its TTL runs out.
                 Err(error) => tracing::debug!(%error, "could not evict a dead process's session"),
             }
         }
-        any
+        has_evicted
     }
 
     /// Returns the process's PID if it has definitely exited. If that can't be determined, the session is left to its
     /// TTL.
-    fn dead(&self, session: &Id, process: Option<&ProcessIdentity>) -> Option<u32> {
+    fn pid_if_dead(&self, session: &Id, process: Option<&ProcessIdentity>) -> Option<u32> {
         let process = process?;
         let liveness = match process::is_alive(process) {
             // A PID from another container means nothing here, but the session's lock file does.
@@ -119,12 +121,14 @@ impl Connection {
             reason,
             audit,
         };
+
         match self.run(&Actor::System, body).await {
             Ok(_) => tracing::info!(%session, pid, "evicted a session whose process has exited"),
             // The session is already over, or another process evicted it first.
             Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
             Err(error) => return Err(error),
         }
+
         // Do this last, because other processes need the file to tell that the process has exited.
         sessions::forget(self.host().namespace(), session);
         Ok(())
@@ -133,17 +137,18 @@ impl Connection {
 
 async fn evict_blocking(connection: &Connection, blockers: &Blockers) -> Result<usize> {
     let store = connection.store().await?;
-    let bound = match blockers {
+    let blocking_sessions = match blockers {
         Blockers::Holders(paths) => store.bound_holders(paths).await?,
         Blockers::Workers(None) => store.bound_workers(None).await?,
-        Blockers::Workers(Some(typed)) => store.bound_workers(Some(&IdPrefix::parse("task", typed)?)).await?,
+        Blockers::Workers(Some(id)) => store.bound_workers(Some(&IdPrefix::parse("task", id)?)).await?,
     };
+
     let mut evicted = 0;
-    for (session, record) in bound {
-        if evicted == MOST {
+    for (session, record) in blocking_sessions {
+        if evicted == MAX_EVICTIONS {
             break;
         }
-        if let Some(pid) = connection.dead(&session, record.process.as_ref()) {
+        if let Some(pid) = connection.pid_if_dead(&session, record.process.as_ref()) {
             connection.evict(&session, pid).await?;
             evicted += 1;
         }

@@ -15,16 +15,17 @@ use super::Connection;
 /// # Errors
 /// Returns the first failure. The remaining requests are retried next time.
 #[boxed]
-pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
-    settle_own(link).await?;
-    let Some((epoch, journal)) = journal(link).await? else {
+pub(crate) async fn resolve_all(connection: &Connection) -> Result<()> {
+    resolve_own(connection).await?;
+    let Some((epoch, journal)) = active_journal(connection).await? else {
         return Ok(());
     };
-    let namespace = link.host().namespace();
+
+    let namespace = connection.host().namespace();
     for mut orphaned in journal.orphaned(epoch) {
         let requests = orphaned.requests();
         if !requests.is_empty() {
-            let csn = void_all(link, &requests).await?;
+            let csn = void_all(connection, &requests).await?;
             orphaned.settled(&requests, csn)?;
         }
         orphaned.tidy(namespace.csn()?);
@@ -37,47 +38,47 @@ pub(crate) async fn settle_all(link: &Connection) -> Result<()> {
 ///
 /// # Errors
 /// Returns the first failure.
-pub(super) async fn settle_own(link: &Connection) -> Result<()> {
+pub(super) async fn resolve_own(connection: &Connection) -> Result<()> {
     // There usually aren't any, so avoid opening the backend.
-    if link
-        .host()
-        .journal_if_open()
-        .is_none_or(|journal| journal.in_doubt().is_empty())
-    {
+    let open_journal = connection.host().journal_if_open();
+    if open_journal.is_none_or(|journal| journal.in_doubt().is_empty()) {
         return Ok(());
     }
-    let Some((_, journal)) = journal(link).await? else {
+    let Some((_, journal)) = active_journal(connection).await? else {
         return Ok(());
     };
+
     let in_doubt = journal.in_doubt();
-    let csn = void_all(link, &in_doubt).await?;
+    let csn = void_all(connection, &in_doubt).await?;
     journal.settled(&in_doubt, csn)
 }
 
 /// Returns the current Redis epoch and this process's journal, or `None` if replies aren't being journaled.
-async fn journal(link: &Connection) -> Result<Option<(Epoch, Journal)>> {
-    let opened = link.opened().await?;
-    let journal = opened.journaled().and_then(|_| link.host().journal_if_open());
+async fn active_journal(connection: &Connection) -> Result<Option<(Epoch, Journal)>> {
+    let opened = connection.opened().await?;
+    let journal = opened.journaled().and_then(|_| connection.host().journal_if_open());
     Ok(journal.map(|journal| (opened.epoch, journal)))
 }
 
 /// Voids the requests that haven't run. Returns the position of the end of the log afterwards.
 #[boxed]
-async fn void_all(link: &Connection, in_doubt: &[InDoubtRequest]) -> Result<Csn> {
+async fn void_all(connection: &Connection, in_doubt: &[InDoubtRequest]) -> Result<Csn> {
     for request in in_doubt {
-        void(link, request).await?;
+        void_request(connection, request).await?;
     }
+
     // Read this last. None of these requests changed anything after this event, so a journal may forget them once the
     // replica has it.
-    Ok(link.store().await?.state().await?.csn)
+    Ok(connection.store().await?.state().await?.csn)
 }
 
-async fn void(link: &Connection, request: &InDoubtRequest) -> Result<()> {
+async fn void_request(connection: &Connection, request: &InDoubtRequest) -> Result<()> {
     let body = VoidRequest {
         client: request.client.clone(),
         request: request.request,
     };
-    let voided = link.run(&Actor::System, body).await?;
+
+    let voided = connection.run(&Actor::System, body).await?;
     tracing::debug!(client = %request.client, request = %request.request, voided.settled, "resolved in-doubt request");
     Ok(())
 }

@@ -53,22 +53,24 @@ impl Link {
     /// Returns the current runtime's link to the same workspace with the same configuration, creating it if needed.
     pub(super) fn shared(engine: ActiveEngine) -> Arc<Self> {
         type Entry = (runtime::Id, Weak<Link>);
-        static ALL: PerProcess<Mutex<Vec<Entry>>> = PerProcess::new();
+        static LINKS: PerProcess<Mutex<Vec<Entry>>> = PerProcess::new();
 
         let runtime = Handle::current().id();
-        let mut all = ALL.get_or_init(Mutex::default).lock();
-        all.retain(|(_, link)| link.strong_count() > 0);
+        let mut links = LINKS.get_or_init(Mutex::default).lock();
+        links.retain(|(_, link)| link.strong_count() > 0);
 
-        let found = all
+        let existing = links
             .iter()
             .filter(|(owner, _)| *owner == runtime)
             .filter_map(|(_, link)| link.upgrade())
             .find(|link| !link.is_retired() && link.engine.host().can_replace(engine.host()));
-        found.unwrap_or_else(|| {
-            let link = Self::new(engine, Notifications::default());
-            all.push((runtime, Arc::downgrade(&link)));
-            link
-        })
+        if let Some(link) = existing {
+            return link;
+        }
+
+        let link = Self::new(engine, Notifications::default());
+        links.push((runtime, Arc::downgrade(&link)));
+        link
     }
 
     /// Returns whether all its sessions have ended. The workspace's files may have been replaced since.
@@ -85,22 +87,23 @@ impl Link {
     }
 
     /// Returns the thread that keeps this link's sessions alive, and whether this call started it.
-    pub(super) fn upkeep(&self) -> Result<(Arc<Upkeep>, bool)> {
-        let mut known = self.upkeep.lock();
-        if let Some(upkeep) = known.as_ref().and_then(Weak::upgrade) {
+    pub(super) fn ensure_upkeep(&self) -> Result<(Arc<Upkeep>, bool)> {
+        let mut current = self.upkeep.lock();
+        if let Some(upkeep) = current.as_ref().and_then(Weak::upgrade) {
             return Ok((upkeep, false));
         }
+
         let upkeep = Arc::new(Upkeep {
             thread: Background::start()?,
             link: self.sibling(),
         });
-        *known = Some(Arc::downgrade(&upkeep));
+        *current = Some(Arc::downgrade(&upkeep));
         Ok((upkeep, true))
     }
 
     /// Unsubscribes from the tickets of the clients that are gone, so that subscriptions don't pile up.
     #[boxed]
-    pub(super) async fn forget_departed<'a>(&'a self, opened: &'a Opened) {
+    pub(super) async fn unsubscribe_departed<'a>(&'a self, opened: &'a Opened) {
         let departed = std::mem::take(&mut *self.departed.lock());
         for client in departed {
             // A failure means that the backend will be reopened, which ends every subscription.

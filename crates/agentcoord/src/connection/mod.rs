@@ -29,7 +29,6 @@ use std::time::{Duration, Instant};
 
 pub(crate) use acquire::{Claimed, Ended};
 use agentcoord_core::engine::{Channel, EngineKind};
-use agentcoord_core::error::BoxError;
 use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::{Disposition, Error, Result, boxed};
@@ -39,7 +38,7 @@ pub(crate) use cancellations::Cancellation;
 use cancellations::Cancellations;
 use futures_util::future::BoxFuture;
 pub(crate) use housekeeping::Blockers;
-pub(crate) use in_doubt::settle_all as settle_all_in_doubt;
+pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
 pub(crate) use news::News;
 use requests::{Requests, Unresolved};
@@ -54,6 +53,7 @@ use crate::engine::{ActiveEngine, Opened, Style};
 use crate::host::Host;
 
 /// The interval of the check that covers for lost wake-ups, and so the longest delay that losing one can cause.
+// RENAME: RECHECK_INTERVAL
 pub(crate) const SAFETY: Duration = Duration::from_secs(5);
 
 /// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
@@ -82,6 +82,7 @@ impl fmt::Debug for Connection {
 struct Inner {
     link: Arc<Link>,
     shared: Arc<Shared>,
+    /// The serial number of the opened backend on which this client's tickets are subscribed.
     subscribed: AsyncMutex<Option<u64>>,
 }
 
@@ -104,7 +105,8 @@ struct Shared {
 impl Shared {
     fn new(host: &Host) -> Self {
         let host = host.clone();
-        let requests = Requests::new(move |client, request| host.is_over(client, request));
+        let requests = Requests::new(move |client, request| host.abandon_request(client, request));
+
         Self {
             requests,
             cancellations: Cancellations::new(),
@@ -131,10 +133,12 @@ impl Connection {
     /// requires.
     pub async fn ready(&self) -> Result<()> {
         let store = self.store().await?;
+
         // Opening a backend doesn't necessarily contact it.
         if self.retries_until.is_none_or(|until| until > Instant::now()) {
             store.now().await?;
         }
+
         self.housekeeping().await;
         Ok(())
     }
@@ -158,25 +162,26 @@ impl Connection {
 
     fn new_client(link: Arc<Link>) -> Self {
         let shared = Arc::new(Shared::new(link.engine.host()));
-        Self::with(link, shared)
+        Self::from_parts(link, shared)
     }
 
     /// Creates a connection for the same client on another runtime. It shares the request numbers, but has its own link
     /// to the backend.
     pub(crate) fn sibling(&self) -> Self {
-        Self::with(self.inner.link.sibling(), Arc::clone(&self.inner.shared))
+        Self::from_parts(self.inner.link.sibling(), Arc::clone(&self.inner.shared))
     }
 
-    fn with(link: Arc<Link>, shared: Arc<Shared>) -> Self {
-        // The retry deadline starts out in the past, so only the configured patience applies.
+    fn from_parts(link: Arc<Link>, shared: Arc<Shared>) -> Self {
         let inner = Inner {
             link,
             shared,
             subscribed: AsyncMutex::default(),
         };
+
         Self {
             inner: Arc::new(inner),
             fence: None,
+            // This is in the past by the first call, so only the configured patience applies.
             retries_until: Some(Instant::now()),
         }
     }
@@ -196,9 +201,9 @@ impl Connection {
     /// that's `None`, and always for at least as long as other calls.
     #[must_use]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
-        let later = |known: Instant| deadline.map(|at| known.max(at.into_std()));
+        let extend = |current: Instant| deadline.map(|at| current.max(at.into_std()));
         Self {
-            retries_until: self.retries_until.and_then(later),
+            retries_until: self.retries_until.and_then(extend),
             ..self.clone()
         }
     }
@@ -210,13 +215,15 @@ impl Connection {
 
     /// Runs a job on the background thread that this connection's sessions share, with a connection for the same client.
     /// The thread runs for as long as it has a job.
-    pub(crate) fn in_background(&self, job: impl FnOnce(Self) -> BoxFuture<'static, ()>) -> Result<()> {
-        let (upkeep, is_new) = self.inner.link.upkeep()?;
+    pub(crate) fn spawn_background(&self, job: impl FnOnce(Self) -> BoxFuture<'static, ()>) -> Result<()> {
+        let (upkeep, is_new) = self.inner.link.ensure_upkeep()?;
         let runtime = upkeep.thread.runtime.clone();
         if is_new {
-            runtime.spawn(Self::new_client(Arc::clone(&upkeep.link)).help_failover());
+            runtime.spawn(Self::new_client(Arc::clone(&upkeep.link)).run_failover_duties());
         }
-        let job = job(Self::with(Arc::clone(&upkeep.link), Arc::clone(&self.inner.shared)));
+
+        let connection = Self::from_parts(Arc::clone(&upkeep.link), Arc::clone(&self.inner.shared));
+        let job = job(connection);
         runtime.spawn(async move {
             job.await;
             drop(upkeep);
@@ -241,7 +248,7 @@ impl Connection {
     /// Returns the configured Redis URL without its secrets.
     #[must_use]
     pub fn shown_redis_url(&self) -> String {
-        self.host().shown_url()
+        self.host().redacted_url()
     }
 
     /// Returns the namespace's name, even if the configuration doesn't specify one.
@@ -264,7 +271,9 @@ impl Connection {
 
     #[boxed]
     async fn open_if_needed(&self) -> Result<Arc<Opened>> {
-        let (link, arrived) = (&self.inner.link, Instant::now());
+        let link = &self.inner.link;
+        let called_at = Instant::now();
+
         // Hold the lock until the backend is open, so that tasks arriving in the meantime share it.
         let mut opened = link.opened.lock().await;
         if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
@@ -272,14 +281,16 @@ impl Connection {
         }
 
         // They share a failure too, or each would wait for the timeouts of all those ahead of it.
-        if let Some((_, reason)) = link.last_outage.lock().as_ref().filter(|(at, _)| *at > arrived) {
+        if let Some((_, reason)) = link.last_outage.lock().as_ref().filter(|(at, _)| *at > called_at) {
             return Err(Error::unavailable(reason));
         }
+
         let fresh = link.engine.open(&link.notifications).await.inspect_err(|error| {
             if let Error::Unavailable { reason, .. } = error {
                 *link.last_outage.lock() = Some((Instant::now(), reason.clone()));
             }
         })?;
+
         Ok(Arc::clone(opened.insert(Arc::new(fresh))))
     }
 
@@ -300,7 +311,7 @@ impl Connection {
     /// its state isn't. Returns `None` if everyone who uses the repository sees the same state.
     #[must_use]
     pub fn unseen(&self) -> Option<&'static str> {
-        self.host().is_alone().then_some(
+        self.host().is_isolated().then_some(
             "other machines that use this repository do not see these locks and tasks; to share them, set \
              AGENTCOORD_REDIS_URL to a Redis server that they can all reach",
         )
@@ -316,14 +327,14 @@ impl Connection {
     /// # Cancel safety
     /// If the future is dropped before the reply arrives, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        let number = self.next_number().await;
-        self.send(number.number, actor, body).await
+        let request = self.next_number().await;
+        self.send(request.number, actor, body).await
     }
 
     /// Runs a heartbeat or cancellation like [`Connection::run`], but never waits for other requests.
-    pub(crate) async fn keep_up<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        let number = self.inner.shared.requests.next_for_upkeep().await;
-        self.unfenced().send(number.number, actor, body).await
+    pub(crate) async fn run_upkeep<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
+        let request = self.inner.shared.requests.next_for_upkeep().await;
+        self.unfenced().send(request.number, actor, body).await
     }
 
     /// Drops the fence, for requests that must succeed even after the lock is gone.
@@ -335,21 +346,21 @@ impl Connection {
     }
 
     pub(crate) async fn send<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
-        let call = self.call(number, actor, body)?;
+        let call = self.encode_call(number, actor, body)?;
         self.send_call::<V>(call).await
     }
 
     /// Resends a request that got no reply, with its original number. If it's refused now, the refusal also applies to
     /// the first copy.
-    pub(crate) async fn send_again<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
+    pub(crate) async fn resend<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
         let call = Call {
             again: true,
-            ..self.call(number, actor, body)?
+            ..self.encode_call(number, actor, body)?
         };
         self.send_call::<V>(call).await
     }
 
-    fn call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
+    fn encode_call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
         Call::encode(&Op {
             // Each attempt fills in the current epoch.
             epoch: Epoch(0),
@@ -365,15 +376,17 @@ impl Connection {
     async fn send_call<V: Verb>(&self, call: Call) -> Result<V::Reply> {
         let mut reply = None;
         let mut decode = |bytes: &[u8]| answer::<V>(bytes).map(|decoded| reply = Some(decoded));
-        self.repeat_until_answered(call, &mut decode).await?;
+
+        self.retry_until_reply(call, &mut decode).await?;
         Ok(reply.expect("a call only succeeds once its reply has been decoded"))
     }
 
     /// Retries a call until the backend replies or the retry limit is reached. Once a copy may have run, any failure
     /// other than a reply means that the outcome is unknown.
     #[boxed]
-    async fn repeat_until_answered<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
+    async fn retry_until_reply<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
         let mut retries = self.retry_limit();
+
         loop {
             let error = match self.send_once(&call).await {
                 Ok(bytes) => match decode(&bytes) {
@@ -382,50 +395,55 @@ impl Connection {
                         call.again = true;
                         error
                     }
-                    answered => return answered,
+                    outcome => return outcome,
                 },
                 Err(error) => error,
             };
+
             // A copy may still be in flight. To cover it, the backend stores the reply to a retry, even if it's a
             // refusal.
             call.again |= matches!(error, Error::OutcomeUnknown { .. });
+
             if let Err(error) = retries.wait_or_fail(error).await {
-                let unknown = |error: BoxError| Error::OutcomeUnknown {
+                if !call.again {
+                    return Err(error);
+                }
+                return Err(Error::OutcomeUnknown {
                     request: call.request,
-                    source: Some(error),
-                };
-                return Err(if call.again { unknown(error.into()) } else { error });
+                    source: Some(error.into()),
+                });
             }
         }
     }
 
     async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let opened = self.opened().await?;
-        let outcome = opened
-            .store
-            .engine()
-            .step(Call {
-                epoch: opened.epoch,
-                ..call.clone()
-            })
-            .await;
+        let call = Call {
+            epoch: opened.epoch,
+            ..call.clone()
+        };
+        let verb = call.verb;
+
+        let outcome = opened.store.engine().step(call).await;
         match &outcome {
-            Ok(_) => self.inner.link.engine.has_answered(&opened, call.verb),
-            Err(error) => self.has_failed(&opened, error, begun).await,
+            Ok(_) => self.inner.link.engine.report_reply(&opened, verb),
+            Err(error) => self.has_failed(&opened, error, started).await,
         }
         outcome
     }
 
-    /// Reports that a call that started at `begun` failed on this backend. The backend will be reopened for the next
+    /// Reports that a call that began at `started` failed on this backend. The backend will be reopened for the next
     /// call, unless it already has been.
     #[boxed]
-    pub(crate) async fn has_failed(&self, failed: &Arc<Opened>, error: &Error, begun: Instant) {
+    // RENAME: report_failure
+    pub(crate) async fn has_failed(&self, failed: &Arc<Opened>, error: &Error, started: Instant) {
         // Reopening would give the same result.
         if error.disposition() == Disposition::Permanent {
             return;
         }
-        self.inner.link.engine.has_failed(failed, error, begun);
+        self.inner.link.engine.report_failure(failed, error, started);
+
         let mut opened = self.inner.link.opened.lock().await;
         // Another task may have reopened the backend already, and that connection hasn't failed.
         if opened.as_ref().is_some_and(|current| Arc::ptr_eq(current, failed)) {
@@ -439,15 +457,14 @@ impl Connection {
 
     /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this
     /// returns true and the row is read again.
+    // RENAME: is_outdated
     pub(crate) fn has_moved_on(&self, opened: &Opened) -> bool {
         let engine = match opened.serving.engine {
             EngineKind::Redis => ModeEngine::Redis,
             EngineKind::Files | EngineKind::Memory => ModeEngine::Files,
         };
-        self.host()
-            .namespace()
-            .word()
-            .is_none_or(|word| !word.serves(opened.epoch, engine))
+        let mode_word = self.host().namespace().word();
+        mode_word.is_none_or(|word| !word.serves(opened.epoch, engine))
     }
 
     #[boxed]
@@ -456,7 +473,7 @@ impl Connection {
     }
 
     /// Returns the counter for this client's waits. Each wait holds a clone of it.
-    pub(crate) fn waits(&self) -> &Arc<()> {
+    pub(crate) fn wait_counter(&self) -> &Arc<()> {
         &self.inner.shared.waits
     }
 
@@ -469,7 +486,7 @@ impl Connection {
     }
 
     /// Returns the serial number of the opened backend on which this client's tickets are subscribed.
-    pub(crate) fn subscribed(&self) -> Option<u64> {
+    pub(crate) fn subscribed_serial(&self) -> Option<u64> {
         // Wake-ups can be missed while another task is still subscribing.
         self.inner.subscribed.try_lock().ok().and_then(|subscribed| *subscribed)
     }
@@ -477,19 +494,23 @@ impl Connection {
     /// Subscribes to this client's tickets. Returns the serial number of the opened backend.
     #[boxed]
     pub(crate) async fn subscribe_to_tickets(&self) -> Result<u64> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let opened = self.opened().await?;
+
         // Hold the lock until the backend confirms. A wait that relied on the subscription any sooner would miss its
         // wake-up.
         let mut subscribed = self.inner.subscribed.lock().await;
-        if *subscribed != Some(opened.serial) {
-            self.inner.link.forget_departed(&opened).await;
-            if let Err(error) = opened.wakes.subscribe(&Channel::Client(self.client().clone())).await {
-                self.has_failed(&opened, &error, begun).await;
-                return Err(error);
-            }
-            *subscribed = Some(opened.serial);
+        if *subscribed == Some(opened.serial) {
+            return Ok(opened.serial);
         }
+
+        self.inner.link.unsubscribe_departed(&opened).await;
+        if let Err(error) = opened.wakes.subscribe(&Channel::Client(self.client().clone())).await {
+            self.has_failed(&opened, &error, started).await;
+            return Err(error);
+        }
+
+        *subscribed = Some(opened.serial);
         Ok(opened.serial)
     }
 
@@ -511,8 +532,8 @@ impl Connection {
     /// # Cancel safety
     /// Cancel-safe. Outstanding cancellations are kept.
     pub async fn settle(&self) -> Result<()> {
-        while let Some(under_way) = self.cancellations().begin() {
-            under_way.run(self).await?;
+        while let Some(running) = self.cancellations().start_next() {
+            running.run(self).await?;
         }
         Ok(())
     }
@@ -521,9 +542,9 @@ impl Connection {
 /// Returns whether a verb is refused once its connection's lock is gone.
 fn is_fenced(verb: &str) -> bool {
     // Even after a lock is gone, releasing it must work and its session must be able to continue.
-    let about_leases = verb.starts_with("lock/") || verb.starts_with("agent/");
-    let upkeep = verb.ends_with("/withdraw") || verb == "audit/seal";
-    !about_leases && !upkeep
+    let is_lease_verb = verb.starts_with("lock/") || verb.starts_with("agent/");
+    let is_upkeep = verb.ends_with("/withdraw") || verb == "audit/seal";
+    !is_lease_verb && !is_upkeep
 }
 
 #[cfg(test)]
@@ -539,15 +560,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_engine_that_was_opened_after_a_failure_is_kept() -> Result<()> {
+    async fn late_failure_report_keeps_the_reopened_backend() -> Result<()> {
         let dir = tempfile::tempdir().map_err(|e| Error::backend("no directory", e))?;
         let mut config = Config::new(dir.path(), dir.path().join("state"));
         config.backend = BackendChoice::Files;
         let connection = Connection::open(config, Style::OneShot).await?;
+
         let failed = connection.opened().await?;
         connection.has_failed(&failed, &fenced(), Instant::now()).await;
         let fresh = connection.opened().await?;
         assert!(!Arc::ptr_eq(&failed, &fresh));
+
         connection.has_failed(&failed, &fenced(), Instant::now()).await;
         assert!(Arc::ptr_eq(&fresh, &connection.opened().await?));
         Ok(())

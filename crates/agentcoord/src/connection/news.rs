@@ -8,15 +8,17 @@ use tokio::sync::watch;
 use super::Connection;
 use crate::engine::notifications::Interest;
 
-/// The sources of news about one ticket.
+/// Watches for anything that may affect one ticket.
 #[derive(Debug)]
+// RENAME: TicketWatcher
 pub(crate) struct News {
     interest: Interest,
     switches: watch::Receiver<u64>,
 }
 
 impl News {
-    /// Starts listening for news about a ticket. Without a ticket, the only news is a backend switch.
+    /// Starts watching a ticket. Without one, this only watches for backend switches.
+    // RENAME: new
     pub(crate) fn about(ticket: Option<&Ticket>, connection: &Connection) -> Self {
         let topic = ticket.map_or("", Ticket::as_str);
         Self {
@@ -25,12 +27,13 @@ impl News {
         }
     }
 
-    /// Waits for a wake-up or a backend switch, but no longer than `pause`, because wake-ups can be lost.
-    pub(crate) async fn next(&mut self, pause: Duration) {
+    /// Waits for a wake-up or a backend switch, but no longer than `timeout`, because wake-ups can be lost.
+    // RENAME: wait
+    pub(crate) async fn next(&mut self, timeout: Duration) {
         tokio::select! {
             () = self.interest.changed() => {}
             _ = self.switches.changed() => {}
-            () = tokio::time::sleep(pause) => {}
+            () = tokio::time::sleep(timeout) => {}
         }
     }
 }

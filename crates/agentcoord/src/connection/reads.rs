@@ -31,19 +31,20 @@ impl ActiveReads {
         F: Future<Output = Result<T>>,
     {
         let mut retries = self.connection.retry_limit();
+
         loop {
-            let begun = Instant::now();
-            let failed = match self.connection.opened().await {
+            let started = Instant::now();
+            let error = match self.connection.opened().await {
                 Ok(opened) => match read(Arc::clone(opened.store.engine())).await {
-                    Ok(answer) => return Ok(answer),
+                    Ok(value) => return Ok(value),
                     Err(error) => {
-                        self.connection.has_failed(&opened, &error, begun).await;
+                        self.connection.has_failed(&opened, &error, started).await;
                         error
                     }
                 },
                 Err(error) => error,
             };
-            retries.wait_or_fail(failed).await?;
+            retries.wait_or_fail(error).await?;
         }
     }
 }
@@ -59,6 +60,7 @@ impl Connection {
                 Err(error) => retries.wait_or_fail(error).await?,
             }
         };
+
         let reads = ActiveReads {
             connection: self.clone(),
             kind: opened.serving.engine,
@@ -78,40 +80,46 @@ impl Connection {
     pub async fn inbox(&self, reader: &str, limit: usize, deadline: Option<Deadline>) -> Result<Inbox> {
         let connection = self.waiting_until(deadline);
         let mut subscription = None;
+
         loop {
             let store = connection.store().await?;
             let page = Board::inbox(&store, reader, None, limit).await?;
             if !page.items.is_empty() || deadline.is_some_and(|at| at <= Deadline::now()) {
                 return Ok(page);
             }
+
             let subscription = match &mut subscription {
                 Some(subscription) => subscription,
                 none => {
                     let addresses = store.addresses_of(reader).await?;
-                    none.insert(Subscription::to(&connection, addresses.into_iter().map(Channel::Inbox)))
+                    let channels = addresses.into_iter().map(Channel::Inbox);
+                    none.insert(Subscription::new(&connection, channels))
                 }
             };
             subscription.wait(deadline).await?;
         }
     }
 
-    /// Returns a thread's messages after number `after`. If `waits` is set, this waits until there's at least one.
+    /// Returns a thread's messages after number `after`. With `should_wait`, this waits until there's at least one.
     #[boxed]
     pub(crate) async fn messages_after(
         &self,
         key: &str,
         after: u64,
         limit: usize,
-        waits: bool,
+        should_wait: bool,
     ) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;
-        let connection = self.waiting_until((!waits).then(Deadline::now));
-        let mut subscription = Subscription::to(&connection, [Channel::Thread(key.to_owned())]);
+        let deadline = if should_wait { None } else { Some(Deadline::now()) };
+        let connection = self.waiting_until(deadline);
+        let mut subscription = Subscription::new(&connection, [Channel::Thread(key.to_owned())]);
+
         loop {
             let store = connection.store().await?;
             let thread = Board::find(&store, &id).await?;
             let messages = Board::messages(&store, &thread, after, limit).await?;
-            if !messages.is_empty() || !waits {
+
+            if !messages.is_empty() || !should_wait {
                 return Ok(messages);
             }
             subscription.wait(None).await?;

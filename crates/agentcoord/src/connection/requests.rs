@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Slots reserved for upkeep, so that the requests that free up slots never have to wait for one.
-const SPARE: usize = 8;
+const SPARE_SLOTS: usize = 8;
 
 /// The request numbers of one client. Clones share them.
 #[derive(Clone, Debug)]
@@ -22,14 +22,13 @@ pub(crate) struct Requests {
 }
 
 /// A callback that receives a client and one of its request numbers.
-type Over = dyn Fn(&Id, RequestNo) + Send + Sync;
+type OnResolved = dyn Fn(&Id, RequestNo) + Send + Sync;
 
 struct Shared {
     client: Id,
     // Never held across an await.
     window: Mutex<Window>,
-    /// Called for every resolved number.
-    over: Box<Over>,
+    on_resolved: Box<OnResolved>,
 }
 
 impl fmt::Debug for Shared {
@@ -58,17 +57,18 @@ pub(crate) struct Unresolved {
 }
 
 impl Requests {
-    /// Starts numbering for a new client. `over` is called for each number once its outcome is no longer needed.
-    pub(crate) fn new(over: impl Fn(&Id, RequestNo) + Send + Sync + 'static) -> Self {
+    /// Starts numbering for a new client. `on_resolved` is called for each number once its outcome is no longer needed.
+    pub(crate) fn new(on_resolved: impl Fn(&Id, RequestNo) + Send + Sync + 'static) -> Self {
         let slots = usize::try_from(REPLAY_WINDOW).unwrap_or(usize::MAX);
+
         Self {
             shared: Arc::new(Shared {
                 client: Id::random(),
                 window: Mutex::default(),
-                over: Box::new(over),
+                on_resolved: Box::new(on_resolved),
             }),
-            common: Arc::new(Semaphore::new(slots - SPARE)),
-            spare: Arc::new(Semaphore::new(SPARE)),
+            common: Arc::new(Semaphore::new(slots - SPARE_SLOTS)),
+            spare: Arc::new(Semaphore::new(SPARE_SLOTS)),
         }
     }
 
@@ -78,18 +78,19 @@ impl Requests {
 
     /// Returns the next number with a free slot, waiting if all slots are taken.
     pub(crate) async fn next(&self) -> Unresolved {
-        self.take(&self.common).await
+        self.allocate(&self.common).await
     }
 
     /// Returns a number for a cancellation or heartbeat, without waiting for other requests.
     pub(crate) async fn next_for_upkeep(&self) -> Unresolved {
-        self.take(&self.spare).await
+        self.allocate(&self.spare).await
     }
 
-    async fn take(&self, slots: &Arc<Semaphore>) -> Unresolved {
+    async fn allocate(&self, slots: &Arc<Semaphore>) -> Unresolved {
         // The semaphore is never closed.
         let permit = Arc::clone(slots).acquire_owned().await.ok();
-        let number = RequestNo(self.shared.window.lock().take());
+        let number = RequestNo(self.shared.window.lock().allocate());
+
         Unresolved {
             number,
             shared: Arc::clone(&self.shared),
@@ -104,7 +105,7 @@ fn slot(number: u64) -> u64 {
 
 impl Window {
     /// Returns the next number with a free slot. The caller has a permit, so there is one.
-    fn take(&mut self) -> u64 {
+    fn allocate(&mut self) -> u64 {
         self.last += 1;
         // Skip the slots of unresolved numbers, or the new request would overwrite their reply.
         while !self.taken.insert(slot(self.last)) {
@@ -117,7 +118,7 @@ impl Window {
 impl Drop for Unresolved {
     fn drop(&mut self) {
         self.shared.window.lock().taken.remove(&slot(self.number.0));
-        (self.shared.over)(&self.shared.client, self.number);
+        (self.shared.on_resolved)(&self.shared.client, self.number);
     }
 }
 
@@ -126,13 +127,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_number_whose_slot_is_taken_is_passed_over() {
+    async fn number_is_skipped_while_its_slot_is_taken() {
         let requests = Requests::new(|_, _| ());
         let first = requests.next().await;
+
         for number in 2..=REPLAY_WINDOW {
             assert_eq!(requests.next().await.number, RequestNo(number));
         }
         assert_eq!(requests.next().await.number, RequestNo(REPLAY_WINDOW + 2));
+
         drop(first);
         for number in 3..=REPLAY_WINDOW {
             assert_eq!(requests.next().await.number, RequestNo(REPLAY_WINDOW + number));
@@ -141,12 +144,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn numbers_wait_for_a_slot_and_those_for_upkeep_do_not() {
+    async fn only_upkeep_gets_a_number_when_the_window_is_full() {
         let requests = Requests::new(|_, _| ());
         let mut held = Vec::new();
-        for _ in 0..REPLAY_WINDOW - SPARE as u64 {
+        for _ in 0..REPLAY_WINDOW - SPARE_SLOTS as u64 {
             held.push(requests.next().await);
         }
+
         let waiting = requests.next();
         tokio::pin!(waiting);
         tokio::select! {
@@ -154,7 +158,8 @@ mod tests {
             _ = &mut waiting => panic!("all slots but the spare ones are taken"),
             upkeep = requests.next_for_upkeep() => drop(upkeep),
         }
+
         held.pop();
-        assert_eq!(waiting.await.number, RequestNo(REPLAY_WINDOW - SPARE as u64 + 2));
+        assert_eq!(waiting.await.number, RequestNo(REPLAY_WINDOW - SPARE_SLOTS as u64 + 2));
     }
 }

@@ -6,9 +6,9 @@ use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::is_disk_full;
 
 /// The delay between retries while the backend is unreachable.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The delay between retries once an outage has outlasted the configured patience.
-const RETRY_OF_LONG: Duration = Duration::from_millis(500);
+const LONG_OUTAGE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// A limit on how long the backend may be unreachable.
 #[derive(Debug)]
@@ -40,16 +40,23 @@ impl RetryLimit {
     #[boxed]
     pub(crate) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         let now = Instant::now();
+
         // A full disk counts as unavailable, but waiting for space would only delay the error.
         let is_hopeless = error.disposition() == Disposition::Permanent || is_disk_full(&error);
         if is_hopeless || self.give_up_at.is_some_and(|at| at <= now) {
             return Err(error);
         }
-        let next = if now < self.warn_at { RETRY } else { RETRY_OF_LONG };
-        let pause = std::mem::replace(&mut self.pause, next);
-        if pause < next && next == RETRY_OF_LONG {
+
+        let next_pause = if now < self.warn_at {
+            RETRY_DELAY
+        } else {
+            LONG_OUTAGE_RETRY_DELAY
+        };
+        let pause = std::mem::replace(&mut self.pause, next_pause);
+        if pause < next_pause && next_pause == LONG_OUTAGE_RETRY_DELAY {
             tracing::warn!(%error, "the backend is not responding; still waiting");
         }
+
         tokio::time::sleep(pause).await;
         Ok(())
     }
@@ -62,21 +69,23 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn another_epoch_is_waited_for_with_pauses() {
+    async fn fenced_call_is_retried_with_delays_until_the_limit() {
         let fenced = || Error::Fenced {
             epoch: Epoch(1),
             reason: "another epoch".to_owned(),
         };
-        let begun = Instant::now();
-        let later = begun + Duration::from_secs(60);
+        let started = Instant::now();
+        let later = started + Duration::from_secs(60);
         let mut retries = RetryLimit {
             warn_at: later,
             give_up_at: Some(later),
             pause: Duration::ZERO,
         };
+
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
-        assert!(begun.elapsed() >= RETRY);
+        assert!(started.elapsed() >= RETRY_DELAY);
+
         let refused = Error::Refused {
             policy: "engine_is_files",
             reason: String::new(),
@@ -85,7 +94,8 @@ mod tests {
             retries.wait_or_fail(refused).await,
             Err(Error::Refused { .. })
         ));
-        retries.give_up_at = Some(begun);
+
+        retries.give_up_at = Some(started);
         assert!(matches!(
             retries.wait_or_fail(fenced()).await,
             Err(Error::Fenced { .. })

@@ -12,7 +12,7 @@ use agentcoord_system::machine::file_clock;
 use super::Connection;
 use crate::spelling::Spelling;
 
-/// The state file that lists the new files that were requested lately, as lines of a time in seconds and a path.
+/// The state file that lists the recently requested new files, as lines of a time in seconds and a path.
 const RECENT_FILE: &str = "spellings";
 /// By this time, a request has either reached the backend or failed.
 const RECENT_PERIOD: Duration = Duration::from_secs(60);
@@ -52,21 +52,17 @@ impl Connection {
         }
 
         // Other processes wait until this is dropped.
-        let mut note = Note::open(&self.config().state_dir.join(RECENT_FILE))?;
+        let mut state_file = Note::open(&self.config().state_dir.join(RECENT_FILE))?;
         let now = file_clock().as_secs();
-        let mut recent = parse_recent(&note.read()?, now);
+        let mut recent = parse_recent(&state_file.read()?, now);
 
         known.extend(recent.iter().map(|(_, path)| path.clone()));
         let adopted = spelling.adopt(paths, &known);
 
         recent.retain(|(_, path)| !adopted.contains(path));
-        recent.extend(
-            adopted
-                .iter()
-                .filter(|path| is_new(path))
-                .map(|path| (now, path.clone())),
-        );
-        note.write(&format_recent(&recent))?;
+        let new_paths = adopted.iter().filter(|path| is_new(path));
+        recent.extend(new_paths.map(|path| (now, path.clone())));
+        state_file.write(&format_recent(&recent))?;
         Ok(adopted)
     }
 

@@ -22,12 +22,13 @@ pub(crate) struct Subscription<'a> {
 }
 
 impl<'a> Subscription<'a> {
-    pub(crate) fn to(connection: &'a Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
+    pub(crate) fn new(connection: &'a Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
         let channels: Vec<Channel> = channels.into_iter().collect();
         let interests = channels
             .iter()
             .map(|channel| connection.notifications().subscribe(&channel.name()))
             .collect();
+
         Self {
             connection,
             channels,
@@ -50,23 +51,26 @@ impl<'a> Subscription<'a> {
                 Err(error) => retries.wait_or_fail(error).await?,
             }
         }
-        let pause = Instant::now() + SAFETY;
+
+        let next_check = Instant::now() + SAFETY;
+        let wake_at = deadline.map_or(next_check, |at| at.min(next_check));
         tokio::select! {
             _ = select_all(self.interests.iter().map(|interest| Box::pin(interest.changed()))) => {}
             _ = self.switches.changed() => {}
-            () = tokio::time::sleep_until(deadline.map_or(pause, |at| at.min(pause))) => {}
+            () = tokio::time::sleep_until(wake_at) => {}
         }
         Ok(())
     }
 
     /// Unsubscribes from the channels that no other task in this process is using.
-    pub(crate) async fn end(self) {
+    pub(crate) async fn unsubscribe(self) {
         // A leftover subscription does no harm.
         let Ok(opened) = self.connection.opened().await else {
             return;
         };
+
         for (channel, interest) in self.channels.iter().zip(&self.interests) {
-            if self.subscribed == Some(opened.serial) && interest.is_alone() {
+            if self.subscribed == Some(opened.serial) && interest.is_only_listener() {
                 drop(opened.wakes.unsubscribe(channel).await);
             }
         }
@@ -74,17 +78,19 @@ impl<'a> Subscription<'a> {
 
     /// Subscribes on the active backend. Returns true if the subscription is new.
     async fn subscribe(&mut self) -> Result<bool> {
-        let begun = std::time::Instant::now();
+        let started = std::time::Instant::now();
         let opened = self.connection.opened().await?;
         if self.subscribed == Some(opened.serial) {
             return Ok(false);
         }
+
         for channel in &self.channels {
             if let Err(error) = opened.wakes.subscribe(channel).await {
-                self.connection.has_failed(&opened, &error, begun).await;
+                self.connection.has_failed(&opened, &error, started).await;
                 return Err(error);
             }
         }
+
         self.subscribed = Some(opened.serial);
         Ok(true)
     }

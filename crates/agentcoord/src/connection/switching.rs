@@ -10,7 +10,7 @@ use super::Connection;
 use crate::audit_entry::Entry;
 use crate::engine::{self, Condition, Switched};
 use crate::failover::{condition, failback};
-use crate::host::{clones, on_own_thread};
+use crate::host::{clones, run_on_own_thread};
 
 impl Connection {
     /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
@@ -20,7 +20,7 @@ impl Connection {
     /// `Unavailable` if the state directory can't be read.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn condition(&self) -> Result<Option<Condition>> {
-        condition::condition(self.host()).await
+        condition::read_condition(self.host()).await
     }
 
     /// Returns whether the configured Redis server is out of memory.
@@ -39,10 +39,14 @@ impl Connection {
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         *self.inner.link.opened.lock().await = None;
-        let (active, asker) = (self.engine().clone(), by.to_owned());
-        let done = on_own_thread(move || async move { engine::switch(&active, to, &asker).await }).await?;
-        self.log_failback(&done, by, "moved manually").await;
-        Ok(done)
+
+        let active = self.engine().clone();
+        let person = by.to_owned();
+        let switched =
+            run_on_own_thread(move || async move { engine::switch_backend(&active, to, &person).await }).await?;
+
+        self.log_failback(&switched, by, "moved manually").await;
+        Ok(switched)
     }
 
     /// Recreates a workspace whose database was lost, with tokens higher than any earlier ones, and records that in the
@@ -51,8 +55,9 @@ impl Connection {
     /// # Errors
     /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
     pub async fn recover(&self, by: &str) -> Result<()> {
-        let (active, by) = (self.engine().clone(), by.to_owned());
-        on_own_thread(move || async move { engine::recover(&active, &by).await }).await
+        let active = self.engine().clone();
+        let by = by.to_owned();
+        run_on_own_thread(move || async move { engine::recover(&active, &by).await }).await
     }
 
     /// Deletes the copies left behind by an upgrade or by data loss in Redis. Returns whether there were any.
@@ -61,7 +66,7 @@ impl Connection {
     /// `Unavailable` on failure, in which case some of the data may remain.
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
-        on_own_thread(move || async move { engine::forget_earlier(&host).await }).await
+        run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
     }
 
     /// Returns the namespace that this repository's clones share in Redis and the host that created it, or `None` if
@@ -70,9 +75,8 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
-        Ok(clones::founder(self.host())
-            .await?
-            .map(|founder| (founder.namespace, founder.host)))
+        let founder = clones::find_founder(self.host()).await?;
+        Ok(founder.map(|founder| (founder.namespace, founder.host)))
     }
 
     /// If a different repository created this namespace in Redis, returns that repository's first commit. The two then
@@ -81,7 +85,7 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if Redis doesn't respond.
     pub async fn other_repository(&self) -> Result<Option<String>> {
-        clones::other_repository(self.host()).await
+        clones::find_other_repository(self.host()).await
     }
 
     /// Makes `namespace` the default for every process that uses this state directory.
@@ -90,19 +94,20 @@ impl Connection {
     /// `Refused` if the current namespace has a live session.
     pub async fn join(&self, namespace: &str) -> Result<()> {
         if let Some(row) = self.host().namespace().row()? {
-            engine::no_session_lives(self.engine(), &row).await?;
+            engine::ensure_no_live_sessions(self.engine(), &row).await?;
         }
         self.host().state_dir().use_namespace(namespace)
     }
 
-    /// Opens the Redis workspace to other hosts, and records that in the audit log. It will no longer fail over to
-    /// SQLite. `by` is the person requesting it, as `human:<name>`.
+    /// Opens the Redis workspace to other hosts, and records that in the audit log. A shared workspace never fails over
+    /// to SQLite. `by` is the person requesting it, as `human:<name>`.
     ///
     /// # Errors
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
     pub async fn share(&self, by: &str) -> Result<()> {
-        let (active, by) = (self.engine().clone(), by.to_owned());
-        on_own_thread(move || async move { engine::share(&active, &by).await }).await
+        let active = self.engine().clone();
+        let by = by.to_owned();
+        run_on_own_thread(move || async move { engine::share(&active, &by).await }).await
     }
 
     /// Moves the workspace and all its data back to Redis, once Redis has been healthy for long enough.
@@ -112,24 +117,33 @@ impl Connection {
     #[boxed]
     pub(crate) async fn fail_back(&self) -> Result<Switched> {
         let host = self.host().clone();
-        let done = on_own_thread(move || async move { failback::fail_back(&host).await }).await?;
-        self.log_failback(&done, "system", "Redis was healthy again").await;
-        Ok(done)
+        let switched = run_on_own_thread(move || async move { failback::fail_back(&host).await }).await?;
+
+        self.log_failback(&switched, "system", "Redis was healthy again").await;
+        Ok(switched)
     }
 
     /// Writes a failback to the audit log. A failover writes its own entry, in the step that completes it.
     #[boxed]
-    async fn log_failback(&self, done: &Switched, by: &str, reason: &str) {
-        if done.from == done.to || done.to != EngineKind::Redis {
+    async fn log_failback(&self, switched: &Switched, by: &str, reason: &str) {
+        let Switched {
+            from,
+            to,
+            epoch,
+            records,
+        } = switched;
+        if from == to || *to != EngineKind::Redis {
             return;
         }
-        let context = format!("{} to {}, epoch {}", done.from.word(), done.to.word(), done.epoch);
-        let reason = format!("{reason}, with {} records", done.records);
-        let noted = match Entry::new(by, "engine_switch", context, reason).encode() {
+
+        let context = format!("{} to {}, epoch {epoch}", from.word(), to.word());
+        let reason = format!("{reason}, with {records} records");
+        let outcome = match Entry::new(by, "engine_switch", context, reason).encode() {
             Ok(entry) => self.run(&Actor::System, AppendAudit { entry }).await.map(drop),
             Err(error) => Err(error),
         };
-        if let Err(error) = noted {
+
+        if let Err(error) = outcome {
             // The switch itself succeeded, so only warn.
             tracing::warn!(%error, "could not record the backend switch in the audit log");
         }

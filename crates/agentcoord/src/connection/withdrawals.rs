@@ -5,79 +5,74 @@ use agentcoord_core::task::{TurnTasks, WithdrawTask};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::Connection;
-use super::cancellations::{Cancellation, UnderWay};
+use super::cancellations::{Cancellation, RunningCancellation, is_definite};
 
 impl Cancellation {
     #[boxed]
     async fn run(&self, connection: &Connection) -> Result<()> {
         match self {
-            Self::Lock(actor, left) => {
+            Self::Lock(actor, cancelled) => {
                 let body = WithdrawLock {
-                    request: left.request,
-                    confirm: left.confirm,
+                    request: cancelled.request,
+                    confirm: cancelled.confirm,
                 };
-                connection.keep_up(actor, body).await.map(drop)
+                connection.run_upkeep(actor, body).await.map(drop)
             }
-            Self::Task(actor, left) => {
+            Self::Task(actor, cancelled) => {
                 let body = WithdrawTask {
-                    request: left.request,
-                    confirm: left.confirm,
+                    request: cancelled.request,
+                    confirm: cancelled.confirm,
                 };
-                connection.keep_up(actor, body).await.map(drop)
+                connection.run_upkeep(actor, body).await.map(drop)
             }
             Self::Turn(actor, body, request, fence) => {
                 let fenced = Connection {
                     fence: *fence,
                     ..connection.clone()
                 };
-                match fenced.send_again(request.number, actor, TurnTasks::clone(body)).await {
-                    Ok(turned) => turned
-                        .claims
-                        .iter()
-                        .for_each(|claim| connection.unclaim_later(actor, claim)),
+
+                match fenced.resend(request.number, actor, TurnTasks::clone(body)).await {
+                    Ok(turned) => {
+                        for claim in &turned.claims {
+                            connection.unclaim_later(actor, claim);
+                        }
+                    }
                     // The whole turn was refused, so it claimed nothing.
                     Err(error) if error.disposition() == Disposition::Permanent => {}
                     Err(error) => return Err(error),
                 }
                 Ok(())
             }
-            Self::Release(actor, number) => done_if_stale(
-                connection
-                    .keep_up(
-                        actor,
-                        ReleaseLock {
-                            number: *number,
-                            paths: Vec::new(),
-                        },
-                    )
-                    .await,
-            ),
-            Self::Unclaim(actor, body) => done_if_stale(connection.keep_up(actor, body.clone()).await),
+            Self::Release(actor, token) => {
+                let body = ReleaseLock {
+                    number: *token,
+                    paths: Vec::new(),
+                };
+                ignore_stale(connection.run_upkeep(actor, body).await)
+            }
+            Self::Unclaim(actor, body) => ignore_stale(connection.run_upkeep(actor, body.clone()).await),
         }
     }
 }
 
 /// Treats a release as successful if the lock or claim was already gone, because it was released, was cancelled,
 /// expired, or was dropped along with its session.
-fn done_if_stale<T>(outcome: Result<T>) -> Result<()> {
+fn ignore_stale<T>(outcome: Result<T>) -> Result<()> {
     match outcome {
         Ok(_) | Err(Error::Stale { .. }) => Ok(()),
         Err(error) => Err(error),
     }
 }
 
-impl UnderWay<'_> {
+impl RunningCancellation<'_> {
     /// Sends the cancellation. If the backend doesn't reply, it goes back in the queue.
     pub(crate) async fn run(mut self, connection: &Connection) -> Result<()> {
         let Some(cancellation) = &self.cancellation else {
             return Ok(());
         };
+
         let outcome = cancellation.run(connection).await;
-        if outcome
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.disposition() == Disposition::Permanent)
-        {
+        if is_definite(&outcome) {
             self.cancellation = None;
         }
         outcome

@@ -25,17 +25,17 @@ use crate::config::{BackendChoice, Config};
 use crate::failover::journaled::{JournaledEngine, JournaledFeed};
 use crate::failover::replicate;
 use crate::host::outage_report::reporting_process;
-use crate::host::{Host, on_own_thread, risks};
+use crate::host::{Host, relevant_risks, run_on_own_thread};
 use crate::mode;
 use notifications::Notifications;
 use witnessed::WitnessedEngine;
 
 pub use crate::failover::Switched;
 pub use crate::failover::condition::{Condition, RedisNow};
-pub(crate) use purge::forget_earlier;
+pub(crate) use purge::delete_old_copies;
 pub use purge::{Extent, Purge, Purged};
 pub(crate) use recover::{recover, share};
-pub(crate) use switch::{no_session_lives, switch};
+pub(crate) use switch::{ensure_no_live_sessions, switch_backend};
 
 /// How long this process is expected to live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,8 +112,8 @@ impl Opened {
     /// responded.
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
-        let found = self.redis.as_ref().map(|redis| redis.risks()).unwrap_or_default();
-        risks(self.serving.protected, found)
+        let server_risks = self.redis.as_ref().map(|redis| redis.risks()).unwrap_or_default();
+        relevant_risks(self.serving.protected, server_risks)
     }
 }
 
@@ -135,11 +135,10 @@ struct Inner {
 
 impl ActiveEngine {
     pub(crate) fn new(config: Config, style: Style) -> Result<Self> {
-        let (host, serial) = (Host::new(config)?, AtomicU64::new(0));
         let inner = Inner {
-            host,
+            host: Host::new(config)?,
             style,
-            serial,
+            serial: AtomicU64::new(0),
             switches: watch::Sender::default(),
             mode_watch: OnceLock::new(),
         };
@@ -155,10 +154,12 @@ impl ActiveEngine {
     }
 
     /// Returns a receiver that's notified when the backend or epoch changes.
+    // RENAME: watch_switches
     pub(crate) fn switches(&self) -> watch::Receiver<u64> {
         self.inner.mode_watch.get_or_init(|| {
-            let changed = self.inner.switches.clone();
-            let started = ModeWatch::start(self.host().namespace(), move || changed.send_modify(|n| *n += 1));
+            let sender = self.inner.switches.clone();
+            let started = ModeWatch::start(self.host().namespace(), move || sender.send_modify(|n| *n += 1));
+
             // Without the thread, waiting tasks notice a switch at their next periodic check.
             started
                 .inspect_err(|error| tracing::debug!(%error, "backend switches will be noticed late"))
@@ -167,21 +168,23 @@ impl ActiveEngine {
         self.inner.switches.subscribe()
     }
 
-    /// Reports a failed Redis call that started at `begun`.
-    pub(crate) fn has_failed(&self, opened: &Opened, error: &Error, begun: Instant) {
-        let is_away = matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. });
-        if is_away && opened.serving.engine == EngineKind::Redis {
-            let detector = self.host().detector();
-            detector.suspect(opened.epoch, begun);
-            if let Some(gap) = Gap::behind(error) {
-                detector.misses(opened.epoch, gap);
-            }
+    /// Reports a failed Redis call that began at `started`.
+    pub(crate) fn report_failure(&self, opened: &Opened, error: &Error, started: Instant) {
+        let is_unreachable = matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. });
+        if !is_unreachable || opened.serving.engine != EngineKind::Redis {
+            return;
+        }
+
+        let detector = self.host().detector();
+        detector.suspect(opened.epoch, started);
+        if let Some(gap) = Gap::behind(error) {
+            detector.record_gap(opened.epoch, gap);
         }
     }
 
     /// Reports a reply from Redis. Only verbs that a full Redis would refuse count, because the others succeed even on
     /// a server that accepts no writes.
-    pub(crate) fn has_answered(&self, opened: &Opened, verb: &str) {
+    pub(crate) fn report_reply(&self, opened: &Opened, verb: &str) {
         let is_write = Script::of(verb).is_some_and(|script| !script.allow_oom);
         let detector = self.host().detector();
         if is_write && opened.serving.engine == EngineKind::Redis && detector.is_suspected(opened.epoch) {
@@ -192,46 +195,49 @@ impl ActiveEngine {
     /// Opens the active backend. Its wake-ups go to `notifications`.
     #[boxed]
     pub(crate) async fn open(&self, notifications: &Notifications) -> Result<Opened> {
-        let row = mode::selected(self.host()).await?;
+        let row = mode::current_row(self.host()).await?;
         match row.engine {
-            ModeEngine::Files => self.open_files(&row, notifications),
+            ModeEngine::Files => self.open_sqlite(&row, notifications),
             ModeEngine::Redis => self.open_redis(row, notifications).await,
         }
     }
 
-    fn open_files(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
-        let (host, config, choice) = (self.host(), self.host().config(), self.host().choice());
+    fn open_sqlite(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
+        let host = self.host();
+        let config = host.config();
+        let choice = host.backend_choice();
+
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
             let reason = format!(
                 "this workspace uses SQLite, but you asked for {}; run `agentcoord store use redis` to move it \
                  there (or `agentcoord store join` if another clone has already done that), or pass \
                  `--backend sqlite` to stay on SQLite",
-                host.shown_url()
+                host.redacted_url()
             );
             return Err(Error::Refused {
                 policy: "engine_is_files",
                 reason,
             });
         }
-        let engine = FsEngine::new(host.namespace(), row.epoch, host.clock(), config.durability);
-        let wakes = notifications.of_files(row.epoch, |sink| FsWakes::new(host.namespace(), sink));
-        let asked = choice != BackendChoice::Files;
-        let engine: Arc<dyn Engine> = Arc::new(engine);
+
+        let sqlite = FsEngine::new(host.namespace(), row.epoch, host.clock(), config.durability);
+        let engine: Arc<dyn Engine> = Arc::new(sqlite);
+        let wakes = notifications.sqlite_wakes(row.epoch, |sink| FsWakes::new(host.namespace(), sink));
         let feed = FsFeed::new(host.namespace(), Arc::clone(&engine));
+
+        let wants_redis = choice != BackendChoice::Files;
+        let person = row.reported_by.clone().filter(|who| reporting_process(who).is_none());
         let serving = Serving {
             engine: EngineKind::Files,
             epoch: row.epoch,
-            degraded: asked,
+            degraded: wants_redis,
             protected: false,
-            reason: row.reason.clone().filter(|_| asked),
-            by_hand: row
-                .reported_by
-                .clone()
-                .filter(|who| asked && reporting_process(who).is_none()),
-            redis: asked.then(|| host.shown_url()),
+            reason: row.reason.clone().filter(|_| wants_redis),
+            by_hand: person.filter(|_| wants_redis),
+            redis: wants_redis.then(|| host.redacted_url()),
         };
-        Ok(self.opened(engine, wakes, Arc::new(feed), serving, None))
+        Ok(self.new_opened(engine, wakes, Arc::new(feed), serving, None))
     }
 
     /// Opens Redis as the row describes it. If Redis doesn't match the row, this finds out why, which can trigger a
@@ -244,9 +250,11 @@ impl ActiveEngine {
                 reason: "this workspace uses Redis; run `agentcoord store use sqlite` to move it to SQLite".to_owned(),
             });
         }
+
         let engine = host.redis_engine(&row)?.waking(notifications.sink());
         let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
         let is_command = self.style() == Style::OneShot && !row.is_journaled();
+
         // A server that lost changes without restarting would be admitted again. Only the check below detects the loss.
         let admitted = if host.detector().is_suspected(row.epoch) {
             None
@@ -256,23 +264,37 @@ impl ActiveEngine {
         } else {
             Some(engine.admit().await)
         };
+
         match admitted {
-            Some(Ok(())) => return self.wired(&row, engine).await,
+            Some(Ok(())) => return self.wrap_redis(&row, engine).await,
             None | Some(Err(Error::Unavailable { .. } | Error::Fenced { .. })) => {}
             Some(Err(error)) => return Err(error),
         }
-        let (here, seen) = (host.clone(), row.clone());
-        let found = on_own_thread(move || async move { mode::check_redis(&here, &seen).await }).await?;
-        match found.engine {
-            ModeEngine::Files => self.open_files(&found, notifications),
-            ModeEngine::Redis if row.is_journaled() => self.admitted(&found, notifications).await,
+
+        self.open_after_check(&row, notifications).await
+    }
+
+    /// Finds out why Redis doesn't match `row`, and opens whichever backend is active afterwards.
+    async fn open_after_check(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
+        let host = self.host();
+        let current = run_on_own_thread({
+            let host = host.clone();
+            let row = row.clone();
+            move || async move { mode::check_redis(&host, &row).await }
+        })
+        .await?;
+
+        match current.engine {
+            ModeEngine::Files => self.open_sqlite(&current, notifications),
+            ModeEngine::Redis if row.is_journaled() => self.open_redis_exactly(&current, notifications).await,
             ModeEngine::Redis => {
                 // A new epoch can also begin without data loss, such as when a person shares the workspace.
-                let has_lost = found.run_id != row.run_id || host.detector().has_found_loss(row.epoch);
+                let has_lost_data = current.run_id != row.run_id || host.detector().has_found_loss(row.epoch);
                 host.detector().clear(row.epoch);
-                let opened = self.admitted(&found, notifications).await?;
-                if found.epoch != row.epoch && has_lost {
-                    opened.note_restart(&row, &found).await;
+
+                let opened = self.open_redis_exactly(&current, notifications).await?;
+                if current.epoch != row.epoch && has_lost_data {
+                    opened.log_restart(row, &current).await;
                 }
                 Ok(opened)
             }
@@ -281,15 +303,17 @@ impl ActiveEngine {
 
     /// Opens Redis exactly as the row describes it, or returns an error.
     #[boxed]
-    async fn admitted(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
+    async fn open_redis_exactly(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
         let engine = self.host().redis_engine(row)?.waking(notifications.sink());
         engine.admit().await?;
-        self.wired(row, engine).await
+        self.wrap_redis(row, engine).await
     }
 
+    /// Wraps the Redis backend so that lost changes are either journaled or detected.
     #[boxed]
-    async fn wired(&self, row: &ModeRow, engine: RedisEngine) -> Result<Opened> {
-        let (host, epoch) = (self.host(), row.epoch);
+    async fn wrap_redis(&self, row: &ModeRow, engine: RedisEngine) -> Result<Opened> {
+        let host = self.host();
+        let epoch = row.epoch;
         let engine = Arc::new(engine);
         let feed = RedisFeed::new(Arc::clone(&engine));
         let wakes: Arc<dyn Wakes> = Arc::clone(&engine) as _;
@@ -300,26 +324,31 @@ impl ActiveEngine {
             protected: row.is_journaled(),
             reason: None,
             by_hand: None,
-            redis: Some(host.shown_url()),
+            redis: Some(host.redacted_url()),
         };
+
         if !row.is_journaled() {
             let witnessed = WitnessedEngine::new(Arc::clone(&engine), host.clone())?;
-            return Ok(self.opened(Arc::new(witnessed), wakes, Arc::new(feed), serving, Some(engine)));
+            return Ok(self.new_opened(Arc::new(witnessed), wakes, Arc::new(feed), serving, Some(engine)));
         }
-        let (journal, replica) = (host.journal()?, host.namespace().csn()?);
+
+        let journal = host.journal()?;
+        let replica = host.namespace().csn()?;
         journal.begin(epoch, replica);
+
         if self.style() == Style::OneShot {
             let known = journal.known(epoch);
             if let Err(error) = replicate::advance_if_behind(host, &engine, known, replica).await {
                 tracing::debug!(%error, "the replica is behind");
             }
         }
+
         let journaled = Arc::new(JournaledEngine::new(Arc::clone(&engine), host.clone(), journal));
         let feed = JournaledFeed::new(Arc::clone(&journaled), feed);
-        Ok(self.opened(journaled, wakes, Arc::new(feed), serving, Some(engine)))
+        Ok(self.new_opened(journaled, wakes, Arc::new(feed), serving, Some(engine)))
     }
 
-    fn opened(
+    fn new_opened(
         &self,
         engine: Arc<dyn Engine>,
         wakes: Arc<dyn Wakes>,

@@ -16,11 +16,11 @@ pub(crate) struct Notifications {
     topics: Arc<Mutex<HashMap<String, Waiting>>>,
     /// Shared by all of this process's connections, because it needs a thread. Redis sends wake-ups over each
     /// connection instead.
-    files: Arc<Mutex<Option<OfFiles>>>,
+    sqlite: Arc<Mutex<Option<SqliteWakes>>>,
 }
 
 /// The source of SQLite wake-ups for an epoch.
-type OfFiles = (Epoch, Weak<FsWakes>);
+type SqliteWakes = (Epoch, Weak<FsWakes>);
 
 #[derive(Debug, Default)]
 struct Waiting {
@@ -41,20 +41,21 @@ impl Notifications {
         // Share only the topics, or the source would keep itself alive.
         let topics = Self {
             topics: Arc::clone(&self.topics),
-            files: Arc::default(),
+            sqlite: Arc::default(),
         };
         Arc::new(move |wake| topics.deliver(&wake))
     }
 
     /// Returns the source of SQLite wake-ups for an epoch, reusing the open one or creating one that delivers here.
-    pub(crate) fn of_files(&self, epoch: Epoch, open: impl FnOnce(WakeSink) -> FsWakes) -> Arc<FsWakes> {
-        let mut files = self.files.lock();
-        let known = files.as_ref().filter(|(known, _)| *known == epoch);
-        if let Some(wakes) = known.and_then(|(_, wakes)| wakes.upgrade()) {
+    pub(crate) fn sqlite_wakes(&self, epoch: Epoch, open: impl FnOnce(WakeSink) -> FsWakes) -> Arc<FsWakes> {
+        let mut cached = self.sqlite.lock();
+        let current = cached.as_ref().filter(|(cached_epoch, _)| *cached_epoch == epoch);
+        if let Some(wakes) = current.and_then(|(_, wakes)| wakes.upgrade()) {
             return wakes;
         }
+
         let wakes = Arc::new(open(self.sink()));
-        *files = Some((epoch, Arc::downgrade(&wakes)));
+        *cached = Some((epoch, Arc::downgrade(&wakes)));
         wakes
     }
 
@@ -63,6 +64,7 @@ impl Notifications {
         let mut topics = self.topics.lock();
         let waiting = topics.entry(topic.to_owned()).or_default();
         waiting.listeners += 1;
+
         Interest {
             topic: topic.to_owned(),
             notify: Arc::clone(&waiting.notify),
@@ -73,9 +75,12 @@ impl Notifications {
     /// Wakes the tasks that are waiting for one client's tickets.
     pub(crate) fn wake_client(&self, client: &Id) {
         let channel = Some(Channel::Client(client.clone()));
-        let topics = self.topics.lock();
-        let own = topics.iter().filter(|(topic, _)| Channel::of(topic) == channel);
-        own.for_each(|(_, waiting)| waiting.notify());
+
+        for (topic, waiting) in self.topics.lock().iter() {
+            if Channel::of(topic) == channel {
+                waiting.notify();
+            }
+        }
     }
 
     fn deliver(&self, wake: &Wake) {
@@ -102,12 +107,9 @@ impl Waiting {
 
 impl Interest {
     /// Returns whether this is the only interest in its topic in this process.
-    pub(crate) fn is_alone(&self) -> bool {
-        self.notifications
-            .topics
-            .lock()
-            .get(&self.topic)
-            .is_none_or(|waiting| waiting.listeners == 1)
+    pub(crate) fn is_only_listener(&self) -> bool {
+        let topics = self.notifications.topics.lock();
+        topics.get(&self.topic).is_none_or(|waiting| waiting.listeners == 1)
     }
 
     pub(crate) async fn changed(&self) {

@@ -14,14 +14,14 @@ use agentcoord_redis::{Closing, Deadlines, Meta, upgrade};
 use agentcoord_system::files::MOVES_WHILE_OPEN;
 
 use super::notifications::Notifications;
-use super::switch::no_session_lives;
+use super::switch::ensure_no_live_sessions;
 use super::{ActiveEngine, Style};
 use crate::config::{BackendChoice, Config};
 use crate::host::Host;
 use crate::mode;
 
 /// How many times to try closing a Redis namespace while other processes are writing to it.
-const TRIES: usize = 16;
+const MAX_CLOSE_ATTEMPTS: usize = 16;
 
 /// A namespace that can be deleted.
 pub struct Purge {
@@ -68,20 +68,19 @@ impl Purge {
     /// # Errors
     /// `Invalid` if `config` doesn't name a namespace, or names one that isn't in the state directory.
     pub fn of(config: Config) -> Result<Self> {
-        let known = StateDir::open(&config.state_dir)?.namespaces()?;
-        let given = config.namespace.as_deref().unwrap_or_default();
-        if !known.iter().any(|name| name == given) {
-            let known = if known.is_empty() {
+        let existing = StateDir::open(&config.state_dir)?.namespaces()?;
+        let requested = config.namespace.as_deref().unwrap_or_default();
+
+        if !existing.iter().any(|name| name == requested) {
+            let available = if existing.is_empty() {
                 "none".to_owned()
             } else {
-                known.join(", ")
+                existing.join(", ")
             };
-            return Err(Error::invalid(
-                "namespace",
-                given,
-                format!("an existing namespace (available: {known})"),
-            ));
+            let allowed = format!("an existing namespace (available: {available})");
+            return Err(Error::invalid("namespace", requested, allowed));
         }
+
         // The namespace is deleted no matter which backend is active.
         let config = Config {
             backend: BackendChoice::Fallback,
@@ -99,8 +98,9 @@ impl Purge {
     pub async fn extent(&self) -> Result<Extent> {
         let opened = self.engine.open(&Notifications::default()).await?;
         let (counts, _) = opened.store.now().await?;
+
         let engine = opened.serving.engine;
-        let redis = (engine == EngineKind::Redis).then(|| self.engine.host().shown_url());
+        let redis = (engine == EngineKind::Redis).then(|| self.engine.host().redacted_url());
         Ok(Extent {
             engine,
             redis,
@@ -119,6 +119,7 @@ impl Purge {
         // If Redis was restarted, this begins a new epoch. A failure is safe to ignore, because the purge will either
         // report it or complete an interrupted purge.
         drop(self.engine.open(&Notifications::default()).await);
+
         let purged = self.delete().await?;
         if !MOVES_WHILE_OPEN {
             drop(self);
@@ -132,29 +133,31 @@ impl Purge {
         let host = self.engine.host();
         let lock = host.lock_mode().await?;
         let row = match lock.publish()? {
-            Some(_) => Some(mode::reach_under(host, &lock, Goal::Serve).await?),
+            Some(_) => Some(mode::reach_goal_locked(host, &lock, Goal::Serve).await?),
             None => None,
         };
-        let on_files = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files);
+
+        let is_sqlite_active = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files);
         let keys = match &row {
             Some(row) => {
                 // With Redis, the script that closes the namespace checks for live sessions.
-                if on_files {
-                    no_session_lives(&self.engine, row).await?;
+                if is_sqlite_active {
+                    ensure_no_live_sessions(&self.engine, row).await?;
                 }
                 // Redis goes first, because the next purge needs the directory to find an interrupted one.
                 self.purge_redis(&lock, row).await?
             }
             None => 0,
         };
+
         let namespace = host.namespace();
         if MOVES_WHILE_OPEN {
-            agentcoord_fs::purge(&lock, on_files)?;
+            agentcoord_fs::purge(&lock, is_sqlite_active)?;
         }
         Ok(Purged {
             namespace: namespace.name().to_owned(),
             keys,
-            redis: (keys > 0).then(|| host.shown_url()),
+            redis: (keys > 0).then(|| host.redacted_url()),
             directory: namespace.directory().to_owned(),
         })
     }
@@ -165,7 +168,8 @@ impl Purge {
         if row.instance.is_none() && host.url().is_err() {
             return Ok(0);
         }
-        let server = match host.primary().await {
+
+        let server = match host.probe_primary().await {
             Ok(server) => server,
             // The namespace was never in Redis.
             Err(_) if row.instance.is_none() => return Ok(0),
@@ -177,39 +181,46 @@ impl Purge {
                 });
             }
         };
-        let serves = row.engine == ModeEngine::Redis;
-        let same_run = row.run_id.as_ref() == Some(&server.run_id);
+
+        let is_active = row.engine == ModeEngine::Redis;
+        let is_same_run = row.run_id.as_ref() == Some(&server.run_id);
         let host_id = host.state_dir().host_id().to_string();
+
         match server.meta {
-            Some(meta) if row.instance.as_ref() == Some(&meta.instance) || (!serves && meta.owner == host_id) => {
-                let first = self.close(row, &meta, serves).await?;
+            Some(meta) if row.instance.as_ref() == Some(&meta.instance) || (!is_active && meta.owner == host_id) => {
+                let deleted = self.close_namespace(row, &meta, is_active).await?;
+
                 // SQLite mustn't take over on this host and restore what's being deleted from Redis.
-                mode::reach_under(host, lock, Goal::Retire).await?;
-                let (url, name) = (host.url()?, host.namespace().name());
-                Ok(first + agentcoord_redis::purge(&url, name, &meta.instance, Deadlines::default()).await?)
+                mode::reach_goal_locked(host, lock, Goal::Retire).await?;
+
+                let url = host.url()?;
+                let name = host.namespace().name();
+                Ok(deleted + agentcoord_redis::purge(&url, name, &meta.instance, Deadlines::default()).await?)
             }
             // Redis holds an unrelated namespace, or an interrupted purge already deleted this one.
-            _ if !serves => Ok(0),
-            None if same_run => Ok(0),
+            _ if !is_active => Ok(0),
+            None if is_same_run => Ok(0),
             _ => Err(Error::unavailable(format!(
                 "{} does not have this namespace; check the Redis URL",
-                host.shown_url()
+                host.redacted_url()
             ))),
         }
     }
 
     /// Permanently closes the namespace in Redis, unless it has live sessions. Returns the number of keys deleted.
-    async fn close(&self, row: &ModeRow, meta: &Meta, serves: bool) -> Result<u64> {
+    async fn close_namespace(&self, row: &ModeRow, meta: &Meta, is_active: bool) -> Result<u64> {
         let host = self.engine.host();
-        for _ in 0..TRIES {
-            let (url, name) = (host.url()?, host.namespace().name());
-            match agentcoord_redis::retire(&url, name, meta, !serves, Deadlines::default()).await? {
-                Closing::Closed(gone) => return Ok(gone),
-                // Expired sessions do not count.
-                Closing::Lived(_) => no_session_lives(&self.engine, row).await?,
+        let name = host.namespace().name();
+
+        for _ in 0..MAX_CLOSE_ATTEMPTS {
+            match agentcoord_redis::retire(&host.url()?, name, meta, !is_active, Deadlines::default()).await? {
+                Closing::Closed(deleted) => return Ok(deleted),
+                // Expired sessions don't count.
+                Closing::Lived(_) => ensure_no_live_sessions(&self.engine, row).await?,
                 Closing::Changed => {}
             }
         }
+
         Err(Error::unavailable(
             "other processes keep writing to this namespace; try again later",
         ))
@@ -221,12 +232,14 @@ impl Purge {
 /// # Errors
 /// `Unavailable` on failure, in which case some of the data may remain.
 #[boxed]
-pub(crate) async fn forget_earlier(host: &Host) -> Result<bool> {
-    let (lock, namespace) = (host.lock_mode().await?, host.namespace());
+pub(crate) async fn delete_old_copies(host: &Host) -> Result<bool> {
+    let namespace = host.namespace();
+    let lock = host.lock_mode().await?;
     let row = lock.publish()?;
-    let mut found = agentcoord_fs::upgrade::forget_earlier(namespace)?;
+
+    let mut has_deleted = agentcoord_fs::upgrade::forget_earlier(namespace)?;
     if row.is_some_and(|row| row.engine == ModeEngine::Redis && row.phase == Phase::Serving) {
-        found |= upgrade::forget_earlier(&host.url()?, namespace.name(), host.deadlines()).await?;
+        has_deleted |= upgrade::forget_earlier(&host.url()?, namespace.name(), host.deadlines()).await?;
     }
-    Ok(found)
+    Ok(has_deleted)
 }

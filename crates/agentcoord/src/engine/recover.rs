@@ -22,23 +22,20 @@ use crate::mode;
 pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
     let lock = engine.host().lock_mode().await?;
     if lock.publish()?.is_some() {
-        let reason = "this workspace's database exists, so there is nothing to recover".to_owned();
         return Err(Error::Refused {
             policy: "nothing_lost",
-            reason,
+            reason: "this workspace's database exists, so there is nothing to recover".to_owned(),
         });
     }
-    let row = mode::reach_under(engine.host(), &lock, Goal::Recover).await?;
+
+    let row = mode::reach_goal_locked(engine.host(), &lock, Goal::Recover).await?;
     // Opening the backend may need the lock too.
     drop(lock);
     let opened = engine.open(&Notifications::default()).await?;
+
     let reason = "the database was lost, with all data that was only there";
-    log(
-        &opened,
-        Id::random(),
-        Entry::new(by, "engine_restart", format!("epoch {}", row.epoch), reason),
-    )
-    .await
+    let entry = Entry::new(by, "engine_restart", format!("epoch {}", row.epoch), reason);
+    log_epoch(&opened, Id::random(), entry).await
 }
 
 /// Opens the Redis workspace to other hosts.
@@ -47,15 +44,12 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
 /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond or doesn't have the workspace.
 #[boxed]
 pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
-    let row = mode::reach(engine.host(), Goal::Share).await?;
+    let row = mode::reach_goal(engine.host(), Goal::Share).await?;
     let opened = engine.open(&Notifications::default()).await?;
+
     let reason = "opened for other hosts, without fallback";
-    log(
-        &opened,
-        Id::random(),
-        Entry::new(by, "engine_switch", format!("epoch {}", row.epoch), reason),
-    )
-    .await
+    let entry = Entry::new(by, "engine_switch", format!("epoch {}", row.epoch), reason);
+    log_epoch(&opened, Id::random(), entry).await
 }
 
 impl Opened {
@@ -63,17 +57,15 @@ impl Opened {
     ///
     /// Every host that enters the epoch does this as the same client, named after the instance. That way the log gets
     /// exactly one entry, even if the first host dies before writing it.
-    pub(super) async fn note_restart(&self, before: &ModeRow, after: &ModeRow) {
+    pub(super) async fn log_restart(&self, before: &ModeRow, after: &ModeRow) {
         // The backend forgets requests after a while, and a host may come back later than that.
-        let is_known = mode::age(after.epoch) < Duration::from_millis(limits::REPLAY_TTL);
-        let Some(instance) = after
-            .instance
-            .as_ref()
-            .and_then(|id| id.parse().ok())
-            .filter(|_| is_known)
-        else {
+        if mode::epoch_age(after.epoch) >= Duration::from_millis(limits::REPLAY_TTL) {
+            return;
+        }
+        let Some(instance) = after.instance.as_ref().and_then(|id| id.parse().ok()) else {
             return;
         };
+
         let reason = if before.instance != after.instance {
             "Redis came back without the data of this workspace; all earlier data is lost"
         } else if before.run_id != after.run_id {
@@ -82,7 +74,8 @@ impl Opened {
             "Redis has lost changes that it had acknowledged"
         };
         let entry = Entry::new("system", "engine_restart", format!("epoch {}", after.epoch), reason);
-        match log(self, instance, entry).await {
+
+        match log_epoch(self, instance, entry).await {
             // `Refused` means that another host has already written the entry.
             Ok(()) | Err(Error::Refused { .. }) => {}
             Err(error) => tracing::warn!(%error, "could not record the Redis restart in the audit log"),
@@ -91,12 +84,7 @@ impl Opened {
 }
 
 /// Writes an audit entry about a new epoch. Each client can write one per epoch.
-async fn log(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
-    opened
-        .run_once(
-            client,
-            RequestNo(opened.epoch.0),
-            AppendAudit { entry: entry.encode()? },
-        )
-        .await
+async fn log_epoch(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
+    let body = AppendAudit { entry: entry.encode()? };
+    opened.run_once(client, RequestNo(opened.epoch.0), body).await
 }

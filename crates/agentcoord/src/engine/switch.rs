@@ -16,37 +16,38 @@ use crate::mode;
 ///
 /// If a switch is interrupted, the next one completes or undoes it.
 #[boxed]
-pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> Result<Switched> {
+pub(crate) async fn switch_backend(engine: &ActiveEngine, to: EngineKind, by: &str) -> Result<Switched> {
     let host = engine.host();
     let lock = host.lock_mode().await?;
-    let none = || Error::unavailable("no backend has been chosen yet; run any other command first");
-    let before = lock.publish()?.ok_or_else(none)?;
+    let before = lock
+        .publish()?
+        .ok_or_else(|| Error::unavailable("no backend has been chosen yet; run any other command first"))?;
+    let unchanged = |row: &ModeRow| Switched {
+        from: to,
+        to,
+        epoch: row.epoch,
+        records: 0,
+    };
+
     if to == EngineKind::Redis {
-        let row = mode::reach_under(host, &lock, Goal::Serve).await?;
+        let row = mode::reach_goal_locked(host, &lock, Goal::Serve).await?;
         // A failback copies most of the state without the lock, so that other processes can keep working.
         drop(lock);
+
         return match row.engine {
             ModeEngine::Files => failback::fail_back(host).await,
-            ModeEngine::Redis => Ok(Switched {
-                from: to,
-                to,
-                epoch: row.epoch,
-                records: 0,
-            }),
+            ModeEngine::Redis => Ok(unchanged(&row)),
         };
     }
+
     if before.engine == ModeEngine::Redis && !before.is_journaled() {
         // Agents on other hosts couldn't follow the workspace to this host's SQLite database.
-        no_session_lives(engine, &before).await?;
+        ensure_no_live_sessions(engine, &before).await?;
     }
-    let row = mode::reach_under(host, &lock, Goal::UseFiles(by.to_owned())).await?;
+
+    let row = mode::reach_goal_locked(host, &lock, Goal::UseFiles(by.to_owned())).await?;
     if before.engine == ModeEngine::Files && before.phase != Phase::Preparing {
-        return Ok(Switched {
-            from: to,
-            to,
-            epoch: row.epoch,
-            records: 0,
-        });
+        return Ok(unchanged(&row));
     }
     Ok(Switched {
         from: EngineKind::Redis,
@@ -58,24 +59,23 @@ pub(crate) async fn switch(engine: &ActiveEngine, to: EngineKind, by: &str) -> R
 
 /// Fails if there are live sessions, which the caller's change would cut off.
 #[boxed]
-pub(crate) async fn no_session_lives(engine: &ActiveEngine, row: &ModeRow) -> Result<()> {
+pub(crate) async fn ensure_no_live_sessions(engine: &ActiveEngine, row: &ModeRow) -> Result<()> {
     let opened = match row.engine {
-        ModeEngine::Files => engine.open_files(row, &Notifications::default())?,
-        ModeEngine::Redis => engine.admitted(row, &Notifications::default()).await?,
+        ModeEngine::Files => engine.open_sqlite(row, &Notifications::default())?,
+        ModeEngine::Redis => engine.open_redis_exactly(row, &Notifications::default()).await?,
     };
+
     // Expired sessions don't count, so clear them out first.
     opened.run_once(Id::random(), RequestNo(1), Tick { most: 64 }).await?;
     let (counts, _) = opened.store.now().await?;
-    if counts.sessions > 0 {
-        let sessions = match counts.sessions {
-            1 => "1 live session".to_owned(),
-            count => format!("{count} live sessions"),
-        };
-        let reason = format!("this workspace has {sessions}; stop all agents first (`agentcoord status` lists them)");
-        return Err(Error::Refused {
-            policy: "sessions_live",
-            reason,
-        });
-    }
-    Ok(())
+
+    let sessions = match counts.sessions {
+        0 => return Ok(()),
+        1 => "1 live session".to_owned(),
+        count => format!("{count} live sessions"),
+    };
+    Err(Error::Refused {
+        policy: "sessions_live",
+        reason: format!("this workspace has {sessions}; stop all agents first (`agentcoord status` lists them)"),
+    })
 }

@@ -44,9 +44,10 @@ impl Engine for WitnessedEngine {
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
         let Stepped::Done(reply) = self.redis.step_if_whole(&call, self.seen.last()).await? else {
-            self.host.detector().has_lost(self.epoch());
+            self.host.detector().record_loss(self.epoch());
             return Err(Error::unavailable("Redis has lost changes that it had acknowledged"));
         };
+
         if let Ok((Answer::<IgnoredAny>::Done { csn, .. }, _)) = Answer::read(&reply.answer, call.verb) {
             self.seen.add(csn);
         }

@@ -8,7 +8,7 @@ use agentcoord_redis::{ProbeResult, Risk};
 
 use crate::config::BackendChoice;
 use crate::host::outage_report::reporting_process;
-use crate::host::{Host, clones, reason_of, risks};
+use crate::host::{Host, clones, error_reason, relevant_risks};
 use crate::mode::may_fail_back;
 
 /// Which backend is active, and whether the other one is ready.
@@ -66,43 +66,42 @@ pub enum RedisNow {
 /// # Errors
 /// `Unavailable` if the state directory can't be read.
 #[boxed]
-pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
+pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
     let Some(row) = host.namespace().row()? else {
         return Ok(None);
     };
-    let (journal_bytes, journals) = journal::size(host.namespace());
-    let asked = host.choice() != BackendChoice::Files;
+    let wants_redis = host.backend_choice() != BackendChoice::Files;
     let is_redis = row.engine == ModeEngine::Redis;
+
+    let (journal_bytes, journals) = journal::size(host.namespace());
     let replica = host.namespace().csn()?;
     // This mark can lag behind the replica.
     let known = journal::known(host.namespace(), row.epoch).unwrap_or(replica);
-    let found = if is_redis || asked {
-        Some(host.probe().await?)
-    } else {
-        None
-    };
-    let risks = match &found {
-        Some(ProbeResult::There(server)) if is_redis => risks(row.is_journaled(), server.risks.clone()),
-        _ => Vec::new(),
-    };
+
+    let mut risks = Vec::new();
+    let mut redis = RedisNow::NotAsked;
+    if is_redis || wants_redis {
+        let probe = host.probe().await?;
+        if is_redis && let ProbeResult::There(server) = &probe {
+            risks = relevant_risks(row.is_journaled(), server.risks.clone());
+        }
+        redis = classify_redis(host, &row, probe).await;
+    }
+
+    let reporter = row.reported_by.as_deref();
+    let is_reported_by_person = reporter.is_some_and(|name| reporting_process(name).is_none());
+
     Ok(Some(Condition {
         engine: row.engine.word(),
         epoch: row.epoch,
         phase: row.phase.word(),
-        degraded: !is_redis && asked,
+        degraded: !is_redis && wants_redis,
         protected: row.is_journaled() && row.phase == Phase::Serving,
         shared: is_redis && row.owner.is_none(),
-        reason: row.reason.clone().filter(|_| asked),
-        reported_by: row.reported_by.as_deref().map(shown),
-        by_hand: !is_redis
-            && row
-                .reported_by
-                .as_deref()
-                .is_some_and(|by| reporting_process(by).is_none()),
-        redis: match found {
-            Some(found) => now(host, &row, found).await,
-            None => RedisNow::NotAsked,
-        },
+        reason: row.reason.clone().filter(|_| wants_redis),
+        reported_by: reporter.map(describe_reporter),
+        by_hand: !is_redis && is_reported_by_person,
+        redis,
         risks,
         replica: (is_redis && row.owner.is_some()).then_some((known.max(replica), replica)),
         journal_bytes,
@@ -110,34 +109,37 @@ pub(crate) async fn condition(host: &Host) -> Result<Option<Condition>> {
     }))
 }
 
-async fn now(host: &Host, row: &ModeRow, found: ProbeResult) -> RedisNow {
-    match found {
-        ProbeResult::There(server) => match row.compare(&server.found()) {
-            Finding::Same => RedisNow::Serves,
-            _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
-                let settled = if row.instance.is_none() {
-                    clones::settle(host).await
-                } else {
-                    Ok(())
-                };
-                settled.map_or_else(|error| RedisNow::Other(error.to_string()), |()| RedisNow::Ready)
-            }
-            Finding::Lost(Loss::Restarted) => RedisNow::Other("it was restarted".to_owned()),
-            Finding::Lost(Loss::Empty) => RedisNow::Other("it does not have this workspace".to_owned()),
-            Finding::Closed => RedisNow::Other("the workspace is closed because it is being deleted".to_owned()),
-            Finding::Lost(Loss::Older) => RedisNow::Other("it has an outdated copy of this workspace".to_owned()),
-            Finding::Newer => RedisNow::Other("it has newer data than this state directory".to_owned()),
-            Finding::Shared => RedisNow::Other("the workspace there is now shared by other hosts".to_owned()),
-            Finding::Foreign => RedisNow::Other("it has an unrelated namespace with the same name".to_owned()),
-        },
+async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> RedisNow {
+    let server = match probe {
+        ProbeResult::There(server) => server,
         ProbeResult::Gone(error) | ProbeResult::Away(error) | ProbeResult::Replica(error) => {
-            RedisNow::Away(reason_of(&error))
+            return RedisNow::Away(error_reason(&error));
         }
-        ProbeResult::Unusable(error) => RedisNow::Other(reason_of(&error)),
-    }
+        ProbeResult::Unusable(error) => return RedisNow::Other(error_reason(&error)),
+    };
+
+    let problem = match row.compare(&server.found()) {
+        Finding::Same => return RedisNow::Serves,
+        _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
+            if row.instance.is_none()
+                && let Err(error) = clones::register(host).await
+            {
+                return RedisNow::Other(error.to_string());
+            }
+            return RedisNow::Ready;
+        }
+        Finding::Lost(Loss::Restarted) => "it was restarted",
+        Finding::Lost(Loss::Empty) => "it does not have this workspace",
+        Finding::Closed => "the workspace is closed because it is being deleted",
+        Finding::Lost(Loss::Older) => "it has an outdated copy of this workspace",
+        Finding::Newer => "it has newer data than this state directory",
+        Finding::Shared => "the workspace there is now shared by other hosts",
+        Finding::Foreign => "it has an unrelated namespace with the same name",
+    };
+    RedisNow::Other(problem.to_owned())
 }
 
-fn shown(reporter: &str) -> String {
+fn describe_reporter(reporter: &str) -> String {
     match reporting_process(reporter) {
         Some(process) => format!("process {}", process.pid),
         None => reporter.to_owned(),

@@ -23,12 +23,12 @@ use super::replicate;
 use crate::host::Host;
 
 /// How many events are read at a time.
-const PAGE: usize = 256;
+const PAGE_SIZE: usize = 256;
 /// How long a reply waits for earlier changes, which other tasks in this process are usually in the middle of
 /// journaling.
-const WAIT_FOR_OTHERS: Duration = Duration::from_millis(2);
+const REORDER_TIMEOUT: Duration = Duration::from_millis(2);
 /// The delay between checks for whether the replica is behind.
-const REPLICA_PAUSE: Duration = Duration::from_millis(200);
+const REPLICA_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The backend for a Redis namespace that this host may take over.
 #[derive(Debug)]
@@ -55,16 +55,13 @@ impl JournaledEngine {
     }
 
     /// Fails if Redis is no longer active. Called before sending a request and after journaling its reply.
-    fn serving(&self) -> Result<()> {
+    fn ensure_active(&self) -> Result<()> {
         let epoch = self.epoch();
-        if self
-            .host
-            .namespace()
-            .word()
-            .is_some_and(|word| word.serves(epoch, ModeEngine::Redis))
-        {
+        let mode_word = self.host.namespace().word();
+        if mode_word.is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
             return Ok(());
         }
+
         Err(Error::Fenced {
             epoch,
             reason: "this workspace has switched backends".to_owned(),
@@ -72,30 +69,30 @@ impl JournaledEngine {
     }
 
     /// Journals a reply and returns it once it's safe to act on.
-    async fn journal_answer<T>(&self, answered: Option<(&Id, RequestNo)>, reply: WithLog<T>) -> Result<T> {
+    async fn journal_reply<T>(&self, request: Option<(&Id, RequestNo)>, reply: WithLog<T>) -> Result<T> {
         let epoch = self.epoch();
         let WithLog { answer, after, events } = reply;
         let last = events.last().map_or(after, |logged| logged.csn);
-        match self.journal.note(
-            epoch,
-            answered,
-            WithLog {
-                answer: (),
-                after,
-                events,
-            },
-        )? {
+
+        let changes = WithLog {
+            answer: (),
+            after,
+            events,
+        };
+        match self.journal.note(epoch, request, changes)? {
             Noted::Kept => self.advanced.notify_waiters(),
             // Replies can arrive out of order, and a failover couldn't apply this one without the earlier events.
             Noted::Early(_) => self.wait_for_journal(last).await?,
-            Noted::Over => self.serving()?,
+            Noted::Over => self.ensure_active()?,
         }
         failpoint::reached("request/noted");
         self.journal.sync(epoch)?;
+
         // A failover changes the mode word before it reads the journals. So as long as the word still names Redis, no
         // failover can miss this reply.
-        self.serving()?;
+        self.ensure_active()?;
         failpoint::reached("request/confirmed");
+
         self.advance_replica();
         Ok(answer)
     }
@@ -105,50 +102,56 @@ impl JournaledEngine {
         if !self.journal.holds_much() {
             return;
         }
-        let Ok(turn) = Arc::clone(&self.advancing).try_lock_owned() else {
+        let Ok(guard) = Arc::clone(&self.advancing).try_lock_owned() else {
             return;
         };
-        let (host, redis, known) = (self.host.clone(), Arc::clone(&self.redis), self.known());
+
+        let host = self.host.clone();
+        let redis = Arc::clone(&self.redis);
+        let known = self.last_journaled();
         tokio::spawn(async move {
-            if let Err(error) = replicate::up_to(&host, &redis, known).await {
+            if let Err(error) = replicate::advance_to(&host, &redis, known).await {
                 tracing::debug!(%error, "the replica is behind");
             }
+
             // Hold the lock a little longer, because every reply ends up here while the journal is large.
-            tokio::time::sleep(REPLICA_PAUSE).await;
-            drop(turn);
+            tokio::time::sleep(REPLICA_CHECK_INTERVAL).await;
+            drop(guard);
         });
     }
 
     /// Waits until the journal contains all changes up to `last`.
     #[boxed]
     async fn wait_for_journal(&self, last: Csn) -> Result<()> {
-        let deadline = tokio::time::Instant::now() + WAIT_FOR_OTHERS;
+        let deadline = tokio::time::Instant::now() + REORDER_TIMEOUT;
+
         loop {
             // Register before checking, so that no progress is missed in between.
             let advanced = self.advanced.notified();
-            if self.known() >= last {
+            if self.last_journaled() >= last {
                 return Ok(());
             }
             if tokio::time::timeout_at(deadline, advanced).await.is_err() {
                 break;
             }
         }
+
         self.catch_up_to(last).await
     }
 
     /// Reads the log, which must contain the change `last`.
     async fn catch_up_to(&self, last: Csn) -> Result<()> {
         self.catch_up().await?;
-        if self.known() >= last {
+        if self.last_journaled() >= last {
             Ok(())
         } else {
-            Err(self.has_lost())
+            Err(self.report_loss())
         }
     }
 
     /// Reports that Redis has lost acknowledged changes. Waiting won't bring them back.
-    fn has_lost(&self) -> Error {
-        self.host.detector().has_lost(self.epoch());
+    fn report_loss(&self) -> Error {
+        self.host.detector().record_loss(self.epoch());
         Error::unavailable("Redis has lost changes that it had acknowledged")
     }
 
@@ -156,70 +159,68 @@ impl JournaledEngine {
     #[boxed]
     async fn catch_up(&self) -> Result<()> {
         loop {
-            let after = self.journal.known(self.epoch());
-            let events = self.redis.log(after, PAGE).await?;
-            let is_all = events.len() < PAGE;
-            self.note_log(after, events)?;
-            if is_all {
+            let after = self.last_journaled();
+            let events = self.redis.log(after, PAGE_SIZE).await?;
+            let is_last_page = events.len() < PAGE_SIZE;
+
+            self.journal_events(after, events)?;
+            if is_last_page {
                 return Ok(());
             }
         }
     }
 
-    fn note_log(&self, after: Csn, events: Vec<Logged>) -> Result<()> {
-        without_gap(after, &events)?;
-        if self.journal.note(
-            self.epoch(),
-            None,
-            WithLog {
-                answer: (),
-                after,
-                events,
-            },
-        )? == Noted::Over
-        {
-            return self.serving();
+    fn journal_events(&self, after: Csn, events: Vec<Logged>) -> Result<()> {
+        ensure_no_gap(after, &events)?;
+
+        let changes = WithLog {
+            answer: (),
+            after,
+            events,
+        };
+        if self.journal.note(self.epoch(), None, changes)? == Noted::Over {
+            return self.ensure_active();
         }
+
         self.advanced.notify_waiters();
         self.advance_replica();
         Ok(())
     }
 
-    fn known(&self) -> Csn {
+    /// Returns the last change that this host has journaled.
+    fn last_journaled(&self) -> Csn {
         self.journal.known(self.epoch())
     }
 
     /// Journals the reply to a read, along with the changes that it may reflect.
-    async fn journal_read<T>(&self, reply: Result<WithLog<T>>) -> Result<T> {
-        let reply = reply?;
-        let is_all = reply.events.len() < PAGE;
-        without_gap(reply.after, &reply.events)?;
-        let answer = self.journal_answer(None, reply).await?;
+    async fn journal_read<T>(&self, reply: WithLog<T>) -> Result<T> {
+        let is_last_page = reply.events.len() < PAGE_SIZE;
+        ensure_no_gap(reply.after, &reply.events)?;
+        let answer = self.journal_reply(None, reply).await?;
+
         // If the page was full, the read may also reflect changes beyond it.
-        if !is_all {
+        if !is_last_page {
             self.catch_up().await?;
-            self.serving()?;
+            self.ensure_active()?;
         }
         Ok(answer)
     }
 }
 
 /// Fails if the log has dropped changes that this host hasn't seen yet.
-fn without_gap(after: Csn, events: &[Logged]) -> Result<()> {
-    match events.first() {
-        Some(first) if first.csn.0 > after.0 + 1 => {
-            let gap = Gap {
-                from: Csn(after.0 + 1),
-                to: Csn(first.csn.0 - 1),
-            };
-            let reason = format!("Redis dropped changes after {after} before this host could read them");
-            Err(Error::Unavailable {
-                reason,
-                source: Some(gap.into()),
-            })
-        }
-        _ => Ok(()),
-    }
+fn ensure_no_gap(after: Csn, events: &[Logged]) -> Result<()> {
+    let Some(first) = events.first().filter(|first| first.csn.0 > after.0 + 1) else {
+        return Ok(());
+    };
+
+    let gap = Gap {
+        from: Csn(after.0 + 1),
+        to: Csn(first.csn.0 - 1),
+    };
+    Err(Error::Unavailable {
+        reason: format!("Redis dropped changes after {after} before this host could read them"),
+        source: Some(gap.into()),
+    })
 }
 
 #[async_trait]
@@ -233,66 +234,73 @@ impl Engine for JournaledEngine {
     }
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
-        self.serving()?;
+        self.ensure_active()?;
+
         // If Redis runs the request and then fails, SQLite will need its texts, and the log only has their names.
         self.journal
             .intend(call.epoch, &call.client, call.request, &call.blobs)?;
         failpoint::reached("request/intended");
+
         loop {
-            let known = self.known();
+            let known = self.last_journaled();
             match self.redis.step_with_log(&call, known).await? {
                 Stepped::Done(reply) => {
                     failpoint::reached("request/answered");
-                    // The request has run. If journaling fails, a retry will find out its outcome.
-                    let request = call.request;
-                    let unknown = |error: Error| Error::OutcomeUnknown {
-                        request,
+                    let journaled = self.journal_reply(Some((&call.client, call.request)), reply).await;
+
+                    // The request has run. If journaling failed, a retry will find out its outcome.
+                    return journaled.map_err(|error| Error::OutcomeUnknown {
+                        request: call.request,
                         source: Some(error.into()),
-                    };
-                    return self
-                        .journal_answer(Some((&call.client, request)), reply)
-                        .await
-                        .map_err(unknown);
+                    });
                 }
                 // Redis has counted a later change. If the log doesn't have it, it's lost, and reading again would loop
                 // forever.
                 Stepped::Behind => self.catch_up_to(Csn(known.0 + 1)).await?,
-                Stepped::Lost => return Err(self.has_lost()),
+                Stepped::Lost => return Err(self.report_loss()),
             }
         }
     }
 
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
-        self.serving()?;
-        self.journal_read(self.redis.fetch_with_log(table, keys, Some(self.known())).await)
-            .await
+        self.ensure_active()?;
+
+        let known = self.last_journaled();
+        let reply = self.redis.fetch_with_log(table, keys, Some(known)).await?;
+        self.journal_read(reply).await
     }
 
     async fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
-        self.serving()?;
-        self.journal_read(self.redis.blobs_with_log(names, Some(self.known())).await)
-            .await
+        self.ensure_active()?;
+
+        let known = self.last_journaled();
+        let reply = self.redis.blobs_with_log(names, Some(known)).await?;
+        self.journal_read(reply).await
     }
 
     async fn scan(&self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
-        self.serving()?;
-        self.journal_read(self.redis.scan_with_log(range, limit, Some(self.known())).await)
-            .await
+        self.ensure_active()?;
+
+        let known = self.last_journaled();
+        let reply = self.redis.scan_with_log(range, limit, Some(known)).await?;
+        self.journal_read(reply).await
     }
 
     async fn state(&self) -> Result<(State, Reading)> {
-        self.serving()?;
-        self.journal_read(self.redis.state_with_log(Some(self.known())).await)
-            .await
+        self.ensure_active()?;
+
+        let known = self.last_journaled();
+        let reply = self.redis.state_with_log(Some(known)).await?;
+        self.journal_read(reply).await
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.serving()?;
+        self.ensure_active()?;
         let logged = self.redis.log(after, limit).await?;
         if let Some(last) = logged.last() {
             self.catch_up_to(last.csn).await?;
         }
-        self.serving()?;
+        self.ensure_active()?;
 
         let recent: Vec<Event> = logged.iter().map(Logged::event).collect::<Result<_>>()?;
         let first_in_redis = recent.first().map(|event| event.csn);
@@ -343,10 +351,10 @@ impl Follower for JournaledFollower {
     async fn next(&mut self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         let logged = self.follower.log(after, limit).await?;
         if let Some(last) = logged.last() {
-            if self.journaled.known() < last.csn {
+            if self.journaled.last_journaled() < last.csn {
                 self.journaled.catch_up_to(last.csn).await?;
             }
-            self.journaled.serving()?;
+            self.journaled.ensure_active()?;
         }
         logged.iter().map(Logged::event).collect()
     }

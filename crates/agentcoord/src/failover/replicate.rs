@@ -15,36 +15,39 @@ use agentcoord_redis::{RedisEngine, RedisFeed};
 use crate::host::Host;
 
 /// The number of events per transaction.
-const PAGE: usize = 500;
-/// With fewer events than this, wait for more.
-const FEW: usize = 100;
+const PAGE_SIZE: usize = 500;
+/// After a page with fewer events than this, the follower waits for more to accumulate.
+const MIN_BATCH_SIZE: usize = 100;
 /// How long to wait for more events.
-const GATHER: Duration = Duration::from_millis(25);
+const BATCH_DELAY: Duration = Duration::from_millis(25);
 /// How many changes the replica may lag behind before a command advances it.
 const TOLERATED_LAG: u64 = 32;
 
-/// Follows the Redis log and applies it to SQLite until `is_over` returns true.
+/// Follows the Redis log and applies it to SQLite until `is_epoch_over` returns true.
 ///
 /// # Errors
 /// `Unavailable` once the epoch is over, or if Redis or SQLite can't be used.
-pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_over: impl Fn() -> bool) -> Result<()> {
-    let mut replica = open(host).await?;
+pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_epoch_over: impl Fn() -> bool) -> Result<()> {
+    let mut replica = open_replica(host).await?;
     let mut csn = host.namespace().csn()?;
     let mut follower = RedisFeed::new(Arc::clone(redis)).follower().await?;
+
     loop {
-        let events = follower.log(csn, PAGE).await?;
+        let events = follower.log(csn, PAGE_SIZE).await?;
         failpoint::reached("replica/read");
+
         if events.is_empty() {
             // A failover never touches Redis, so the log alone can't show that the epoch is over.
-            if is_over() {
+            if is_epoch_over() {
                 return Err(Error::unavailable("another backend or epoch is now in use"));
             }
             continue;
         }
-        let few = events.len() < FEW;
-        (replica, csn) = apply(replica, redis, redis.epoch(), events).await?;
-        if few {
-            tokio::time::sleep(GATHER).await;
+
+        let is_small_batch = events.len() < MIN_BATCH_SIZE;
+        (replica, csn) = apply_page(replica, redis, redis.epoch(), events).await?;
+        if is_small_batch {
+            tokio::time::sleep(BATCH_DELAY).await;
         }
     }
 }
@@ -54,18 +57,19 @@ pub(crate) async fn advance_if_behind(host: &Host, redis: &RedisEngine, known: C
     if known.0.saturating_sub(replica.0) < TOLERATED_LAG {
         return Ok(());
     }
-    up_to(host, redis, known.min(Csn(replica.0 + PAGE as u64))).await
+    advance_to(host, redis, known.min(Csn(replica.0 + PAGE_SIZE as u64))).await
 }
 
 /// Brings the replica up to `known`. This can run alongside the leader, because applying an event twice has no effect.
 #[boxed]
-pub(crate) async fn up_to(host: &Host, redis: &RedisEngine, known: Csn) -> Result<()> {
+pub(crate) async fn advance_to(host: &Host, redis: &RedisEngine, known: Csn) -> Result<()> {
     if host.namespace().csn()? >= known {
         return Ok(());
     }
-    apply_log(host, open(host).await?, redis, redis.epoch(), known)
-        .await
-        .map(drop)
+
+    let replica = open_replica(host).await?;
+    apply_log(host, replica, redis, redis.epoch(), known).await?;
+    Ok(())
 }
 
 /// Applies the log up to `last`, or to the end if that comes first. The mode row in SQLite is still at `epoch`.
@@ -78,42 +82,52 @@ pub(super) async fn apply_log(
     last: Csn,
 ) -> Result<Replica> {
     let mut csn = host.namespace().csn()?;
+
     loop {
-        let events = redis.log(csn, PAGE).await?;
-        let is_all = events.len() < PAGE;
-        (replica, csn) = apply(replica, redis, epoch, events).await?;
-        if is_all || csn >= last {
+        let events = redis.log(csn, PAGE_SIZE).await?;
+        let is_last_page = events.len() < PAGE_SIZE;
+
+        (replica, csn) = apply_page(replica, redis, epoch, events).await?;
+        if is_last_page || csn >= last {
             return Ok(replica);
         }
     }
 }
 
-async fn open(host: &Host) -> Result<Replica> {
-    let (namespace, durability) = (host.namespace().clone(), host.config().durability);
-    blocking(move || Replica::open(&namespace, durability)).await
+async fn open_replica(host: &Host) -> Result<Replica> {
+    let namespace = host.namespace().clone();
+    let durability = host.config().durability;
+    run_blocking(move || Replica::open(&namespace, durability)).await
 }
 
 /// Applies a page of events with their texts.
-async fn apply(mut replica: Replica, redis: &RedisEngine, epoch: Epoch, events: Vec<Logged>) -> Result<(Replica, Csn)> {
+async fn apply_page(
+    mut replica: Replica,
+    redis: &RedisEngine,
+    epoch: Epoch,
+    events: Vec<Logged>,
+) -> Result<(Replica, Csn)> {
     let mut names = Vec::new();
     for logged in &events {
         names.extend(logged.event()?.texts);
     }
+
     // Events only hold the names of texts. If a text is missing, a later event deleted it.
-    let found = redis.blobs(&names).await?;
+    let texts = redis.blobs(&names).await?;
     let blobs: HashMap<String, Vec<u8>> = names
         .into_iter()
-        .zip(found)
+        .zip(texts)
         .filter_map(|(name, bytes)| Some((name, bytes?)))
         .collect();
-    blocking(move || {
+
+    run_blocking(move || {
         let csn = replica.apply(epoch, events, blobs)?;
         Ok((replica, csn))
     })
     .await
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|e| Error::backend("the replica's thread was interrupted", e))?
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    let joined = tokio::task::spawn_blocking(work).await;
+    joined.map_err(|error| Error::backend("the replica's thread was interrupted", error))?
 }

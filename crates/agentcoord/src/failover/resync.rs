@@ -7,11 +7,11 @@ use agentcoord_core::{Result, boxed};
 use agentcoord_fs::Replica;
 
 use super::replicate;
-use crate::host::{Host, mode_is_gone};
+use crate::host::{Host, missing_mode_error};
 use crate::mode;
 
 /// A position beyond the end of any log.
-const ALL: Csn = Csn(u64::MAX);
+const END_OF_LOG: Csn = Csn(u64::MAX);
 
 /// Copies everything that SQLite is missing from Redis, after which this host may take over.
 ///
@@ -22,28 +22,31 @@ const ALL: Csn = Csn(u64::MAX);
 /// `Unavailable` on failure. Redis stays active, usually in the same epoch.
 #[boxed]
 pub(crate) async fn resync(host: &Host) -> Result<()> {
-    let row = host.namespace().row()?.ok_or_else(mode_is_gone)?;
+    let row = host.namespace().row()?.ok_or_else(missing_mode_error)?;
     if row.engine != ModeEngine::Redis || row.is_journaled() || !row.right_to_take_over {
         return Ok(());
     }
-    let (url, name) = (host.url()?, host.namespace().name());
-    let snapshot =
-        agentcoord_redis::read_snapshot(&url, name, &row.generation.to_string(), host.deadlines_of_pages()).await?;
+
+    let url = host.url()?;
+    let name = host.namespace().name();
+    let generation = row.generation.to_string();
+    let snapshot = agentcoord_redis::read_snapshot(&url, name, &generation, host.copy_deadlines()).await?;
     let mut replica = Replica::open(host.namespace(), host.config().durability)?;
+
     // Do this before raising the epoch, so that a full disk can't stop the agents, which carry on in Redis.
     replica.begin_anew(row.epoch, snapshot)?;
-    let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, ALL).await?;
+    let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, END_OF_LOG).await?;
+
     let next = ModeRow {
         epoch: next_epoch(row.epoch),
         ..row.clone()
     };
     let copy_rest = async {
-        replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, ALL)
-            .await
-            .map(drop)
+        replicate::apply_log(host, replica, &host.redis_engine(&next)?, row.epoch, END_OF_LOG).await?;
+        Ok(())
     };
+
     let lock = host.lock_mode().await?;
-    mode::reach_with_copy(host, &lock, Goal::Protect(row.epoch), Box::pin(copy_rest))
-        .await
-        .map(drop)
+    mode::reach_goal_with_copy(host, &lock, Goal::Protect(row.epoch), Box::pin(copy_rest)).await?;
+    Ok(())
 }

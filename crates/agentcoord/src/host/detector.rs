@@ -18,38 +18,37 @@ struct Suspicion {
     epoch: Epoch,
     /// When the earliest failed call started.
     since: Instant,
-    /// The number of failed probes since then.
-    looks: u32,
+    failed_probes: u32,
     /// Whether Redis has lost acknowledged changes.
     has_lost: bool,
     /// Changes that this host can no longer read.
-    missing: Option<Gap>,
+    gap: Option<Gap>,
 }
 
 /// How many probes must fail. Time alone isn't enough, because a suspended process wakes up to find the whole window
 /// elapsed.
-const LOOKS: u32 = 2;
+const MIN_FAILED_PROBES: u32 = 2;
 
 impl FailureDetector {
-    /// Records a failed call that started at `begun`.
-    pub(crate) fn suspect(&self, epoch: Epoch, begun: Instant) {
+    /// Records a failed call that began at `started`.
+    pub(crate) fn suspect(&self, epoch: Epoch, started: Instant) {
         let mut suspicion = self.suspicion.lock();
         match &mut *suspicion {
-            Some(suspicion) if suspicion.epoch == epoch => suspicion.since = suspicion.since.min(begun),
+            Some(suspicion) if suspicion.epoch == epoch => suspicion.since = suspicion.since.min(started),
             other => {
                 *other = Some(Suspicion {
                     epoch,
-                    since: begun,
-                    looks: 0,
+                    since: started,
+                    failed_probes: 0,
                     has_lost: false,
-                    missing: None,
+                    gap: None,
                 });
             }
         }
     }
 
     /// Records that Redis has lost acknowledged changes.
-    pub(crate) fn has_lost(&self, epoch: Epoch) {
+    pub(crate) fn record_loss(&self, epoch: Epoch) {
         self.suspect(epoch, Instant::now());
         if let Some(suspicion) = &mut *self.suspicion.lock() {
             suspicion.has_lost = true;
@@ -57,23 +56,18 @@ impl FailureDetector {
     }
 
     /// Records changes that Redis dropped before this host could read them.
-    pub(crate) fn misses(&self, epoch: Epoch, gap: Gap) {
-        if let Some(suspicion) = self
-            .suspicion
-            .lock()
-            .as_mut()
-            .filter(|suspicion| suspicion.epoch == epoch)
+    pub(crate) fn record_gap(&self, epoch: Epoch, gap: Gap) {
+        if let Some(suspicion) = &mut *self.suspicion.lock()
+            && suspicion.epoch == epoch
         {
-            suspicion.missing = Some(gap);
+            suspicion.gap = Some(gap);
         }
     }
 
     /// Returns the changes in this epoch's log that this host can no longer read.
-    pub(crate) fn missing(&self, epoch: Epoch) -> Option<Gap> {
-        self.suspicion
-            .lock()
-            .filter(|suspicion| suspicion.epoch == epoch)?
-            .missing
+    pub(crate) fn gap(&self, epoch: Epoch) -> Option<Gap> {
+        let suspicion = self.suspicion.lock().filter(|suspicion| suspicion.epoch == epoch)?;
+        suspicion.gap
     }
 
     /// Clears the suspicion, unless Redis has lost changes.
@@ -97,13 +91,14 @@ impl FailureDetector {
     }
 
     /// Records a failed probe. Returns whether the failures have lasted long enough to count as an outage.
-    pub(crate) fn confirm(&self, epoch: Epoch, window: Duration) -> bool {
+    pub(crate) fn record_failed_probe(&self, epoch: Epoch, window: Duration) -> bool {
         // A command may start with a probe, without any failed call before it.
         self.suspect(epoch, Instant::now());
+
         let mut suspicion = self.suspicion.lock();
         let Some(suspicion) = &mut *suspicion else { return false };
-        suspicion.looks += 1;
-        suspicion.looks >= LOOKS && suspicion.since.elapsed() >= window
+        suspicion.failed_probes += 1;
+        suspicion.failed_probes >= MIN_FAILED_PROBES && suspicion.since.elapsed() >= window
     }
 }
 
@@ -112,24 +107,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_failed_look_after_a_long_pause_is_no_outage() {
+    fn one_failed_probe_after_a_long_pause_is_not_an_outage() {
         let detector = FailureDetector::default();
         let long_ago = Instant::now()
             .checked_sub(Duration::from_secs(60))
-            .expect("the machine is up for longer");
+            .expect("the machine has been up for over a minute");
+
         detector.suspect(Epoch(7), long_ago);
-        assert!(!detector.confirm(Epoch(7), Duration::from_secs(1)));
-        assert!(detector.confirm(Epoch(7), Duration::from_secs(1)));
+        assert!(!detector.record_failed_probe(Epoch(7), Duration::from_secs(1)));
+        assert!(detector.record_failed_probe(Epoch(7), Duration::from_secs(1)));
     }
 
     #[test]
-    fn suspicion_belongs_to_its_epoch_and_ends_with_a_write() {
+    fn suspicion_is_per_epoch_and_cleared_unless_changes_were_lost() {
         let detector = FailureDetector::default();
         detector.suspect(Epoch(7), Instant::now());
         assert!(detector.is_suspected(Epoch(7)) && !detector.is_suspected(Epoch(8)));
+
         detector.clear(Epoch(7));
         assert!(!detector.is_suspected(Epoch(7)));
-        detector.has_lost(Epoch(8));
+
+        detector.record_loss(Epoch(8));
         detector.clear(Epoch(8));
         assert!(
             detector.has_found_loss(Epoch(8)),

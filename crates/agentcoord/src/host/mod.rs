@@ -19,11 +19,11 @@ use agentcoord_redis::{Admission, Deadlines, ProbeResult, RedisEngine, RedisUrl,
 use crate::config::{BackendChoice, Config};
 use crate::workspace;
 use detector::FailureDetector;
-pub(crate) use own_thread::on_own_thread;
+pub(crate) use own_thread::run_on_own_thread;
 use parking_lot::Mutex;
 
 /// The owner name for a namespace that several state directories share. None of them has a fallback.
-pub(crate) const SHARED: &str = "shared";
+pub(crate) const SHARED_OWNER: &str = "shared";
 
 /// Access to a workspace on this host. Clones share the same state.
 #[derive(Clone)]
@@ -62,23 +62,24 @@ impl Host {
             Err(_) if config.backend == BackendChoice::Files => None,
             url => url?,
         };
+
         let relocated = workspace::settle(&config.root, &config.state_dir)?;
         if let Some((settled, _)) = &relocated {
             config.state_dir.clone_from(settled);
         }
         let state_dir = StateDir::open(&config.state_dir)?;
+
         if let Some(named) = url.as_ref().and_then(RedisUrl::namespace) {
             if let Some(other) = config.namespace.as_ref().filter(|other| *other != named) {
-                return Err(Error::invalid(
-                    "namespace",
-                    other,
-                    format!("`{named}`, the namespace in the Redis URL"),
-                ));
+                let allowed = format!("`{named}`, the namespace in the Redis URL");
+                return Err(Error::invalid("namespace", other, allowed));
             }
+
             // Record it, so that processes without the URL use the same namespace.
             state_dir.own_namespace(Some(named))?;
             config.namespace = Some(named.to_owned());
         }
+
         let name = match &config.namespace {
             Some(name) => name.clone(),
             None => state_dir.own_namespace(None)?,
@@ -88,13 +89,14 @@ impl Host {
             relocation::refuse_older(beside, &namespace)?;
         }
         upgrade::upgrade(&namespace)?;
+
         let inner = Inner {
             config,
             state_dir,
             namespace,
             clock: Arc::new(SystemClock::new()),
             detector: FailureDetector::default(),
-            reporter: outage_report::reporter(),
+            reporter: outage_report::new_reporter_name(),
             journal: Mutex::default(),
         };
         Ok(Self { inner: Arc::new(inner) })
@@ -114,9 +116,9 @@ impl Host {
     }
 
     /// Returns whether other machines use the repository but can't see its state.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub(crate) fn is_isolated(&self) -> bool {
         let beside = relocation::beside(self.state_dir().path());
-        beside.is_some_and(|beside| relocation::is_foreign(&beside)) && self.choice() != BackendChoice::Redis
+        beside.is_some_and(|beside| relocation::is_foreign(&beside)) && self.backend_choice() != BackendChoice::Redis
     }
 
     pub(crate) fn namespace(&self) -> &Namespace {
@@ -137,13 +139,14 @@ impl Host {
 
     /// Returns this process's journal, opening it on the first call.
     pub(crate) fn journal(&self) -> Result<Journal> {
-        let mut journal = self.inner.journal.lock();
-        match &*journal {
-            Some(journal) => Ok(journal.clone()),
-            None => Ok(journal
-                .insert(Journal::open(self.namespace(), self.config().durability)?)
-                .clone()),
+        let mut cached = self.inner.journal.lock();
+        if let Some(journal) = &*cached {
+            return Ok(journal.clone());
         }
+
+        let journal = Journal::open(self.namespace(), self.config().durability)?;
+        *cached = Some(journal.clone());
+        Ok(journal)
     }
 
     pub(crate) fn journal_if_open(&self) -> Option<Journal> {
@@ -151,7 +154,7 @@ impl Host {
     }
 
     /// Abandons a request whose outcome is no longer needed, so that the journal stops waiting for its reply.
-    pub(crate) fn is_over(&self, client: &Id, request: RequestNo) {
+    pub(crate) fn abandon_request(&self, client: &Id, request: RequestNo) {
         if let Some(journal) = self.journal_if_open() {
             journal.give_up(client, request);
         }
@@ -161,8 +164,8 @@ impl Host {
     #[boxed]
     pub(crate) async fn lock_mode(&self) -> Result<ModeLock> {
         let namespace = self.namespace().clone();
-        let waited = tokio::task::spawn_blocking(move || ModeLock::take(&namespace)).await;
-        waited.map_err(|e| Error::backend("interrupted while waiting for the mode lock", e))?
+        let joined = tokio::task::spawn_blocking(move || ModeLock::take(&namespace)).await;
+        joined.map_err(|error| Error::backend("interrupted while waiting for the mode lock", error))?
     }
 
     /// Returns the configured Redis URL, or else the one that was used before.
@@ -177,20 +180,17 @@ impl Host {
     }
 
     /// Saves the URL for processes that aren't given one.
-    pub(crate) fn keep_url(&self) -> Result<()> {
+    pub(crate) fn save_url(&self) -> Result<()> {
         self.namespace().keep_redis_url(&self.url()?.to_string())
     }
 
     /// Returns which backends this workspace uses, which is never [`BackendChoice::Auto`]. The settings apply until the
     /// workspace has been created in Redis, and from then on its creator's choice does.
-    pub(crate) fn choice(&self) -> BackendChoice {
-        let bound = self
-            .namespace()
-            .row()
-            .ok()
-            .flatten()
-            .filter(|row| row.instance.is_some());
-        match (self.config().backend, bound) {
+    pub(crate) fn backend_choice(&self) -> BackendChoice {
+        let row = self.namespace().row().ok().flatten();
+        let created_in_redis = row.filter(|row| row.instance.is_some());
+
+        match (self.config().backend, created_in_redis) {
             (BackendChoice::Files, _) => BackendChoice::Files,
             (_, Some(row)) if row.owner.is_some() => BackendChoice::Fallback,
             (_, Some(_)) => BackendChoice::Redis,
@@ -204,7 +204,7 @@ impl Host {
     }
 
     /// Returns the Redis URL without its secrets.
-    pub(crate) fn shown_url(&self) -> String {
+    pub(crate) fn redacted_url(&self) -> String {
         self.url()
             .map_or_else(|_| "an unreadable Redis URL".to_owned(), |url| url.to_string())
     }
@@ -225,32 +225,33 @@ impl Host {
                     agentcoord_redis::server_info(&self.url()?, self.namespace().name(), self.deadlines()).await;
                 Ok(server.map_or_else(ProbeResult::Away, ProbeResult::There))
             }
-            found => Ok(found),
+            other => Ok(other),
         }
     }
 
     /// Probes Redis, and fails unless it's a primary. It may be out of memory.
     #[boxed]
-    pub(crate) async fn primary(&self) -> Result<ServerInfo> {
+    pub(crate) async fn probe_primary(&self) -> Result<ServerInfo> {
         self.probe_allowing_full().await?.server()
     }
 
     /// Returns the timeouts for Redis. If SQLite may take over, a call times out after half the detection window, to
     /// leave time for a retry. A slow connection to Redis therefore needs a longer window.
     pub(crate) fn deadlines(&self) -> Deadlines {
-        let usual = Deadlines::default();
-        if self.choice() != BackendChoice::Fallback {
-            return usual;
+        let defaults = Deadlines::default();
+        if self.backend_choice() != BackendChoice::Fallback {
+            return defaults;
         }
+
         let window = self.config().detection;
         Deadlines {
-            connect: (window / 4).min(usual.call),
-            call: usual.call.min(window / 2),
+            connect: (window / 4).min(defaults.call),
+            call: defaults.call.min(window / 2),
         }
     }
 
     /// Returns the timeouts for copying the entire state, where a page takes longer than an ordinary call.
-    pub(crate) fn deadlines_of_pages(&self) -> Deadlines {
+    pub(crate) fn copy_deadlines(&self) -> Deadlines {
         let Deadlines { connect, call } = self.deadlines();
         Deadlines {
             connect,
@@ -264,8 +265,9 @@ impl Host {
             instance: row.instance.clone().unwrap_or_default(),
             epoch: row.epoch,
             generation: row.generation.to_string(),
-            owner: owner_of(row),
+            owner: owner_name(row),
         };
+
         RedisEngine::new(
             self.url()?,
             self.namespace().name(),
@@ -278,9 +280,9 @@ impl Host {
 
 /// Returns the server's risks that matter to a workspace. Most don't if this host journals the replies, because it then
 /// has whatever the server loses, and it's the only host that takes over.
-pub(crate) fn risks(is_journaled: bool, mut found: Vec<Risk>) -> Vec<Risk> {
-    found.retain(|risk| *risk == Risk::Evicts || !is_journaled);
-    found
+pub(crate) fn relevant_risks(is_journaled: bool, mut risks: Vec<Risk>) -> Vec<Risk> {
+    risks.retain(|risk| *risk == Risk::Evicts || !is_journaled);
+    risks
 }
 
 /// Returns this machine's hostname, which isn't necessarily unique.
@@ -290,22 +292,24 @@ pub fn machine_name() -> String {
 }
 
 /// Returns the namespace's owner as it's stored in Redis.
-pub(crate) fn owner_of(row: &ModeRow) -> String {
-    row.owner.as_ref().map_or_else(|| SHARED.to_owned(), Id::to_string)
+pub(crate) fn owner_name(row: &ModeRow) -> String {
+    row.owner
+        .as_ref()
+        .map_or_else(|| SHARED_OWNER.to_owned(), Id::to_string)
 }
 
 /// Returns an error's message without the `unavailable:` prefix.
-pub(crate) fn reason_of(error: &Error) -> String {
+pub(crate) fn error_reason(error: &Error) -> String {
     match error {
         Error::Unavailable { reason, .. } => reason.clone(),
         other => other.to_string(),
     }
 }
 
-pub(crate) fn closed() -> Error {
+pub(crate) fn closed_error() -> Error {
     Error::unavailable("this workspace is closed because it is being deleted; run `agentcoord store purge` to finish")
 }
 
-pub(crate) fn mode_is_gone() -> Error {
+pub(crate) fn missing_mode_error() -> Error {
     Error::unavailable("the workspace's mode record is missing; was its state directory removed?")
 }

@@ -4,7 +4,7 @@ use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_core::ids::Id;
 use agentcoord_fs::process;
 
-pub(super) fn reporter() -> String {
+pub(super) fn new_reporter_name() -> String {
     let ProcessIdentity {
         pid,
         started,
@@ -20,6 +20,7 @@ pub(crate) fn reporting_process(reporter: &str) -> Option<ProcessIdentity> {
     let ["process", pid, started, boot_id, namespace, ..] = words[..] else {
         return None;
     };
+
     Some(ProcessIdentity {
         pid: pid.parse().ok()?,
         started: started.parse().ok()?,
@@ -34,7 +35,7 @@ mod tests {
 
     #[test]
     fn outage_report_names_its_process() {
-        assert_eq!(reporting_process(&reporter()), Some(process::own_identity()));
+        assert_eq!(reporting_process(&new_reporter_name()), Some(process::own_identity()));
         assert_eq!(reporting_process("human:eve"), None);
     }
 }

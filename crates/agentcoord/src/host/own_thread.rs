@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 /// Runs a backend decision on its own thread and runtime. The decision may hold the mode lock across awaits, and an
 /// agent that blocks its executor or stops polling a future mustn't hold up the whole host.
-pub(crate) async fn on_own_thread<T, F>(work: impl FnOnce() -> F + Send + 'static) -> Result<T>
+pub(crate) async fn run_on_own_thread<T, F>(work: impl FnOnce() -> F + Send + 'static) -> Result<T>
 where
     T: Send + 'static,
     F: Future<Output = Result<T>> + 'static,
@@ -14,7 +14,7 @@ where
     let (done, outcome) = oneshot::channel();
     // The caller may have been dropped, but the decision still stands.
     run_job(Box::new(move || Box::pin(async move { drop(done.send(work().await)) }))).await?;
-    outcome.await.unwrap_or_else(|_| Err(interrupted()))
+    outcome.await.unwrap_or_else(|_| Err(interrupted_error()))
 }
 
 /// Creates the future that a thread runs.
@@ -32,10 +32,10 @@ async fn run_job(job: Job) -> Result<()> {
         });
     drop(thread.map_err(|error| Error::backend("could not start a thread to select the backend", error))?);
 
-    let started = finished.await.map_err(|_| interrupted())?;
+    let started = finished.await.map_err(|_| interrupted_error())?;
     started.map_err(|error| Error::backend("could not start a runtime to select the backend", error))
 }
 
-fn interrupted() -> Error {
+fn interrupted_error() -> Error {
     Error::unavailable("interrupted while selecting the backend")
 }

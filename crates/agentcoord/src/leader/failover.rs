@@ -7,25 +7,26 @@ use agentcoord_core::engine::EngineKind;
 use agentcoord_core::replica::Gap;
 use agentcoord_core::{Result, boxed};
 
-use super::SAFETY;
-use crate::connection::{Connection, settle_all_in_doubt};
+use super::CHECK_INTERVAL;
+use crate::connection::{Connection, resolve_all_in_doubt};
 use crate::failover::failback::timing::{FailbackTimer, probe_interval};
 use crate::failover::{replicate, resync};
-use crate::host::on_own_thread;
+use crate::host::run_on_own_thread;
 use crate::mode;
 
 /// The delay after a failed attempt to update the replica.
-const RETRY: Duration = Duration::from_millis(200);
+const REPLICA_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Runs the failover checks for as long as it's polled.
 #[boxed]
-pub(crate) async fn run(link: &Connection) {
-    let mut switches = link.engine().switches();
+pub(crate) async fn run(connection: &Connection) {
+    let mut switches = connection.engine().switches();
     let mut timer = FailbackTimer::default();
+
     loop {
-        let pause = check(link, &mut timer).await.unwrap_or_else(|error| {
+        let pause = check(connection, &mut timer).await.unwrap_or_else(|error| {
             tracing::debug!(%error, "failover housekeeping failed");
-            SAFETY
+            CHECK_INTERVAL
         });
         tokio::select! {
             // The backend has changed, so there's different work to do.
@@ -36,52 +37,63 @@ pub(crate) async fn run(link: &Connection) {
 }
 
 /// Does any work that's due and returns the delay until the next check.
-async fn check(link: &Connection, timer: &mut FailbackTimer) -> Result<Duration> {
-    let host = link.host();
+async fn check(connection: &Connection, timer: &mut FailbackTimer) -> Result<Duration> {
+    let host = connection.host();
+
     // If a process died between writing the row and the word, the others still follow the word. Only the row reveals
     // it.
-    mode::selected(host).await?;
-    if link.opened().await?.serving.engine == EngineKind::Redis {
+    mode::current_row(host).await?;
+
+    if connection.opened().await?.serving.engine == EngineKind::Redis {
         resync::resync(host).await?;
-        settle_all_in_doubt(link).await?;
-        return Ok(SAFETY);
+        resolve_all_in_doubt(connection).await?;
+        return Ok(CHECK_INTERVAL);
     }
+
     if timer.is_due(host).await? {
-        link.fail_back().await.inspect_err(|_| timer.has_failed())?;
-        timer.has_failed_back(host);
+        connection.fail_back().await.inspect_err(|_| timer.record_failure())?;
+        timer.record_failback(host);
     }
     Ok(probe_interval(host.config().return_after))
 }
 
 /// Keeps the replica up to date for as long as it is polled.
 #[boxed]
-pub(super) async fn replicate(link: &Connection) {
-    let mut switches = link.engine().switches();
+pub(super) async fn replicate(connection: &Connection) {
+    let mut switches = connection.engine().switches();
+
     loop {
-        let followed = tokio::select! {
-            followed = follow(link) => followed,
+        let outcome = tokio::select! {
+            outcome = follow_log(connection) => outcome,
             _ = switches.changed() => continue,
         };
-        match followed {
+
+        match outcome {
             // There's nothing to follow, because SQLite is active or this host may not take over. The timeout covers a
             // missed switch notification.
-            Ok(()) => drop(tokio::time::timeout(SAFETY, switches.changed()).await),
+            Ok(()) => drop(tokio::time::timeout(CHECK_INTERVAL, switches.changed()).await),
             Err(error) => {
                 tracing::debug!(%error, "could not update the replica");
                 if let Some(gap) = Gap::behind(&error) {
-                    let host = link.host().clone();
-                    if let Err(error) = on_own_thread(move || async move { mode::lacks(&host, gap).await }).await {
-                        tracing::debug!(%error, "could not mark the replica as incomplete");
-                    }
+                    mark_incomplete(connection, gap).await;
                 }
-                tokio::time::sleep(RETRY).await;
+                tokio::time::sleep(REPLICA_RETRY_DELAY).await;
             }
         }
     }
 }
 
-async fn follow(link: &Connection) -> Result<()> {
-    let opened = link.opened().await?;
+async fn mark_incomplete(connection: &Connection, gap: Gap) {
+    let host = connection.host().clone();
+    let outcome = run_on_own_thread(move || async move { mode::mark_replica_incomplete(&host, gap).await }).await;
+
+    if let Err(error) = outcome {
+        tracing::debug!(%error, "could not mark the replica as incomplete");
+    }
+}
+
+async fn follow_log(connection: &Connection) -> Result<()> {
+    let opened = connection.opened().await?;
     let Some(redis) = opened.journaled() else { return Ok(()) };
-    replicate::follow(link.host(), redis, || link.has_moved_on(&opened)).await
+    replicate::follow(connection.host(), redis, || connection.has_moved_on(&opened)).await
 }

@@ -26,7 +26,7 @@ const MAX_SEALED: u64 = 16 * limits::SEAL_RUN;
 
 /// Runs one step of a prune. Returns whether there's more to delete.
 pub(super) async fn prune_step(connection: &Connection) -> Result<bool> {
-    let retention = retention::longest(connection)?;
+    let retention = retention::longest_limits(connection)?;
     Ok(connection.run(&Actor::System, retention).await?.more)
 }
 

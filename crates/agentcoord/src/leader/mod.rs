@@ -22,12 +22,12 @@ use tokio::sync::watch;
 use crate::connection::Connection;
 
 /// The interval of the checks that cover for lost wake-ups, and the delay after a failure.
-const SAFETY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Locks the number of candidacies in this process, by leader file. Each entry has one candidate thread.
-fn candidacies() -> MutexGuard<'static, BTreeMap<PathBuf, watch::Sender<usize>>> {
-    static ALL: PerProcess<Mutex<BTreeMap<PathBuf, watch::Sender<usize>>>> = PerProcess::new();
-    ALL.get_or_init(Mutex::default).lock()
+fn lock_candidacies() -> MutexGuard<'static, BTreeMap<PathBuf, watch::Sender<usize>>> {
+    static CANDIDACIES: PerProcess<Mutex<BTreeMap<PathBuf, watch::Sender<usize>>>> = PerProcess::new();
+    CANDIDACIES.get_or_init(Mutex::default).lock()
 }
 
 /// A session's entry in the election. A process gives up the leader lock when it has no candidacies left.
@@ -38,8 +38,8 @@ pub(crate) struct Candidacy {
 
 impl Drop for Candidacy {
     fn drop(&mut self) {
-        if let Some(members) = candidacies().get(&self.file) {
-            members.send_modify(|n| *n -= 1);
+        if let Some(candidacy_count) = lock_candidacies().get(&self.file) {
+            candidacy_count.send_modify(|n| *n -= 1);
         }
     }
 }
@@ -52,9 +52,12 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     retention::record_raised_limits(connection);
 
     let file = LeaderLock::path(connection.host().namespace()).to_owned();
-    let link = connection.with_new_client();
+    let connection = connection.with_new_client();
     let thread = std::thread::Builder::new().name("agentcoord-leader".into());
-    let candidacy = register(file, |count| thread.spawn(move || candidate(&link, &count)).map(drop));
+
+    let candidacy = register(file, |count| {
+        thread.spawn(move || run_candidate(&connection, &count)).map(drop)
+    });
     candidacy
         .inspect_err(|error| tracing::warn!(%error, "could not start the leader thread"))
         .ok()
@@ -65,43 +68,50 @@ fn register(
     file: PathBuf,
     start: impl FnOnce(watch::Receiver<usize>) -> std::io::Result<()>,
 ) -> std::io::Result<Candidacy> {
-    let mut candidacies = candidacies();
-    if let Some(members) = candidacies.get(&file) {
-        members.send_modify(|n| *n += 1);
+    let mut candidacies = lock_candidacies();
+    if let Some(candidacy_count) = candidacies.get(&file) {
+        candidacy_count.send_modify(|n| *n += 1);
         return Ok(Candidacy { file });
     }
-    let (members, count) = watch::channel(1);
+
+    let (sender, receiver) = watch::channel(1);
     // An entry without a thread would stop later sessions from starting one.
-    start(count)?;
-    candidacies.insert(file.clone(), members);
+    start(receiver)?;
+    candidacies.insert(file.clone(), sender);
     Ok(Candidacy { file })
 }
 
 /// Waits for the leader lock and leads, repeating for as long as this process has a session.
-fn candidate(link: &Connection, members: &watch::Receiver<usize>) {
-    let namespace = link.host().namespace();
+fn run_candidate(connection: &Connection, candidacy_count: &watch::Receiver<usize>) {
+    let namespace = connection.host().namespace();
+
     loop {
         let leadership = LeaderLock::take(namespace)
             .inspect_err(|error| tracing::warn!(%error, "could not take the leader lock"))
             .ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+
         if let (Some(_), Ok(runtime)) = (&leadership, &runtime) {
             // These run concurrently, so that a long copy doesn't delay evicting a dead process's session.
-            let (upkeep, replica, failover) = (link.sibling(), link.sibling(), link.sibling());
+            let upkeep = connection.sibling();
+            let replica = connection.sibling();
+            let failover = connection.sibling();
+
             runtime.block_on(async {
                 tokio::select! {
-                    () = upkeep::run(&upkeep, members.clone()) => {}
+                    () = upkeep::run(&upkeep, candidacy_count.clone()) => {}
                     () = failover::replicate(&replica) => {}
                     () = failover::run(&failover) => {}
                 }
             });
         } else {
-            std::thread::sleep(SAFETY);
+            std::thread::sleep(CHECK_INTERVAL);
         }
         drop(leadership);
+
         // Hold the lock for both steps, so that a session joining now either keeps this thread or starts a new one.
-        let mut candidacies = candidacies();
-        if *members.borrow() == 0 {
+        let mut candidacies = lock_candidacies();
+        if *candidacy_count.borrow() == 0 {
             candidacies.remove(LeaderLock::path(namespace));
             return;
         }
@@ -114,18 +124,20 @@ mod tests {
 
     #[test]
     fn thread_that_cannot_be_started_leaves_no_candidacy() {
-        let file = PathBuf::from("a leader's file of this test");
+        let file = PathBuf::from("test-leader.lock");
         assert!(register(file.clone(), |_| Err(std::io::ErrorKind::WouldBlock.into())).is_err());
+
         let mut count = None;
-        let start = |members| {
-            count = Some(members);
+        let start = |candidacy_count| {
+            count = Some(candidacy_count);
             Ok(())
         };
-        let candidacy = register(file.clone(), start).expect("the thread is there");
-        let count = count.expect("the thread was started by this one");
+        let candidacy = register(file.clone(), start).expect("starting the thread succeeds");
+        let count = count.expect("the second candidacy starts the thread");
         assert_eq!(*count.borrow(), 1);
+
         drop(candidacy);
         assert_eq!(*count.borrow(), 0);
-        candidacies().remove(&file);
+        lock_candidacies().remove(&file);
     }
 }

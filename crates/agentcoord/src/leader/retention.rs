@@ -11,7 +11,7 @@ use crate::environment::Environment;
 use crate::settings::{Settings, keys};
 
 /// Combines the limits from all three sources. If one can't be read, it's not safe to prune, so this fails.
-pub(super) fn longest(connection: &Connection) -> Result<PruneHistory> {
+pub(super) fn longest_limits(connection: &Connection) -> Result<PruneHistory> {
     let config = connection.config();
     let configured = Settings::read_retention(config, &Environment::process())?;
     let recorded = read_recorded(connection)?;

@@ -17,33 +17,33 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::SAFETY;
+use super::CHECK_INTERVAL;
 use super::history::{PRUNE_INTERVAL, prune_step, seal_batch};
 use crate::connection::Connection;
 
 /// The delay when there's more work due than one check can handle.
-const BREATH: Duration = Duration::from_millis(5);
+const BUSY_DELAY: Duration = Duration::from_millis(5);
 /// The delay between the steps of a prune.
-const PRUNE_PORTION: Duration = Duration::from_millis(50);
+const PRUNE_STEP_DELAY: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
-const TICKS: usize = 16;
+const MAX_TICKS: usize = 16;
 
 /// A process that is being watched, which takes a file descriptor. Dropping this stops the watch.
-struct Watched {
+struct WatchedProcess {
     sessions: HashSet<Id>,
     task: JoinHandle<()>,
 }
 
-impl Drop for Watched {
+impl Drop for WatchedProcess {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
 struct Leader<'a> {
-    link: &'a Connection,
-    watched: HashMap<ProcessIdentity, Watched>,
-    ended: mpsc::UnboundedSender<ProcessIdentity>,
+    connection: &'a Connection,
+    watched: HashMap<ProcessIdentity, WatchedProcess>,
+    exits: mpsc::UnboundedSender<ProcessIdentity>,
     /// The serial number of the opened backend on which wake-ups are subscribed.
     subscribed: Option<u64>,
     /// When to next check for outdated records.
@@ -54,35 +54,37 @@ struct Leader<'a> {
 }
 
 #[boxed(?Send)]
-pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) {
-    let (ended, mut ends) = mpsc::unbounded_channel();
-    let notifications = link.notifications().subscribe(LEADER);
+pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Receiver<usize>) {
+    let (exit_sender, mut exits) = mpsc::unbounded_channel();
+    let notifications = connection.notifications().subscribe(LEADER);
     let now = Instant::now();
     let mut leader = Leader {
-        link,
+        connection,
         watched: HashMap::new(),
-        ended,
+        exits: exit_sender,
         subscribed: None,
         prune_at: now,
         sessions_at: now,
     };
-    let mut first = true;
+
+    let mut is_first = true;
     loop {
-        let pause = leader.check(std::mem::take(&mut first)).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "the leader's check failed");
-            SAFETY
-        });
+        let pause = leader
+            .check(std::mem::take(&mut is_first))
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!(%error, "the leader's check failed");
+                CHECK_INTERVAL
+            });
         let pause = pause.min(leader.prune().await);
+
         tokio::select! {
-            _ = members.wait_for(|n| *n == 0) => return,
+            _ = candidacy_count.wait_for(|n| *n == 0) => return,
             () = notifications.changed() => leader.sessions_at = Instant::now(),
-            Some(end) = ends.recv() => {
-                let mut next = Some(end);
-                while let Some(process) = next {
-                    for session in leader.watched.remove(&process).iter().flat_map(|watched| &watched.sessions) {
-                        report(link.evict(session, process.pid).await);
-                    }
-                    next = ends.try_recv().ok();
+            Some(process) = exits.recv() => {
+                leader.evict_sessions(&process).await;
+                while let Ok(process) = exits.try_recv() {
+                    leader.evict_sessions(&process).await;
                 }
             }
             () = tokio::time::sleep(pause) => {}
@@ -93,25 +95,45 @@ pub(super) async fn run(link: &Connection, mut members: watch::Receiver<usize>) 
 impl Leader<'_> {
     /// Watches new sessions, evicts those whose process has died, and processes deadlines that are due. Returns the
     /// delay until the next check.
-    async fn check(&mut self, first: bool) -> Result<Duration> {
-        let opened = self.link.opened().await?;
+    async fn check(&mut self, is_first: bool) -> Result<Duration> {
+        let opened = self.connection.opened().await?;
+
         // Subscribe before reading the sessions, so that the backend announces any that start later.
         if self.subscribed != Some(opened.serial) {
             opened.wakes.subscribe(&Channel::Leader).await?;
-            (self.subscribed, self.sessions_at) = (Some(opened.serial), Instant::now());
+            self.subscribed = Some(opened.serial);
+            self.sessions_at = Instant::now();
         }
+
         if self.sessions_at <= Instant::now() {
             let sessions = opened.store.bound_sessions().await?.into_iter().collect();
             self.watch_all(&sessions).await;
-            self.sessions_at = Instant::now() + SAFETY;
-            if first {
-                self.tidy(&sessions);
+            self.sessions_at = Instant::now() + CHECK_INTERVAL;
+
+            if is_first {
+                self.remove_stale_lock_files(&sessions);
             }
         }
-        Ok(self
-            .settle()
-            .await?
-            .min(self.sessions_at.saturating_duration_since(Instant::now())))
+
+        let delay = self.process_deadlines().await?;
+        Ok(delay.min(self.sessions_at.saturating_duration_since(Instant::now())))
+    }
+
+    /// Evicts the sessions of a watched process that has exited.
+    async fn evict_sessions(&mut self, process: &ProcessIdentity) {
+        let Some(watched) = self.watched.remove(process) else {
+            return;
+        };
+        for session in &watched.sessions {
+            self.evict(session, process).await;
+        }
+    }
+
+    async fn evict(&self, session: &Id, process: &ProcessIdentity) {
+        // The next check will try again.
+        if let Err(error) = self.connection.evict(session, process.pid).await {
+            tracing::warn!(%error, "could not evict a session");
+        }
     }
 
     async fn watch_all(&mut self, sessions: &HashMap<Id, SessionRecord>) {
@@ -119,6 +141,7 @@ impl Leader<'_> {
             watched.sessions.retain(|session| sessions.contains_key(session));
             !watched.sessions.is_empty()
         });
+
         let own = own_identity();
         for (session, record) in sessions {
             // When this process exits, the next leader will notice.
@@ -129,34 +152,38 @@ impl Leader<'_> {
                 watched.sessions.insert(session.clone());
                 continue;
             }
+
             match process::watch(process) {
-                Sight::Watched(end) => self.watch(session, process, end),
-                Sight::Ended => report(self.link.evict(session, process.pid).await),
+                Sight::Watched(exit) => self.watch_process(session, process, exit),
+                Sight::Ended => self.evict(session, process).await,
                 // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
                 Sight::Unseen => {
-                    if sessions::liveness(self.link.host().namespace(), session) == Liveness::Dead {
-                        report(self.link.evict(session, process.pid).await);
+                    if sessions::liveness(self.connection.host().namespace(), session) == Liveness::Dead {
+                        self.evict(session, process).await;
                     }
                 }
             }
         }
     }
 
-    fn watch(&mut self, session: &Id, process: &ProcessIdentity, end: End) {
+    fn watch_process(&mut self, session: &Id, process: &ProcessIdentity, exit: End) {
         // If the exit can't be watched for, the next check will notice it.
-        let Ok(ends) = processes::ended(end) else { return };
-        let (ended, identity) = (self.ended.clone(), process.clone());
+        let Ok(exited) = processes::ended(exit) else { return };
+
+        let exits = self.exits.clone();
+        let identity = process.clone();
         let task = tokio::spawn(async move {
-            ends.await;
-            drop(ended.send(identity));
+            exited.await;
+            drop(exits.send(identity));
         });
+
         let sessions = HashSet::from([session.clone()]);
-        self.watched.insert(process.clone(), Watched { sessions, task });
+        self.watched.insert(process.clone(), WatchedProcess { sessions, task });
     }
 
     /// Removes the lock files of processes that exited while there was no leader.
-    fn tidy(&self, live: &HashMap<Id, SessionRecord>) {
-        let namespace = self.link.host().namespace();
+    fn remove_stale_lock_files(&self, live: &HashMap<Id, SessionRecord>) {
+        let namespace = self.connection.host().namespace();
         for session in sessions::locked_sessions(namespace) {
             if !live.contains_key(&session) && sessions::liveness(namespace, &session) == Liveness::Dead {
                 sessions::forget(namespace, &session);
@@ -167,43 +194,38 @@ impl Leader<'_> {
     /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
-            let pruned = prune_step(self.link).await;
-            let pruned = pruned.inspect_err(|error| tracing::debug!(%error, "could not delete old records"));
-            let more = pruned.unwrap_or(false);
-            self.prune_at = Instant::now() + if more { PRUNE_PORTION } else { PRUNE_INTERVAL };
+            let has_more = prune_step(self.connection).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "could not delete old records");
+                false
+            });
+            self.prune_at = Instant::now() + if has_more { PRUNE_STEP_DELAY } else { PRUNE_INTERVAL };
         }
         self.prune_at.saturating_duration_since(Instant::now())
     }
 
-    async fn settle(&self) -> Result<Duration> {
-        let store = self.link.store().await?;
-        // The loop is bounded so that process exits are noticed in between.
-        for _ in 0..TICKS {
-            let state = store.state().await?;
-            if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
-                if state.sealed < state.audit && seal_batch(self.link).await {
-                    return Ok(BREATH);
-                }
-                let lease = state.next_due - state.clock.now;
-                let next = Duration::from_millis(lease.min(state.next_calendar - state.clock.wall));
-                return Ok(next.min(SAFETY));
-            }
-            self.link
-                .run(
-                    &Actor::System,
-                    Tick {
-                        most: limits::WORK_PER_STEP as u64,
-                    },
-                )
-                .await?;
-        }
-        Ok(BREATH)
-    }
-}
+    /// Processes the deadlines that are due, and then seals the audit log. Returns the delay until there's more to do.
+    async fn process_deadlines(&self) -> Result<Duration> {
+        let store = self.connection.store().await?;
 
-/// Logs a failed eviction. The next check will retry it.
-fn report(outcome: Result<()>) {
-    if let Err(error) = outcome {
-        tracing::warn!(%error, "could not evict a session");
+        // The loop is bounded so that process exits are noticed in between.
+        for _ in 0..MAX_TICKS {
+            let state = store.state().await?;
+
+            if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
+                if state.sealed < state.audit && seal_batch(self.connection).await {
+                    return Ok(BUSY_DELAY);
+                }
+
+                let until_lease = state.next_due - state.clock.now;
+                let until_calendar = state.next_calendar - state.clock.wall;
+                return Ok(Duration::from_millis(until_lease.min(until_calendar)).min(CHECK_INTERVAL));
+            }
+
+            let tick = Tick {
+                most: limits::WORK_PER_STEP as u64,
+            };
+            self.connection.run(&Actor::System, tick).await?;
+        }
+        Ok(BUSY_DELAY)
     }
 }

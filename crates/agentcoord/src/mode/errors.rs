@@ -3,17 +3,17 @@
 use agentcoord_core::Error;
 use agentcoord_core::mode::ModeRow;
 
-use crate::host::{Host, reason_of};
+use crate::host::{Host, error_reason};
 
-pub(super) fn changed(what: &str) -> Error {
+pub(super) fn changed_error(what: &str) -> Error {
     Error::unavailable(format!("{what} changed while this operation was in progress"))
 }
 
-pub(crate) fn not_ours(host: &Host) -> Error {
+pub(crate) fn foreign_namespace_error(host: &Host) -> Error {
     let reason = format!(
         "{} holds a different or newer copy of namespace {}, so it will not be overwritten; if another clone has \
          shared it, run `agentcoord store join` to use that copy",
-        host.shown_url(),
+        host.redacted_url(),
         host.namespace().name()
     );
     Error::Refused {
@@ -23,12 +23,12 @@ pub(crate) fn not_ours(host: &Host) -> Error {
 }
 
 /// Builds the error for a failure that may still turn out to be a brief interruption.
-pub(super) fn unconfirmed(row: &Option<ModeRow>, error: Error) -> Error {
-    let why = reason_of(&error);
+pub(super) fn unconfirmed_outage_error(row: &Option<ModeRow>, error: Error) -> Error {
+    let cause = error_reason(&error);
     let reason = match row {
-        None => format!("{why}; it is too early to tell whether this is a lasting outage"),
+        None => format!("{cause}; it is too early to tell whether this is a lasting outage"),
         Some(_) => format!(
-            "this workspace uses Redis, which is unreachable ({why}); it is too early to tell whether this is a \
+            "this workspace uses Redis, which is unreachable ({cause}); it is too early to tell whether this is a \
              lasting outage"
         ),
     };

@@ -16,27 +16,27 @@ use agentcoord_core::replica::Gap;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::ModeLock;
 use agentcoord_redis::{ProbeResult, ServerInfo};
-pub(crate) use errors::not_ours;
+pub(crate) use errors::foreign_namespace_error;
 use futures_util::future::BoxFuture;
-use refusals::refused;
+use refusals::refusal_error;
 
 use crate::config::BackendChoice;
-use crate::host::{Host, mode_is_gone, on_own_thread, reason_of};
+use crate::host::{Host, error_reason, missing_mode_error, run_on_own_thread};
 
 /// If waiting for the mode lock takes longer than this, Redis is probed again.
-const FRESH: Duration = Duration::from_millis(50);
+const MAX_PROBE_AGE: Duration = Duration::from_millis(50);
 /// The delay between probes while Redis isn't responding.
-const PAUSE: Duration = Duration::from_millis(50);
+const PROBE_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Returns the current mode row. Only takes the mode lock if there's work to do, such as finishing an interrupted
 /// switch.
-pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
+pub(crate) async fn current_row(host: &Host) -> Result<ModeRow> {
     let word = host.namespace().word();
     match host.namespace().row()? {
         Some(row) if row.phase == Phase::Serving && word == Some(row.word()) => Ok(row),
         _ => {
             let host = host.clone();
-            on_own_thread(move || async move { reach(&host, Goal::Serve).await }).await
+            run_on_own_thread(move || async move { reach_goal(&host, Goal::Serve).await }).await
         }
     }
 }
@@ -49,29 +49,30 @@ pub(crate) async fn selected(host: &Host) -> Result<ModeRow> {
 #[boxed]
 pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
     let goal = Goal::CheckRedis(row.epoch);
-    let known = Known {
+    let mut known = Known {
         row: Some(row.clone()),
-        ..known(host, Some(row))?
+        ..gather_facts(host, Some(row))?
     };
+
     // Redis may be slow to respond. The first probe runs without the lock, so that other processes don't have to wait
     // for it.
-    let (probed, server) = probe(host, &goal, &known).await?;
+    let (probed, server) = probe_until_certain(host, &goal, &known).await?;
     let probed_at = Instant::now();
-    let known = Known {
-        redis: Some(probed),
-        ..known
-    };
+    known.redis = Some(probed);
+
     if decide(&goal, &known) == Next::Serve {
         host.detector().clear(row.epoch);
         return Ok(row.clone());
     }
+
     // Recheck even a refusal: other processes may have failed over and back since this row was read.
     let lock = host.lock_mode().await?;
     let mut decision = Decision::begin(host, &lock, goal)?;
+
     // Probing a hung Redis a second time would double the failover time.
-    if probed_at.elapsed() <= FRESH {
+    if probed_at.elapsed() <= MAX_PROBE_AGE {
         decision.known.redis = known.redis;
-        decision.note_server(server);
+        decision.record_server(server);
     }
     decision.run().await
 }
@@ -81,7 +82,7 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
 ///
 /// # Errors
 /// `Unavailable` if the mode can't be read or written.
-pub(crate) async fn lacks(host: &Host, gap: Gap) -> Result<ModeRow> {
+pub(crate) async fn mark_replica_incomplete(host: &Host, gap: Gap) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
     let mut decision = Decision::begin(host, &lock, Goal::Refill)?;
     // Another process may have updated the replica in the meantime.
@@ -90,44 +91,41 @@ pub(crate) async fn lacks(host: &Host, gap: Gap) -> Result<ModeRow> {
 }
 
 /// Takes the mode lock and runs every step needed to reach `goal`. Returns the resulting mode row.
-pub(crate) async fn reach(host: &Host, goal: Goal) -> Result<ModeRow> {
+pub(crate) async fn reach_goal(host: &Host, goal: Goal) -> Result<ModeRow> {
     let lock = host.lock_mode().await?;
-    reach_under(host, &lock, goal).await
+    reach_goal_locked(host, &lock, goal).await
 }
 
-/// Like [`reach`], for a caller that already holds the mode lock.
-pub(crate) async fn reach_under(host: &Host, lock: &ModeLock, goal: Goal) -> Result<ModeRow> {
+/// Like [`reach_goal`], for a caller that already holds the mode lock.
+pub(crate) async fn reach_goal_locked(host: &Host, lock: &ModeLock, goal: Goal) -> Result<ModeRow> {
     Decision::begin(host, lock, goal)?.run().await
 }
 
-/// Like [`reach_under`], for a goal that moves data. `copy_rest` copies the last changes to the other backend, and is
-/// only polled while neither backend is active.
-pub(crate) async fn reach_with_copy(
+/// Like [`reach_goal_locked`], for a goal that moves data. `copy_rest` copies the last changes to the other backend,
+/// and is only polled while neither backend is active.
+pub(crate) async fn reach_goal_with_copy(
     host: &Host,
     lock: &ModeLock,
     goal: Goal,
     copy_rest: BoxFuture<'_, Result<()>>,
 ) -> Result<ModeRow> {
-    Decision {
-        copy_rest: Some(copy_rest),
-        ..Decision::begin(host, lock, goal)?
-    }
-    .run()
-    .await
+    let mut decision = Decision::begin(host, lock, goal)?;
+    decision.copy_rest = Some(copy_rest);
+    decision.run().await
 }
 
 /// Returns whether the state in SQLite may replace what's in Redis.
 pub(crate) fn may_fail_back(host: &Host, row: &ModeRow, server: &ServerInfo) -> bool {
-    row.may_replace(&server.found(), engines(host), host.state_dir().host_id())
+    row.may_replace(&server.found(), allowed_backends(host), host.state_dir().host_id())
 }
 
-pub(crate) fn age(epoch: Epoch) -> Duration {
+pub(crate) fn epoch_age(epoch: Epoch) -> Duration {
     // An epoch's number is the second in which it began.
-    Duration::from_secs(seconds().saturating_sub(epoch.0))
+    Duration::from_secs(epoch_clock().saturating_sub(epoch.0))
 }
 
 /// Returns the number of seconds since the start of 2025.
-fn seconds() -> u64 {
+fn epoch_clock() -> u64 {
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or(Duration::ZERO)
@@ -135,8 +133,8 @@ fn seconds() -> u64 {
     now.saturating_sub(FIRST_EPOCH)
 }
 
-fn engines(host: &Host) -> Engines {
-    match host.choice() {
+fn allowed_backends(host: &Host) -> Engines {
+    match host.backend_choice() {
         BackendChoice::Files => Engines::Files,
         BackendChoice::Redis => Engines::Redis,
         BackendChoice::Auto | BackendChoice::Fallback => Engines::Both,
@@ -144,22 +142,24 @@ fn engines(host: &Host) -> Engines {
 }
 
 /// Returns what's known before any question is asked, leaving out the row.
-fn known(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
-    let (epoch, detector) = (row.map_or(Epoch(0), |row| row.epoch), host.detector());
-    let is_behind = match detector.missing(epoch) {
+fn gather_facts(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
+    let epoch = row.map_or(Epoch(0), |row| row.epoch);
+    let detector = host.detector();
+    let is_behind = match detector.gap(epoch) {
         // Another process may have updated the replica in the meantime.
         Some(gap) => host.namespace().csn()? < gap.from,
         None => false,
     };
+
     Ok(Known {
         row: None,
         last: host.namespace().word(),
         has_database: true,
-        engines: engines(host),
+        engines: allowed_backends(host),
         host: host.state_dir().host_id().clone(),
         reporter: host.reporter().to_owned(),
         new_instance: Id::random().to_string(),
-        now: seconds(),
+        now: epoch_clock(),
         redis: None,
         has_lost: detector.has_found_loss(epoch),
         is_behind,
@@ -193,11 +193,11 @@ impl<'a> Decision<'a> {
     fn begin(host: &'a Host, lock: &'a ModeLock, goal: Goal) -> Result<Self> {
         let row = lock.publish()?;
         let has_database = row.is_some() || lock.row()?.is_some();
-        let known = Known {
-            has_database,
-            ..known(host, row.as_ref())?
-        };
-        let known = Known { row, ..known };
+
+        let mut known = gather_facts(host, row.as_ref())?;
+        known.has_database = has_database;
+        known.row = row;
+
         Ok(Self {
             host,
             lock,
@@ -218,15 +218,18 @@ impl<'a> Decision<'a> {
                     if let Goal::CheckRedis(epoch) = self.goal {
                         self.host.detector().clear(epoch);
                     }
-                    return self.known.row.take().ok_or_else(mode_is_gone);
+                    return self.known.row.take().ok_or_else(missing_mode_error);
                 }
                 Next::Write(row) => self.write(row)?,
-                Next::Refuse(refusal) => return Err(refused(self.host, &self.goal, refusal, self.failure.take())),
-                Next::Ask(question) => match self.ask(&question).await {
+                Next::Refuse(refusal) => {
+                    return Err(refusal_error(self.host, &self.goal, refusal, self.failure.take()));
+                }
+                Next::Ask(question) => match self.answer(&question).await {
                     Ok(()) => self.known.answered.push(question),
                     // SQLite stays active.
                     Err(error) if self.known.row.as_ref().is_some_and(|row| row.phase == Phase::Returning) => {
-                        (self.known.has_failed, self.failure) = (true, Some(error));
+                        self.known.has_failed = true;
+                        self.failure = Some(error);
                     }
                     Err(error) => return Err(error),
                 },
@@ -234,7 +237,7 @@ impl<'a> Decision<'a> {
         }
     }
 
-    fn note_server(&mut self, server: Result<ServerInfo>) {
+    fn record_server(&mut self, server: Result<ServerInfo>) {
         match server {
             Ok(server) => self.server = Some(server),
             Err(error) => self.failure = Some(error),
@@ -242,25 +245,28 @@ impl<'a> Decision<'a> {
     }
 
     fn write(&mut self, row: ModeRow) -> Result<()> {
-        let (before, epoch) = (self.known.row.as_ref().map(|row| row.phase), row.epoch);
+        let previous_phase = self.known.row.as_ref().map(|row| row.phase);
         let is_redis = row.engine == ModeEngine::Redis;
+
         if is_redis || row.phase == Phase::Returning {
             // Save the URL for processes that aren't given one.
-            self.host.keep_url()?;
+            self.host.save_url()?;
         }
         self.lock.write(&row)?;
+
         match row.phase {
             Phase::Preparing => {
-                tracing::info!(%epoch, reason = row.reason, "taking over from Redis");
+                tracing::info!(epoch = %row.epoch, reason = row.reason, "taking over from Redis");
                 failpoint::reached("failover/preparing");
             }
             Phase::Returning => failpoint::reached("failback/leaving"),
-            Phase::Serving if is_redis && before == Some(Phase::Returning) => {
+            Phase::Serving if is_redis && previous_phase == Some(Phase::Returning) => {
                 tracing::warn!("moved the workspace from SQLite to Redis");
                 failpoint::reached("failback/arrived");
             }
             Phase::Serving => {}
         }
+
         self.known.row = Some(row);
         Ok(())
     }
@@ -269,43 +275,47 @@ impl<'a> Decision<'a> {
 /// Probes Redis until it responds or is known to be down, since a server that's merely slow may still have this
 /// workspace. Returns the server's info, or the error from the last probe.
 #[boxed]
-async fn probe(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Result<ServerInfo>)> {
-    let give_up = Instant::now() + host.config().patience;
-    // Whether SQLite may stand in for Redis once the outage has lasted long enough.
-    let replaceable = match &known.row {
+async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Result<ServerInfo>)> {
+    let deadline = Instant::now() + host.config().patience;
+
+    // The epoch in which SQLite may stand in for Redis, once the outage has lasted long enough.
+    let failover_epoch = match &known.row {
         None => Some(Epoch(0)),
         Some(row) => (matches!(goal, Goal::CheckRedis(_)) && row.is_journaled()).then_some(row.epoch),
     };
     // A full Redis only counts as down if the workspace can use SQLite instead.
     let has_alternative = match &known.row {
         None => known.engines == Engines::Both,
-        Some(row) => replaceable.is_some() || row.engine == ModeEngine::Files,
+        Some(row) => failover_epoch.is_some() || row.engine == ModeEngine::Files,
     };
+
     loop {
-        let found = if has_alternative {
+        let result = if has_alternative {
             host.probe().await?
         } else {
             host.probe_allowing_full().await?
         };
-        let error = match found {
+
+        let error = match result {
             ProbeResult::There(server) => return Ok((Probed::There(server.found()), Ok(server))),
-            ProbeResult::Gone(error) => return Ok((Probed::Gone(reason_of(&error)), Err(error))),
+            ProbeResult::Gone(error) => return Ok((Probed::Gone(error_reason(&error)), Err(error))),
             ProbeResult::Unusable(error) => return Err(error),
             // There's no failover in progress that could explain a replica.
             ProbeResult::Replica(error) if known.row.is_none() => {
                 return Err(Error::Refused {
                     policy: "redis_replica",
-                    reason: reason_of(&error),
+                    reason: error_reason(&error),
                 });
             }
             ProbeResult::Away(error) | ProbeResult::Replica(error) => error,
         };
-        if replaceable.is_none_or(|epoch| host.detector().confirm(epoch, host.config().detection)) {
-            return Ok((Probed::Gone(reason_of(&error)), Err(error)));
+
+        if failover_epoch.is_none_or(|epoch| host.detector().record_failed_probe(epoch, host.config().detection)) {
+            return Ok((Probed::Gone(error_reason(&error)), Err(error)));
         }
-        if known.row.is_some() || Instant::now() >= give_up {
-            return Err(errors::unconfirmed(&known.row, error));
+        if known.row.is_some() || Instant::now() >= deadline {
+            return Err(errors::unconfirmed_outage_error(&known.row, error));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(PROBE_RETRY_DELAY).await;
     }
 }

@@ -3,14 +3,16 @@
 use agentcoord_core::Error;
 use agentcoord_core::mode::{Goal, Refusal};
 
-use super::errors::{changed, not_ours};
-use crate::host::{Host, clones, closed, mode_is_gone};
+use super::errors::{changed_error, foreign_namespace_error};
+use crate::host::{Host, clones, closed_error, missing_mode_error};
 
 /// Builds the error for a refusal. `cause` is the most recent failure of a question or probe.
-pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<Error>) -> Error {
-    let (url, name) = (host.shown_url(), host.namespace().name());
+pub(super) fn refusal_error(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<Error>) -> Error {
+    let url = host.redacted_url();
+    let name = host.namespace().name();
+
     let (policy, reason) = match refusal {
-        Refusal::Failed => return cause.unwrap_or_else(mode_is_gone),
+        Refusal::Failed => return cause.unwrap_or_else(missing_mode_error),
         Refusal::Away(reason) if matches!(goal, Goal::CheckRedis(_)) => {
             let reason = format!("{reason}; cannot fall back to SQLite, because other hosts may share this Redis");
             return Error::Unavailable {
@@ -19,16 +21,16 @@ pub(super) fn refused(host: &Host, goal: &Goal, refusal: Refusal, cause: Option<
             };
         }
         Refusal::Away(reason) => return cause.unwrap_or_else(|| Error::unavailable(reason)),
-        Refusal::OwnedElsewhere => return clones::owned_elsewhere(host, "another state directory"),
-        Refusal::Closed => return closed(),
+        Refusal::OwnedElsewhere => return clones::owned_elsewhere_error(host, "another state directory"),
+        Refusal::Closed => return closed_error(),
         Refusal::MovedAway => {
             return Error::unavailable(
                 "this namespace is closed: another state directory has moved it to SQLite or is deleting it",
             );
         }
         Refusal::NotThere => return Error::unavailable(format!("{url} does not have this workspace")),
-        Refusal::NotOurs => return not_ours(host),
-        Refusal::Changed => return changed("the active backend"),
+        Refusal::NotOurs => return foreign_namespace_error(host),
+        Refusal::Changed => return changed_error("the active backend"),
         Refusal::Interrupted => {
             return Error::unavailable(
                 "moving this workspace to SQLite was interrupted, and its data is still in Redis; run `agentcoord \

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
-use super::{CoordinationClient, Pending, Session, Standing, Taken};
+use super::{CoordinationClient, HeldLocks, Pending, Session, Standing};
 use crate::approver::Approvers;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
@@ -187,6 +187,7 @@ impl SessionBuilder {
     }
 
     /// Keeps a temporary directory for as long as the session.
+    // RENAME: with_temp_dir
     pub(crate) fn keeping(mut self, dir: Arc<TempDir>) -> Self {
         self.temporary = Some(dir);
         self
@@ -220,18 +221,18 @@ impl SessionBuilder {
     }
 
     async fn open(self) -> Result<CoordinationClient> {
-        let cwd = real(&self.options.dir).map_err(|e| {
-            Error::invalid(
-                "dir",
-                self.options.dir.display().to_string(),
-                format!("a directory that exists ({e})"),
-            )
+        let dir = &self.options.dir;
+        let cwd = real(dir).map_err(|error| {
+            let allowed = format!("a directory that exists ({error})");
+            Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
+
         let connection = self.connect().await?;
         if let Some(original) = connection.copied_from() {
             tracing::warn!(original = %original.display(), "the state directory is a copy, so it becomes a separate \
                             workspace");
         }
+
         let ttl = millis(connection.config().session_ttl);
         let register = Register {
             agent: Id::random(),
@@ -249,20 +250,23 @@ impl SessionBuilder {
             resume: false,
             metadata: None,
         };
+
         // Take the lock file before registering, so that no session is ever seen without it. If this fails, a crashed
         // session will only be cleaned up when its TTL expires.
         let session_lock = SessionLock::take(connection.host().namespace(), &register.session).ok();
         let registered = connection.run(&Actor::System, register).await?;
+
         let actor = Actor::Session(registered.session.clone());
-        let (told, standing) = watch::channel(Standing::Live);
-        let heartbeat = Heartbeats::start(&connection, &registered.session, told, session_lock)?;
+        let (standing_sender, standing) = watch::channel(Standing::Live);
+        let heartbeat = Heartbeats::start(&connection, &registered.session, standing_sender, session_lock)?;
+
         let session = Session {
             actor,
             registered,
             standing,
             heartbeat,
             is_closing: watch::Sender::new(false),
-            taken: Taken::default(),
+            held_locks: HeldLocks::default(),
             cwd: cwd.into(),
             _temporary: self.temporary,
         };

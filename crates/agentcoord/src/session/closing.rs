@@ -9,6 +9,7 @@ use super::standing::Standing;
 /// Signals when a session has been closed by a call to `close`. It doesn't keep the session open.
 ///
 /// Read-only waits don't need the session, so they continue if it expires or is dropped.
+// RENAME: CloseSignal
 pub(crate) struct Closing {
     pub(super) session: Id,
     pub(super) is_requested: watch::Receiver<bool>,
@@ -17,12 +18,14 @@ pub(crate) struct Closing {
 
 impl Closing {
     /// Runs `wait` until it finishes. Returns `None` as soon as the session is closed.
+    // RENAME: run_until_closed
     pub(crate) async fn or<T>(&mut self, wait: impl Future<Output = T>) -> Option<T> {
         let closed = async {
             self.is_requested.wait_for(|requested| *requested).await.ok()?;
-            drop(self.standing.wait_for(|now| *now == Standing::Ended).await);
+            drop(self.standing.wait_for(|standing| *standing == Standing::Ended).await);
             Some(())
         };
+
         tokio::select! {
             biased;
             Some(()) = closed => None,

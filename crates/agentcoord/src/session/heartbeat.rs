@@ -20,12 +20,12 @@ use crate::connection::Connection;
 use crate::leader;
 
 /// A request to close the session, in the form of a channel for the result.
-type Close = oneshot::Sender<Result<()>>;
+type CloseRequest = oneshot::Sender<Result<()>>;
 
 /// The client's handle to the task. Dropping it closes the channel, which closes the session in the background.
 #[derive(Debug)]
 pub(crate) struct Heartbeats {
-    orders: mpsc::UnboundedSender<Close>,
+    close_requests: mpsc::UnboundedSender<CloseRequest>,
 }
 
 impl Heartbeats {
@@ -37,54 +37,62 @@ impl Heartbeats {
         standing: watch::Sender<Standing>,
         session_lock: Option<SessionLock>,
     ) -> Result<Self> {
-        let (orders, inbox) = mpsc::unbounded_channel();
+        let (close_requests, inbox) = mpsc::unbounded_channel();
         let actor = Actor::Session(session.clone());
         let topic = end_of(session.as_str(), connection.client());
         let candidacy = leader::join(connection);
-        connection.in_background(|link| {
+
+        connection.spawn_background(|connection| {
+            let task = HeartbeatTask {
+                connection,
+                actor,
+                standing,
+            };
             Box::pin(async move {
-                Keeper { link, actor, standing }.run(&topic, inbox).await;
+                task.run(&topic, inbox).await;
                 drop((session_lock, candidacy));
             })
         })?;
-        Ok(Self { orders })
+        Ok(Self { close_requests })
     }
 
     pub(crate) async fn close(&self) -> Result<()> {
-        let (done, answer) = oneshot::channel();
-        match self.orders.send(done) {
-            Ok(()) => answer.await.unwrap_or(Ok(())),
-            Err(_) => Ok(()), // The task has ended, so the session is already over.
+        let (reply, outcome) = oneshot::channel();
+        if self.close_requests.send(reply).is_err() {
+            // The task has ended, so the session is already over.
+            return Ok(());
         }
+        outcome.await.unwrap_or(Ok(()))
     }
 }
 
 /// The background side of a session.
-struct Keeper {
-    link: Connection,
+struct HeartbeatTask {
+    connection: Connection,
     actor: Actor,
     standing: watch::Sender<Standing>,
 }
 
-impl Keeper {
+impl HeartbeatTask {
     /// Keeps the session alive until it's closed or expires. If something else ends it, that's announced on `topic`.
     #[boxed]
-    async fn run(&self, topic: &str, mut orders: mpsc::UnboundedReceiver<Close>) {
-        let link = &self.link;
-        let ttl = link.config().session_ttl;
-        let mut believed_until = Instant::now() + ttl;
+    async fn run(&self, topic: &str, mut close_requests: mpsc::UnboundedReceiver<CloseRequest>) {
+        let connection = &self.connection;
+        let ttl = connection.config().session_ttl;
+        let mut valid_until = Instant::now() + ttl;
         // Send the first heartbeat early, since it subscribes to wake-ups. Short commands will exit before it's due.
         let mut next_heartbeat = Instant::now() + ttl / 30;
-        let notifications = link.notifications().subscribe(topic);
-        let mut switches = link.engine().switches();
+        let notifications = connection.notifications().subscribe(topic);
+        let mut switches = connection.engine().switches();
+
         loop {
             tokio::select! {
-                order = orders.recv() => return self.close(order, &mut orders).await,
-                () = link.cancellations().ready() => {
-                    if let Err(error) = link.settle().await {
+                request = close_requests.recv() => return self.close(request, &mut close_requests).await,
+                () = connection.cancellations().wait_for_work() => {
+                    if let Err(error) = connection.settle().await {
                         tracing::debug!(%error, "dropped requests will be withdrawn later");
                         // The next heartbeat will detect when the backend is back.
-                        next_heartbeat = next_heartbeat.min(retry_at(ttl));
+                        next_heartbeat = next_heartbeat.min(next_retry_time(ttl));
                     }
                 }
                 // Something else may have ended the session. Send a heartbeat to find out.
@@ -93,15 +101,15 @@ impl Keeper {
                 _ = switches.changed() => next_heartbeat = Instant::now(),
                 () = tokio::time::sleep_until(next_heartbeat) => {
                     let sent = Instant::now();
-                    match self.send_heartbeat(believed_until).await {
+                    match self.send_heartbeat(valid_until).await {
                         Ok(()) => {
                             // Count from when the heartbeat was sent. The backend starts counting later, so we never
                             // consider the session live after it has expired.
-                            believed_until = sent + ttl;
+                            valid_until = sent + ttl;
                             self.set_standing(Standing::Live);
                             next_heartbeat = sent + ttl / 3;
                             // The backend is responding, so retry any withdrawals that failed earlier.
-                            link.cancellations().try_again();
+                            connection.cancellations().retry_queued();
                         }
                         Err(Error::Stale { .. }) => {
                             self.set_standing(Standing::Ended);
@@ -109,7 +117,7 @@ impl Keeper {
                         }
                         Err(error) => {
                             tracing::debug!(%error, "heartbeat failed");
-                            next_heartbeat = retry_at(ttl);
+                            next_heartbeat = next_retry_time(ttl);
                         }
                     }
                 }
@@ -117,65 +125,74 @@ impl Keeper {
         }
     }
 
-    /// Sends a heartbeat. If there's no reply by `believed_until`, the session is marked as in doubt.
-    async fn send_heartbeat(&self, believed_until: Instant) -> Result<()> {
-        let answer = async {
+    /// Sends a heartbeat. If there's no reply by `valid_until`, the session is marked as in doubt.
+    async fn send_heartbeat(&self, valid_until: Instant) -> Result<()> {
+        let heartbeat = async {
             // Subscribe first. The heartbeat tells us if the session has already ended, and a wake-up if it ends later.
-            if let Err(error) = self.link.subscribe_to_tickets().await {
+            if let Err(error) = self.connection.subscribe_to_tickets().await {
                 tracing::debug!(%error, "could not subscribe to session notifications; relying on heartbeats");
             }
-            self.link
-                .keep_up(&self.actor, Heartbeat { progress: false })
-                .await
-                .map(drop)
+            self.connection
+                .run_upkeep(&self.actor, Heartbeat { progress: false })
+                .await?;
+            Ok(())
         };
-        tokio::pin!(answer);
+        tokio::pin!(heartbeat);
+
         tokio::select! {
             biased;
-            answer = &mut answer => return answer,
-            () = tokio::time::sleep_until(believed_until) => self.set_standing(Standing::InDoubt),
+            outcome = &mut heartbeat => return outcome,
+            () = tokio::time::sleep_until(valid_until) => self.set_standing(Standing::InDoubt),
         }
-        answer.await
+        heartbeat.await
     }
 
     /// Publishes the session's standing, even if it hasn't changed. A task that blocks one thread of a Tokio runtime can
     /// stop all its timers until something outside wakes it, and a worker needs them to give up on such a handler.
-    fn set_standing(&self, now: Standing) {
-        self.standing.send_replace(now);
-        if now == Standing::Ended {
+    fn set_standing(&self, standing: Standing) {
+        self.standing.send_replace(standing);
+        if standing == Standing::Ended {
             // The backend drops the session's queued requests without a wake-up.
-            self.link.notifications().wake_client(self.link.client());
+            self.connection.notifications().wake_client(self.connection.client());
         }
     }
 
     /// Closes the session. If that fails, the next call to
     /// [`CoordinationClient::close`](super::CoordinationClient::close) tries again. Heartbeats have stopped, so the
     /// session will expire either way.
-    async fn close(&self, mut order: Option<Close>, orders: &mut mpsc::UnboundedReceiver<Close>) {
+    async fn close(
+        &self,
+        mut request: Option<CloseRequest>,
+        close_requests: &mut mpsc::UnboundedReceiver<CloseRequest>,
+    ) {
         loop {
-            let outcome = self.end().await;
-            self.set_standing(Standing::Ended);
+            let outcome = self.deregister().await;
             let has_ended = outcome.is_ok();
-            let Some(done) = order else { return };
+            self.set_standing(Standing::Ended);
+
+            let Some(reply) = request else { return };
             // The caller may have given up.
-            drop(done.send(outcome));
+            drop(reply.send(outcome));
+
             if has_ended {
                 return;
             }
-            order = orders.recv().await;
+            request = close_requests.recv().await;
         }
     }
 
-    async fn end(&self) -> Result<()> {
+    async fn deregister(&self) -> Result<()> {
         // Do this first, because task results can't be recorded once the session is closed.
-        let settled = self.link.settle().await;
-        match self.link.keep_up(&self.actor, Deregister { reason: None }).await {
+        let settled = self.connection.settle().await;
+
+        let body = Deregister { reason: None };
+        match self.connection.run_upkeep(&self.actor, body).await {
             Ok(_) | Err(Error::Stale { .. }) => settled,
             Err(error) => Err(error),
         }
     }
 }
 
-fn retry_at(ttl: Duration) -> Instant {
+fn next_retry_time(ttl: Duration) -> Instant {
     Instant::now() + (ttl / 10).min(Duration::from_millis(500))
 }

@@ -25,7 +25,7 @@ pub use builder::SessionBuilder;
 pub(crate) use closing::Closing;
 use heartbeat::Heartbeats;
 pub use standing::Standing;
-use taken::Taken;
+use taken::HeldLocks;
 pub(crate) use taken::TakenHere;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -34,6 +34,7 @@ use crate::audit_entry::Entry;
 use crate::connection::Connection;
 
 /// The boxed future that builders return.
+// RENAME: BuilderFuture
 pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// An agent's session, which gives it access to locks, tasks, the message board, approvals and the audit log.
@@ -79,7 +80,7 @@ struct Session {
     heartbeat: Heartbeats,
     /// Whether `close` has been called.
     is_closing: watch::Sender<bool>,
-    taken: Taken,
+    held_locks: HeldLocks,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
     _temporary: Option<Arc<TempDir>>,
@@ -147,12 +148,11 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` if the session has ended.
     pub async fn working_on(&self, what: impl Into<String> + Send) -> Result<()> {
-        self.run(UpdateAgent {
+        let update = UpdateAgent {
             working_on: Some(what.into()),
             ..UpdateAgent::default()
-        })
-        .await
-        .map(drop)
+        };
+        self.run(update).await.map(drop)
     }
 
     /// Declares that the agent will be busy for `duration`, so that it isn't flagged as stuck if it reports no progress
@@ -161,12 +161,11 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` if the session has ended.
     pub async fn busy_for(&self, duration: Duration) -> Result<()> {
-        self.run(UpdateAgent {
+        let update = UpdateAgent {
             busy_for: Some(millis(duration)),
             ..UpdateAgent::default()
-        })
-        .await
-        .map(drop)
+        };
+        self.run(update).await.map(drop)
     }
 
     /// Records a decision in the audit log, and returns the entry's sequence number.
@@ -188,7 +187,7 @@ impl CoordinationClient {
     /// # Cancel safety
     /// This method is cancel safe.
     pub async fn lost(&self) {
-        drop(self.standing().wait_for(|now| *now == Standing::Ended).await);
+        drop(self.standing().wait_for(|standing| *standing == Standing::Ended).await);
     }
 
     /// Returns whether the session has ended. This is the non-blocking version of [`CoordinationClient::lost`].
@@ -201,6 +200,7 @@ impl CoordinationClient {
         self.session.standing.clone()
     }
 
+    // RENAME: close_signal
     pub(crate) fn closing(&self) -> Closing {
         Closing {
             session: self.session_id().clone(),
@@ -209,12 +209,14 @@ impl CoordinationClient {
         }
     }
 
+    // RENAME: stale_session_error
     pub(crate) fn lost_session(&self) -> Error {
         self.closing().error()
     }
 
-    pub(crate) fn taken(&self) -> &Taken {
-        &self.session.taken
+    // RENAME: held_locks
+    pub(crate) fn taken(&self) -> &HeldLocks {
+        &self.session.held_locks
     }
 
     pub(crate) fn actor(&self) -> &Actor {
@@ -234,6 +236,7 @@ impl CoordinationClient {
     }
 
     /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
+    // RENAME: retrying_forever
     pub(crate) fn patient(&self) -> Self {
         Self {
             connection: self.connection.waiting_until(None),
@@ -257,6 +260,7 @@ impl CoordinationClient {
 }
 
 /// Converts a timeout to milliseconds. `Duration::MAX` means no limit, and becomes `None`.
+// RENAME: timeout_millis
 pub(crate) fn waits(wait: Duration) -> Option<u64> {
     (wait < Duration::MAX).then(|| millis(wait))
 }

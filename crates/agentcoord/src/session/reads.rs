@@ -12,7 +12,7 @@ use agentcoord_core::time::millis;
 use super::CoordinationClient;
 
 /// The maximum number of tasks that one call returns.
-const TASKS: usize = 1_000;
+const MAX_TASKS: usize = 1_000;
 
 impl CoordinationClient {
     /// Lists the locked paths, each with its holders and waiters.
@@ -37,7 +37,7 @@ impl CoordinationClient {
     /// `Unavailable` if the backend is unreachable.
     pub async fn tasks(&self) -> Result<Vec<Task>> {
         let filter = TaskFilter {
-            limit: TASKS,
+            limit: MAX_TASKS,
             ..TaskFilter::default()
         };
         Ok(self.store().await?.tasks().list(&filter).await?.items)

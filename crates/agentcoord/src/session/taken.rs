@@ -7,54 +7,66 @@ use std::sync::Arc;
 use agentcoord_core::lock::{LockMode, LockPath};
 use parking_lot::Mutex;
 
-type Place = &'static Location<'static>;
+type CallSite = &'static Location<'static>;
+
+#[derive(Debug)]
+struct HeldLock {
+    paths: Vec<LockPath>,
+    mode: LockMode,
+    call_site: CallSite,
+}
 
 #[derive(Debug, Default)]
-struct Locks {
-    next: u64,
-    held: BTreeMap<u64, (Vec<LockPath>, LockMode, Place)>,
+struct State {
+    last_id: u64,
+    locks: BTreeMap<u64, HeldLock>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Taken {
+pub(crate) struct HeldLocks {
     // Never held across an await.
-    locks: Arc<Mutex<Locks>>,
+    state: Arc<Mutex<State>>,
 }
 
 /// The entry for a held lock. Dropping it removes the entry.
 #[derive(Debug)]
+// RENAME: HeldLockEntry
 pub(crate) struct TakenHere {
-    taken: Taken,
-    number: u64,
+    held_locks: HeldLocks,
+    id: u64,
 }
 
-impl Taken {
+impl HeldLocks {
     /// Records a lock and where it was acquired.
-    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, at: Place) -> TakenHere {
-        let mut locks = self.locks.lock();
-        locks.next += 1;
-        let number = locks.next;
-        locks.held.insert(number, (paths, mode, at));
+    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, call_site: CallSite) -> TakenHere {
+        let mut state = self.state.lock();
+        state.last_id += 1;
+
+        let id = state.last_id;
+        state.locks.insert(id, HeldLock { paths, mode, call_site });
         TakenHere {
-            taken: self.clone(),
-            number,
+            held_locks: self.clone(),
+            id,
         }
     }
 
     /// Returns a locked path that conflicts with a request, and where it was acquired.
-    pub(crate) fn blocking(&self, paths: &[LockPath], mode: LockMode) -> Option<(LockPath, Place)> {
-        self.locks.lock().held.values().find_map(|(held, held_mode, at)| {
-            if mode == LockMode::Shared && *held_mode == LockMode::Shared {
+    // RENAME: find_conflict
+    pub(crate) fn blocking(&self, paths: &[LockPath], mode: LockMode) -> Option<(LockPath, CallSite)> {
+        let is_requested = |held: &&LockPath| paths.iter().any(|path| path.overlaps(held));
+
+        self.state.lock().locks.values().find_map(|lock| {
+            if mode == LockMode::Shared && lock.mode == LockMode::Shared {
                 return None;
             }
-            let path = held.iter().find(|held| paths.iter().any(|path| path.overlaps(held)))?;
-            Some((path.clone(), *at))
+            let path = lock.paths.iter().find(is_requested)?;
+            Some((path.clone(), lock.call_site))
         })
     }
 }
 
 impl Drop for TakenHere {
     fn drop(&mut self) {
-        self.taken.locks.lock().held.remove(&self.number);
+        self.held_locks.state.lock().locks.remove(&self.id);
     }
 }

@@ -124,15 +124,17 @@ impl Graph {
 
     /// Adds the unfinished dependencies of a blocked task, or reports it as unreachable.
     fn link(&mut self, key: &str, mut dependencies: Vec<Dependency>) {
-        if let Some(lost) = dependencies.iter().find(|one| state_of(one) == DependencyState::Lost) {
+        let is_lost = |dependency: &&Dependency| dependency_state(dependency) == DependencyState::Lost;
+        if let Some(lost) = dependencies.iter().find(is_lost) {
             return self.report_unreachable(key, &lost.key);
         }
         let Some(node) = self.nodes.get_mut(key) else {
             return;
         };
 
-        dependencies.retain(|one| state_of(one) == DependencyState::Open);
-        node.dependencies.extend(dependencies.iter().map(|one| one.key.clone()));
+        dependencies.retain(|dependency| dependency_state(dependency) == DependencyState::Open);
+        let keys = dependencies.iter().map(|dependency| dependency.key.clone());
+        node.dependencies.extend(keys);
 
         for dependency in dependencies {
             let may_have_ancestors = dependency.status.is_none_or(|status| status == TaskStatus::Blocked);
@@ -198,7 +200,7 @@ impl Graph {
 }
 
 /// Goes by the task itself while it exists, since updating many dependents can take several steps.
-fn state_of(dependency: &Dependency) -> DependencyState {
+fn dependency_state(dependency: &Dependency) -> DependencyState {
     dependency.status.map_or(dependency.state, DependencyState::of)
 }
 

@@ -77,7 +77,8 @@ impl Follower {
         let failure = Arc::new(Mutex::new(None));
 
         let task = tokio::spawn({
-            let (commands, failure) = (commands.clone(), Arc::clone(&failure));
+            let commands = commands.clone();
+            let failure = Arc::clone(&failure);
             async move {
                 let mut graph = Graph::default();
                 let Err(error) = follow(open_log, &mut graph, &commands, &mut inbox).await;
@@ -122,11 +123,11 @@ async fn forward_endings(
     commands: &UnboundedSender<Command>,
 ) -> Result<Infallible> {
     while let Some(change) = changes.try_next().await? {
-        let news = match change {
-            Change::Records(images) => images.into_iter().filter_map(ending_in).collect(),
+        let pending = match change {
+            Change::Records(images) => images.into_iter().filter_map(command_for_image).collect(),
             Change::Unknown => vec![Command::RecheckAll],
         };
-        for command in news {
+        for command in pending {
             // The receiver belongs to this same task, so it's still there.
             drop(commands.send(command));
         }
@@ -135,7 +136,7 @@ async fn forward_endings(
 }
 
 /// Returns what to do about a changed record, if it's a task that has finished.
-fn ending_in(image: Image) -> Option<Command> {
+fn command_for_image(image: Image) -> Option<Command> {
     if image.table != Table::Task {
         return None;
     }

@@ -12,21 +12,22 @@ use agentcoord_redis::{Change, FailbackWriter, new_generation};
 
 use crate::host::Host;
 
-/// The number of records or events per page. Texts are longer, so their pages are smaller.
-const PAGE: usize = 500;
-const TEXTS: usize = 16;
+/// The number of records or events per page.
+const PAGE_SIZE: usize = 500;
+/// Texts are longer, so their pages are smaller.
+const TEXT_PAGE_SIZE: usize = 16;
 /// How many past events are copied along with the state.
-const LOG: u64 = 5_000;
+const COPIED_EVENTS: u64 = 5_000;
 
 pub(super) struct StateCopy {
-    files: Reader,
+    sqlite: Reader,
     pub(super) writer: FailbackWriter,
     pub(super) generation: u64,
     /// The last change that the copy contains.
     csn: Csn,
     pub(super) records: usize,
     /// Whether the copy was completed, which happens while neither backend is active.
-    pub(super) is_whole: bool,
+    pub(super) is_complete: bool,
     /// Records that changed while the pages were being copied.
     changed: BTreeSet<(Table, String)>,
     /// Texts that were written or deleted during that time.
@@ -35,26 +36,28 @@ pub(super) struct StateCopy {
 
 impl StateCopy {
     pub(super) async fn begin(host: &Host) -> Result<Self> {
-        let (url, name, generation) = (host.url()?, host.namespace().name(), new_generation());
-        let writer = FailbackWriter::begin(&url, name, generation, host.deadlines_of_pages()).await?;
-        let files = host.namespace().open_reader()?;
+        let url = host.url()?;
+        let generation = new_generation();
+        let writer = FailbackWriter::begin(&url, host.namespace().name(), generation, host.copy_deadlines()).await?;
+
+        let sqlite = host.namespace().open_reader()?;
         // Read this before the first page, so that the events after it cover every change a page might miss.
-        let csn = files.state()?.csn;
-        let (changed, texts) = (BTreeSet::new(), BTreeSet::new());
+        let csn = sqlite.state()?.csn;
+
         Ok(Self {
-            files,
+            sqlite,
             writer,
             generation,
             csn,
             records: 0,
-            is_whole: false,
-            changed,
-            texts,
+            is_complete: false,
+            changed: BTreeSet::new(),
+            texts: BTreeSet::new(),
         })
     }
 
-    /// Deletes an unfinished copy, so that it does not fill Redis.
-    pub(super) async fn undo(self) {
+    /// Deletes an unfinished copy, so that it doesn't fill Redis.
+    pub(super) async fn discard(self) {
         if let Err(error) = self.writer.forget().await {
             tracing::debug!(%error, "could not delete an unfinished copy from Redis");
         }
@@ -62,85 +65,96 @@ impl StateCopy {
 
     /// Copies everything, page by page. Later pages may be newer than earlier ones, and the events make up the
     /// difference.
-    pub(super) async fn everything(&mut self) -> Result<()> {
-        // Copy recent events too, so that followers of the log can resume where they left off.
-        let mut read = Csn(self.csn.0.saturating_sub(LOG));
+    pub(super) async fn copy_all(&mut self) -> Result<()> {
+        self.copy_recent_events().await?;
+        for table in Table::ALL.into_iter().filter(|table| *table != Table::Pulse) {
+            self.copy_table(table).await?;
+        }
+        self.copy_texts().await?;
+        self.copy_changed_records().await
+    }
+
+    /// Copies the end of the log, so that its followers can resume where they left off.
+    async fn copy_recent_events(&mut self) -> Result<()> {
+        let mut after = Csn(self.csn.0.saturating_sub(COPIED_EVENTS));
+
         loop {
-            let events = self.files.events(read, PAGE)?;
-            let events: Vec<Event> = events.into_iter().filter(|event| event.csn <= self.csn).collect();
-            let Some(last) = events.last() else { break };
-            read = last.csn;
+            let mut events = self.sqlite.events(after, PAGE_SIZE)?;
+            events.retain(|event| event.csn <= self.csn);
+
+            let Some(last) = events.last() else { return Ok(()) };
+            after = last.csn;
             self.writer.log(&events).await?;
         }
-        for table in Table::ALL.into_iter().filter(|table| *table != Table::Pulse) {
-            self.table(table).await?;
-        }
+    }
+
+    async fn copy_texts(&mut self) -> Result<()> {
         let mut after = String::new();
+
         loop {
-            let page = self.files.blobs_after(&after, TEXTS)?;
+            let page = self.sqlite.blobs_after(&after, TEXT_PAGE_SIZE)?;
             self.writer.blobs(&page).await?;
+
             match page.last() {
-                Some((name, _)) if page.len() == TEXTS => after.clone_from(name),
-                _ => break,
+                Some((name, _)) if page.len() == TEXT_PAGE_SIZE => after.clone_from(name),
+                _ => return Ok(()),
             }
-            self.note_changes().await?;
+            self.track_changes().await?;
         }
-        self.carry_changed().await
     }
 
     /// Records what has changed so far, before it drops out of the log. These changes are copied after the last page.
-    async fn note_changes(&mut self) -> Result<()> {
+    async fn track_changes(&mut self) -> Result<()> {
         loop {
             let events = self.next_events()?;
             self.writer.log(&events).await?;
-            for event in &events {
-                self.changed
-                    .extend(event.images.iter().map(|image| (image.table, image.key.clone())));
+
+            for image in events.iter().flat_map(|event| &event.images) {
+                self.changed.insert((image.table, image.key.clone()));
             }
-            self.note_texts(&events);
+            self.track_texts(&events);
+
             self.csn = events.last().map_or(self.csn, |event| event.csn);
-            if events.len() < PAGE {
+            if events.len() < PAGE_SIZE {
                 return Ok(());
             }
         }
     }
 
     /// Copies the current state of the changed records. Later changes are copied with their events.
-    async fn carry_changed(&mut self) -> Result<()> {
+    async fn copy_changed_records(&mut self) -> Result<()> {
         let changed: Vec<(Table, String)> = std::mem::take(&mut self.changed).into_iter().collect();
-        for keys in changed.chunks(PAGE) {
-            let now = |(table, key): &(Table, String)| Ok((*table, key.clone(), self.files.record(*table, key)?));
-            let changes: Vec<Change> = keys.iter().map(now).collect::<Result<_>>()?;
+
+        for keys in changed.chunks(PAGE_SIZE) {
+            let read = |(table, key): &(Table, String)| Ok((*table, key.clone(), self.sqlite.record(*table, key)?));
+            let changes: Vec<Change> = keys.iter().map(read).collect::<Result<_>>()?;
             self.writer.changes(&changes).await?;
         }
-        self.carry_texts().await
+        self.copy_changed_texts().await
     }
 
-    fn note_texts(&mut self, events: &[Event]) {
-        self.texts.extend(
-            events
-                .iter()
-                .flat_map(|event| event.texts.iter().chain(&event.gone))
-                .cloned(),
-        );
+    fn track_texts(&mut self, events: &[Event]) {
+        let names = events.iter().flat_map(|event| event.texts.iter().chain(&event.gone));
+        self.texts.extend(names.cloned());
     }
 
     /// Copies the changed texts as they currently are in SQLite. The events alone aren't enough, because a text can be
     /// deleted and then written again under the same name.
-    async fn carry_texts(&mut self) -> Result<()> {
-        let mut gone = Vec::new();
+    async fn copy_changed_texts(&mut self) -> Result<()> {
+        let mut deleted = Vec::new();
+
         for name in std::mem::take(&mut self.texts) {
-            match self.files.blob(&name)? {
+            match self.sqlite.blob(&name)? {
                 Some(bytes) => self.writer.blobs(&[(name, bytes)]).await?,
-                None => gone.push(name),
+                None => deleted.push(name),
             }
         }
-        self.writer.forget_blobs(&gone).await
+        self.writer.forget_blobs(&deleted).await
     }
 
     /// Reads a page of events. Fails if the log has a gap.
     fn next_events(&self) -> Result<Vec<Event>> {
-        let events = self.files.events(self.csn, PAGE)?;
+        let events = self.sqlite.events(self.csn, PAGE_SIZE)?;
         if events.first().is_some_and(|first| first.csn.0 != self.csn.0 + 1) {
             return Err(Error::unavailable(
                 "the event log no longer has all the changes made since the copy began",
@@ -156,6 +170,7 @@ impl StateCopy {
         let Some(last) = events.last().map(|event| event.csn) else {
             return Ok(0);
         };
+
         let changes: Vec<Change> = events
             .iter()
             .flat_map(|event| &event.images)
@@ -165,44 +180,52 @@ impl StateCopy {
             })
             .collect();
         self.writer.changes(&changes).await?;
-        self.note_texts(&events);
-        self.carry_texts().await?;
+
+        self.track_texts(&events);
+        self.copy_changed_texts().await?;
+
         self.writer.log(&events).await?;
         self.csn = last;
         Ok(events.len())
     }
 
     /// Copies the last changes while neither backend is active. Afterwards, Redis is complete but still closed.
-    pub(super) async fn rest(&mut self) -> Result<()> {
+    pub(super) async fn finish(&mut self) -> Result<()> {
         while self.catch_up().await? > 0 {}
+
         // Heartbeats don't produce events, so they're copied last.
-        self.table(Table::Pulse).await?;
-        let state = self.files.state()?;
+        self.copy_table(Table::Pulse).await?;
+
+        let state = self.sqlite.state()?;
         if state.csn != self.csn {
             return Err(Error::unavailable(
                 "the SQLite database changed after it was closed for the switch",
             ));
         }
         self.writer.state(&encode_compact(&state)?).await?;
+
         failpoint::reached("failback/written");
-        self.is_whole = true;
+        self.is_complete = true;
         Ok(())
     }
 
     /// Copies all records of a table, page by page.
     #[boxed]
-    async fn table(&mut self, table: Table) -> Result<()> {
+    async fn copy_table(&mut self, table: Table) -> Result<()> {
         let mut after = String::new();
+
         loop {
-            let page = self.files.records_after(table, &after, PAGE)?;
+            let page = self.sqlite.records_after(table, &after, PAGE_SIZE)?;
             self.writer.records(table, &page).await?;
+
             // Heartbeats don't count as records. They're copied once SQLite is closed and they can't change.
             if table != Table::Pulse {
                 self.records += page.len();
-                self.note_changes().await?;
+                self.track_changes().await?;
             }
+
             match page.last() {
-                Some((key, _)) if page.len() == PAGE => after.clone_from(key),
+                Some((key, _)) if page.len() == PAGE_SIZE => after.clone_from(key),
                 _ => return Ok(()),
             }
         }

@@ -13,14 +13,14 @@ use agentcoord_core::{Result, boxed, failpoint};
 use agentcoord_redis::{FailbackWriter, ProbeResult};
 
 use super::Switched;
-use crate::host::{Host, clones, mode_is_gone};
-use crate::mode::{self, may_fail_back, not_ours};
+use crate::host::{Host, clones, missing_mode_error};
+use crate::mode::{self, foreign_namespace_error, may_fail_back};
 use copy::StateCopy;
 
 /// SQLite is closed once fewer than this many events are left to copy.
-const FEW: usize = 100;
+const MAX_BACKLOG: usize = 100;
 /// After this many rounds of catching up, SQLite is closed regardless.
-const ROUNDS: usize = 50;
+const MAX_CATCH_UP_ROUNDS: usize = 50;
 
 /// Copies everything back to Redis while agents keep working, then switches to it.
 ///
@@ -29,61 +29,64 @@ const ROUNDS: usize = 50;
 /// state, or a newer state of this one.
 #[boxed]
 pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
-    let row = host.namespace().row()?.ok_or_else(mode_is_gone)?;
+    let row = host.namespace().row()?.ok_or_else(missing_mode_error)?;
     if row.instance.is_none() {
-        clones::settle(host).await?;
+        clones::register(host).await?;
     }
+
     // Check before copying, so as not to fill a Redis that this workspace mustn't use.
     if !may_fail_back(host, &row, &host.probe().await?.server()?) {
-        return Err(not_ours(host));
+        return Err(foreign_namespace_error(host));
     }
+
     let mut copy = StateCopy::begin(host).await?;
-    let arrived = match carry_over(host, row.epoch, &mut copy).await {
-        Ok(arrived) => arrived,
+    let new_row = match copy_and_switch(host, row.epoch, &mut copy).await {
+        Ok(row) => row,
         Err(error) => {
             // Once the copy is complete, Redis may be using it despite the error, so it stays until the next failback.
-            if !copy.is_whole {
-                copy.undo().await;
+            if !copy.is_complete {
+                copy.discard().await;
             }
             return Err(error);
         }
     };
-    sweep(host, &copy.writer, arrived.epoch).await;
-    let (from, to) = (EngineKind::Files, EngineKind::Redis);
+
+    delete_old_generations(host, &copy.writer, new_row.epoch).await;
     Ok(Switched {
-        from,
-        to,
-        epoch: arrived.epoch,
+        from: EngineKind::Files,
+        to: EngineKind::Redis,
+        epoch: new_row.epoch,
         records: copy.records,
     })
 }
 
 /// Copies everything while SQLite is active, then the last changes while neither backend is.
-async fn carry_over(host: &Host, begun_in: Epoch, copy: &mut StateCopy) -> Result<ModeRow> {
-    copy.everything().await?;
-    for _ in 0..ROUNDS {
-        if copy.catch_up().await? < FEW {
+async fn copy_and_switch(host: &Host, start_epoch: Epoch, copy: &mut StateCopy) -> Result<ModeRow> {
+    copy.copy_all().await?;
+    for _ in 0..MAX_CATCH_UP_ROUNDS {
+        if copy.catch_up().await? < MAX_BACKLOG {
             break;
         }
     }
     failpoint::reached("failback/copied");
+
     let lock = host.lock_mode().await?;
     // The copy is refused if the epoch has changed, since the state may have moved to Redis and back by then.
-    let goal = Goal::UseRedis(begun_in, copy.generation);
-    mode::reach_with_copy(host, &lock, goal, Box::pin(copy.rest())).await
+    let goal = Goal::UseRedis(start_epoch, copy.generation);
+    mode::reach_goal_with_copy(host, &lock, goal, Box::pin(copy.finish())).await
 }
 
 /// Returns whether Redis is healthy and its contents may be replaced with the state in SQLite.
-async fn is_ready(host: &Host, row: &ModeRow) -> Result<bool> {
+async fn is_redis_ready(host: &Host, row: &ModeRow) -> Result<bool> {
     Ok(matches!(host.probe().await?, ProbeResult::There(server) if may_fail_back(host, row, &server)))
 }
 
 /// Deletes what earlier switches left behind in Redis. This runs after the mode lock has been released.
-async fn sweep(host: &Host, writer: &FailbackWriter, epoch: Epoch) {
+async fn delete_old_generations(host: &Host, writer: &FailbackWriter, epoch: Epoch) {
     // No other generation can become valid during this epoch. A failback that lost the race to this one may still be
     // writing to its generation, but the next failback will clean that up.
-    let lasts = || Ok(host.namespace().row()?.is_some_and(|row| row.epoch == epoch));
-    if let Err(error) = writer.forget_others(lasts).await {
+    let is_epoch_current = || Ok(host.namespace().row()?.is_some_and(|row| row.epoch == epoch));
+    if let Err(error) = writer.forget_others(is_epoch_current).await {
         tracing::debug!(%error, "could not delete leftovers of earlier switches from Redis");
     }
 }
