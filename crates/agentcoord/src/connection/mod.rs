@@ -12,7 +12,6 @@ mod consumer;
 mod housekeeping;
 mod in_doubt;
 mod link;
-mod news;
 mod queued;
 mod reads;
 mod requests;
@@ -21,6 +20,7 @@ mod spellings;
 mod subscription;
 mod switching;
 mod task_watch;
+mod ticket_watcher;
 mod withdrawals;
 
 use std::fmt;
@@ -40,11 +40,11 @@ use futures_util::future::BoxFuture;
 pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
-pub(crate) use news::News;
 use requests::{Requests, Unresolved};
 use retry_limit::RetryLimit;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
+pub(crate) use ticket_watcher::News;
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;

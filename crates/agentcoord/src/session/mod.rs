@@ -1,12 +1,12 @@
 //! The client, which represents an agent's session in a workspace.
 
 mod builder;
-mod closing;
+mod close_signal;
 mod heartbeat;
+mod held_locks;
 mod options;
 mod reads;
 mod standing;
-mod taken;
 
 use std::fmt;
 use std::path::Path;
@@ -22,11 +22,11 @@ use agentcoord_core::owner::Owner;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, Store};
 pub use builder::SessionBuilder;
-pub(crate) use closing::Closing;
+pub(crate) use close_signal::Closing;
 use heartbeat::Heartbeats;
+use held_locks::HeldLocks;
+pub(crate) use held_locks::TakenHere;
 pub use standing::Standing;
-use taken::HeldLocks;
-pub(crate) use taken::TakenHere;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
