@@ -22,6 +22,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or releases the locks.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn acquire(&self, actor: &Actor, mut body: AcquireLock) -> Result<Acquire> {
         body.paths = self.spell_for_locking(&self.config().root, &body.paths).await?;
 
@@ -38,6 +39,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         body.paths = self.spell_as_locked(&body.paths).await?;
 
@@ -63,6 +65,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
         let wait = body.wait;
         let blockers = Blockers::Workers(body.id.clone());
@@ -77,6 +80,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. If the future is dropped, the next [`Connection::settle`] leaves the queue or puts the task back.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn claim_and_read(&self, actor: &Actor, body: ClaimTask) -> Result<Option<TaskDetail>> {
         let Claim::Claimed(claim) = self.claim(actor, body).await? else {
             return Ok(None);

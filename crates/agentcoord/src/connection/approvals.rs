@@ -225,6 +225,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Invalid` if the list of approvers can't be read.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn doubts(&self, approval: &Approval) -> Result<Option<Vec<Option<Doubt>>>> {
         let Some(approvers) = &self.config().approvers else {
             return Ok(None);

@@ -60,6 +60,9 @@ pub(crate) const SAFETY: Duration = Duration::from_secs(5);
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
 
 /// This process's connection to its workspace. Clones share it.
+///
+/// Most programs only need a [`CoordinationClient`](crate::CoordinationClient), which opens a connection itself. Use
+/// this type to read a workspace without registering as an agent, or to cast a person's vote.
 #[derive(Clone)]
 pub struct Connection {
     inner: Arc<Inner>,
@@ -119,7 +122,8 @@ impl Connection {
     /// Opens a workspace on its active backend, choosing one if there isn't one yet.
     ///
     /// # Errors
-    /// `Invalid` if the state directory is unusable. Otherwise the same as for [`Connection::ready`].
+    /// `Invalid` if the state directory is unusable. `Unavailable` if the active backend is unreachable. `Refused` if
+    /// it isn't the one that `config.backend` requires.
     pub async fn open(config: Config, style: Style) -> Result<Self> {
         let connection = Self::unopened(config, style)?;
         connection.ready().await?;
@@ -131,6 +135,7 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if the active backend is unreachable. `Refused` if it isn't the one that `config.backend`
     /// requires.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn ready(&self) -> Result<()> {
         let store = self.store().await?;
 
@@ -148,6 +153,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Invalid` if the state directory is unusable.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn unopened(config: Config, style: Style) -> Result<Self> {
         let engine = ActiveEngine::new(config, style)?;
         Ok(Self::new_client(Link::new(engine, Notifications::default())))
@@ -200,6 +206,7 @@ impl Connection {
     /// Returns a connection for waiting. During a backend outage, its calls are retried until `deadline`, or forever if
     /// that's `None`, and always for at least as long as other calls.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
         let extend = |current: Instant| deadline.map(|at| current.max(at.into_std()));
         Self {
@@ -247,6 +254,7 @@ impl Connection {
 
     /// Returns the configured Redis URL without its secrets.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn shown_redis_url(&self) -> String {
         self.host().redacted_url()
     }
@@ -259,6 +267,7 @@ impl Connection {
 
     /// Returns the random client ID under which this process numbers its requests. Clones share it.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn client(&self) -> &Id {
         self.inner.shared.requests.client()
     }
@@ -297,12 +306,14 @@ impl Connection {
     /// If this state directory turned out to be a copy when it was opened, returns the path of the original. The copy
     /// starts out as a separate workspace.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn copied_from(&self) -> Option<&std::path::Path> {
         self.host().state_dir().copied_from()
     }
 
     /// Returns whether the state directory's disk has room for changes. If it doesn't, SQLite is read-only.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn has_space(&self) -> bool {
         self.host().state_dir().has_space()
     }
@@ -310,6 +321,7 @@ impl Connection {
     /// Returns a warning for people and agents if the repository is on a file system that other machines may use, but
     /// its state isn't. Returns `None` if everyone who uses the repository sees the same state.
     #[must_use]
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub fn unseen(&self) -> Option<&'static str> {
         self.host().is_isolated().then_some(
             "other machines that use this repository do not see these locks and tasks; to share them, set \
@@ -531,6 +543,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Outstanding cancellations are kept.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn settle(&self) -> Result<()> {
         while let Some(running) = self.cancellations().start_next() {
             running.run(self).await?;

@@ -54,6 +54,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn recover(&self, by: &str) -> Result<()> {
         let active = self.engine().clone();
         let by = by.to_owned();
@@ -64,6 +65,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` on failure, in which case some of the data may remain.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
         run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
@@ -74,6 +76,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
         let founder = clones::find_founder(self.host()).await?;
         Ok(founder.map(|founder| (founder.namespace, founder.host)))
@@ -84,6 +87,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn other_repository(&self) -> Result<Option<String>> {
         clones::find_other_repository(self.host()).await
     }
@@ -92,6 +96,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if the current namespace has a live session.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn join(&self, namespace: &str) -> Result<()> {
         if let Some(row) = self.host().namespace().row()? {
             engine::ensure_no_live_sessions(self.engine(), &row).await?;
@@ -104,6 +109,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
+    #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn share(&self, by: &str) -> Result<()> {
         let active = self.engine().clone();
         let by = by.to_owned();
