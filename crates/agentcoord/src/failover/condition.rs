@@ -122,7 +122,7 @@ async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> Redis
         Finding::Same => return RedisNow::Serves,
         _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
             if row.instance.is_none()
-                && let Err(error) = clones::register(host).await
+                && let Err(error) = clones::check(host).await
             {
                 return RedisNow::Other(error.to_string());
             }

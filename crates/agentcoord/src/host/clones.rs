@@ -13,10 +13,26 @@ use agentcoord_system::programs::read_stdout;
 use super::{Host, SHARED_OWNER, machine_name};
 use crate::config::BackendChoice;
 
-/// Registers this clone in Redis, and fails if its agents wouldn't see those of other clones there. Call this before
-/// writing the workspace's state to Redis for the first time.
-#[boxed]
+/// Whether looking for the other clones also records this one in Redis.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    ReadOnly,
+    Register,
+}
+
+/// Fails if this workspace's agents wouldn't see those of other clones in Redis. Nothing is written there.
+pub(crate) async fn check(host: &Host) -> Result<()> {
+    look_for_conflict(host, Access::ReadOnly).await
+}
+
+/// Like [`check`], but also records this clone as the founder if there isn't one. Call this before writing the
+/// workspace's state to Redis for the first time.
 pub(crate) async fn register(host: &Host) -> Result<()> {
+    look_for_conflict(host, Access::Register).await
+}
+
+#[boxed]
+async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     let is_named = host.config().namespace.is_some();
     let choice = host.backend_choice();
     let Some(commit) = first_commit(host).await else {
@@ -35,9 +51,12 @@ pub(crate) async fn register(host: &Host) -> Result<()> {
     let url = host.url()?;
     let deadlines = Deadlines::default();
 
-    let founder = agentcoord_redis::founder(&url, &commit, Some(&own), deadlines).await?;
+    let candidate = (access == Access::Register).then_some(&own);
+    let founder = agentcoord_redis::founder(&url, &commit, candidate, deadlines).await?;
     let Some(founder) = founder.filter(|founder| !is_named && founder.namespace != own.namespace) else {
-        agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), deadlines).await?;
+        if access == Access::Register {
+            agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), deadlines).await?;
+        }
         return Ok(());
     };
 
