@@ -51,6 +51,7 @@ struct Leader<'a> {
     /// When to next read all the sessions. Every session has deadlines, so reading them all at each deadline would take
     /// quadratic time.
     sessions_at: Instant,
+    has_removed_stale_lock_files: bool,
 }
 
 #[boxed(?Send)]
@@ -65,17 +66,14 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
         subscribed: None,
         prune_at: now,
         sessions_at: now,
+        has_removed_stale_lock_files: false,
     };
 
-    let mut is_first = true;
     loop {
-        let pause = leader
-            .check(std::mem::take(&mut is_first))
-            .await
-            .unwrap_or_else(|error| {
-                tracing::debug!(%error, "the leader's check failed");
-                CHECK_INTERVAL
-            });
+        let pause = leader.check().await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "the leader's check failed");
+            CHECK_INTERVAL
+        });
         let pause = pause.min(leader.prune().await);
 
         tokio::select! {
@@ -95,7 +93,7 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
 impl Leader<'_> {
     /// Watches new sessions, evicts those whose process has died, and processes deadlines that are due. Returns the
     /// delay until the next check.
-    async fn check(&mut self, is_first: bool) -> Result<Duration> {
+    async fn check(&mut self) -> Result<Duration> {
         let opened = self.connection.opened().await?;
 
         // Subscribe before reading the sessions, so that the backend announces any that start later.
@@ -110,8 +108,9 @@ impl Leader<'_> {
             self.watch_all(&sessions).await;
             self.sessions_at = Instant::now() + CHECK_INTERVAL;
 
-            if is_first {
+            if !self.has_removed_stale_lock_files {
                 self.remove_stale_lock_files(&sessions);
+                self.has_removed_stale_lock_files = true;
             }
         }
 
