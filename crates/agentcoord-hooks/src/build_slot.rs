@@ -3,6 +3,7 @@
 //! The command itself isn't rewritten, so permission rules and prompts see exactly what the agent typed. Instead, a
 //! keeper process holds the slot for as long as the command runs.
 
+use std::path::Path;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
@@ -21,9 +22,11 @@ use agentcoord_build_queue::{
 use agentcoord_caller::find_command_parent;
 
 use crate::event::Event;
-use crate::handler::EventHandler;
+use crate::guard::renewal::renew_locks_while_waiting;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
+use crate::handler::outcomes::record_outcome;
+use crate::handler::status::{mark_agent_busy, update_agent};
 use crate::integrations::Reply;
 
 /// A shorter wait doesn't show up in the agent's status or the event log.
@@ -40,95 +43,94 @@ pub(crate) fn find_heavy_command(event: &Event, settings: &Settings) -> Option<S
     (BuildQueue::new(settings).slot_count(BUILD) > 0).then_some(command)
 }
 
-impl EventHandler {
-    /// Waits for a slot for `command`, or refuses the command if the machine stays busy for too long.
-    pub(crate) async fn wait_for_build_slot(&self, command: String) -> Result<Reply> {
-        let Some(executable) = &self.options.executable else {
-            return Ok(Reply::Silence);
-        };
-        let agent = self.identify_agent().await?;
+/// Waits for a slot for `command`, the heavy part of `script`. Refuses it if the machine stays busy for too long.
+pub(crate) async fn wait_for_build_slot(
+    agent: &Agent,
+    settings: &Settings,
+    executable: &Path,
+    script: &str,
+    command: String,
+) -> Result<Reply> {
+    let request = SlotRequest {
+        name: BUILD,
+        intent: &format!("{} runs {}", agent.name, redact::command(&command)),
+        max_wait: MAX_HOOK_WAIT,
+    };
+    let keeper = BuildQueue::new(settings).start_keeper(executable, request)?;
 
-        let request = SlotRequest {
-            name: BUILD,
-            intent: &format!("{} runs {}", agent.name, redact::command(&command)),
-            max_wait: MAX_HOOK_WAIT,
-        };
-        let keeper = BuildQueue::new(self.settings()).start_keeper(executable, request)?;
-
-        let wait_started = Instant::now();
-        let slot = match self.wait_for_keeper(keeper, &agent, &command).await? {
-            KeeperReply::Granted(slot) => slot,
-            KeeperReply::Busy(busy) => {
-                self.record_slot_wait(&agent, &command, wait_started.elapsed()).await;
-                return Ok(Reply::BlockTool(describe_busy_machine(&busy)));
-            }
-        };
-
-        let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
-        let waited = slot.waited;
-        let owner = BuildOwner {
-            agent: agent.name.clone(),
-            session: agent.owner.session.clone(),
-            command: redact::command(&command).to_string(),
-        };
-        slot.hold_for(&upcoming_command(command.clone()), Some(&owner))?;
-        self.record_slot_wait(&agent, &command, waited).await;
-
-        // If this fails, the agent's next event corrects its status.
-        if wait_started.elapsed() >= NOTICEABLE_WAIT
-            && let Err(error) = self.mark_agent_busy(&agent).await
-        {
-            tracing::debug!(%error, "could not show that an agent has stopped waiting");
+    let wait_started = Instant::now();
+    let slot = match wait_for_keeper(keeper, agent, &command).await? {
+        KeeperReply::Granted(slot) => slot,
+        KeeperReply::Busy(busy) => {
+            record_slot_wait(agent, &command, wait_started.elapsed()).await;
+            return Ok(Reply::BlockTool(describe_busy_machine(&busy)));
         }
-        Ok(reply)
+    };
+
+    let reply = describe_wait(&slot).map_or(Reply::Silence, Reply::from_line);
+    let waited = slot.waited;
+    let owner = BuildOwner {
+        agent: agent.name.clone(),
+        session: agent.owner.session.clone(),
+        command: redact::command(&command).to_string(),
+    };
+    slot.hold_for(&upcoming_command(command.clone()), Some(&owner))?;
+    record_slot_wait(agent, &command, waited).await;
+
+    // If this fails, the agent's next event corrects its status.
+    if wait_started.elapsed() >= NOTICEABLE_WAIT
+        && let Err(error) = mark_agent_busy(agent, script).await
+    {
+        tracing::debug!(%error, "could not show that an agent has stopped waiting");
     }
+    Ok(reply)
+}
 
-    /// Frees the slot of the event's command, which may have finished before its keeper ever saw it running.
-    pub(crate) fn release_build_slot(&self) {
-        if let Some(command) = find_heavy_command(&self.event, self.settings()) {
-            BuildQueue::new(self.settings()).report_finished(&upcoming_command(command));
-        }
+/// Frees the slot of the event's command, which may have finished before its keeper ever saw it running.
+pub(crate) fn release_build_slot(event: &Event, settings: &Settings) {
+    if let Some(command) = find_heavy_command(event, settings) {
+        BuildQueue::new(settings).report_finished(&upcoming_command(command));
     }
+}
 
-    async fn record_slot_wait(&self, agent: &Agent, command: &str, waited: Duration) {
-        if waited >= NOTICEABLE_WAIT {
-            let outcome = Outcome::WaitedForSlot {
-                command: redact::command(command).to_string(),
-                millis: millis(waited),
-            };
-            self.record_outcome(&agent.principal(), outcome).await;
-        }
-    }
-
-    /// Waits for the keeper's reply, and keeps the agent's status and locks fresh in the meantime.
-    async fn wait_for_keeper(&self, keeper: Keeper, agent: &Agent, command: &str) -> Result<KeeperReply> {
-        let mut reply = pin!(keeper.wait_for_slot());
-        let mut delay = NOTICEABLE_WAIT;
-
-        loop {
-            if let Ok(reply) = tokio::time::timeout(delay, &mut reply).await {
-                return Ok(reply?);
-            }
-
-            // The build queue doesn't depend on the repository's backend, so keep waiting regardless.
-            if let Err(error) = self.report_waiting(agent, command).await {
-                tracing::debug!(%error, "could not renew a waiting agent's status and locks");
-            }
-            delay = RENEWAL_INTERVAL;
-        }
-    }
-
-    async fn report_waiting(&self, agent: &Agent, command: &str) -> Result<()> {
-        let update = UpdateAgent {
-            status: Some(Activity::WaitingForSlot(&redact::command(command)).to_status()),
-            // Two intervals, so that one late renewal doesn't make the agent look stuck.
-            busy_for: Some(2 * millis(RENEWAL_INTERVAL)),
-            ..UpdateAgent::default()
+async fn record_slot_wait(agent: &Agent, command: &str, waited: Duration) {
+    if waited >= NOTICEABLE_WAIT {
+        let outcome = Outcome::WaitedForSlot {
+            command: redact::command(command).to_string(),
+            millis: millis(waited),
         };
-        self.update_agent(agent, update).await?;
-
-        self.renew_locks_while_waiting(agent).await
+        record_outcome(agent, outcome).await;
     }
+}
+
+/// Waits for the keeper's reply, and keeps the agent's status and locks fresh in the meantime.
+async fn wait_for_keeper(keeper: Keeper, agent: &Agent, command: &str) -> Result<KeeperReply> {
+    let mut reply = pin!(keeper.wait_for_slot());
+    let mut delay = NOTICEABLE_WAIT;
+
+    loop {
+        if let Ok(reply) = tokio::time::timeout(delay, &mut reply).await {
+            return Ok(reply?);
+        }
+
+        // The build queue doesn't depend on the repository's backend, so keep waiting regardless.
+        if let Err(error) = report_waiting(agent, command).await {
+            tracing::debug!(%error, "could not renew a waiting agent's status and locks");
+        }
+        delay = RENEWAL_INTERVAL;
+    }
+}
+
+async fn report_waiting(agent: &Agent, command: &str) -> Result<()> {
+    let update = UpdateAgent {
+        status: Some(Activity::WaitingForSlot(&redact::command(command)).to_status()),
+        // Two intervals, so that one late renewal doesn't make the agent look stuck.
+        busy_for: Some(2 * millis(RENEWAL_INTERVAL)),
+        ..UpdateAgent::default()
+    };
+    update_agent(agent, update).await?;
+
+    renew_locks_while_waiting(agent).await
 }
 
 /// The command isn't a child of this hook. The coding agent starts it after reading the response.

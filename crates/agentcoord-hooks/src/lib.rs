@@ -9,10 +9,10 @@
 //! An event passes through these modules:
 //!
 //! 1. `event` parses it, and works out which files it changes in which repositories.
-//! 2. `pipeline` creates a `handler` for each repository, runs it under a time limit, and deals with failures.
+//! 2. `pipeline` creates a handler for each repository, runs it under a time limit, and deals with failures.
 //! 3. `dispatch` lists the steps for each kind of event.
 //! 4. `guard` locks files and refuses changes, `briefing` informs the model, `permission` turns prompts into approvals,
-//!    and `build_slot` queues heavy commands.
+//!    and `build_slot` queues heavy commands. What they have in common is in `handler`.
 //!
 //! Each event usually gets a new process, so whatever has to outlast it is kept in `state`.
 

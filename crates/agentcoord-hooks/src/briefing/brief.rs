@@ -7,9 +7,10 @@ use agentcoord::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::{escape_line, mention, quote_excerpt};
+use agentcoord::settings::Settings;
 
 use super::hotspots::frequently_changed_files;
-use crate::handler::EventHandler;
+use super::landings::list_queued_tasks;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 use crate::install::{Gap, find_gaps};
@@ -26,52 +27,50 @@ const MAX_NAMED_TASKS: usize = 2;
 
 const MAX_COUNTED_MESSAGES: usize = 20;
 
-impl EventHandler {
-    /// Writes the brief, leaving out lines that don't fit.
-    pub(crate) async fn write_brief(&self, agent: &Agent) -> Result<Vec<String>> {
-        let store = self.store().await?;
-        let mut brief = Brief::default();
+/// Writes the brief, leaving out lines that don't fit.
+pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Vec<String>> {
+    let store = agent.store().await?;
+    let mut brief = Brief::default();
 
-        brief.push_required(&format!(
-            "You are {} in AgentCoord, which locks each file you edit until your session ends or you've been idle for \
-             10 minutes. If another agent holds a file, your edit is refused and you'll see who has it. Work on \
-             something else meanwhile. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
-             TITLE TEXT --to @NAME`; more in `agentcoord help agents`.",
-            agent.name
-        ));
+    brief.push_required(&format!(
+        "You are {} in AgentCoord, which locks each file you edit until your session ends or you've been idle for \
+         10 minutes. If another agent holds a file, your edit is refused and you'll see who has it. Work on \
+         something else meanwhile. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
+         TITLE TEXT --to @NAME`; more in `agentcoord help agents`.",
+        agent.name
+    ));
 
-        // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed
-        // it on purpose.
-        for gap in find_gaps(self.settings()) {
-            brief.push_required(&escape_line(&describe_gap(&gap)));
-        }
-
-        let hotspots = frequently_changed_files(&self.settings().root);
-        let hotspots: Vec<String> = hotspots.iter().map(mention).collect();
-        brief.push_list("These files change often, so edit them last", &hotspots);
-
-        brief.push_other_agents(&describe_other_agents(&store, agent).await?);
-
-        let locks = agent.held_locks(&store).await?;
-        let paths = locks.iter().flat_map(|lock| &lock.paths);
-        brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
-        let queued = self.list_queued_tasks(agent);
-        brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?);
-
-        let address = agent.board_address();
-        let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
-        if unread > 0 {
-            brief.push(&format!(
-                "Unread messages: {unread}. Read them with `agentcoord board read`."
-            ));
-        }
-
-        let claimable = store.state().await?.counts.pending;
-        if claimable > 0 {
-            brief.push(&format!("Tasks that any agent can claim: {claimable}"));
-        }
-        Ok(brief.finish())
+    // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed
+    // it on purpose.
+    for gap in find_gaps(settings) {
+        brief.push_required(&escape_line(&describe_gap(&gap)));
     }
+
+    let hotspots = frequently_changed_files(&settings.root);
+    let hotspots: Vec<String> = hotspots.iter().map(mention).collect();
+    brief.push_list("These files change often, so edit them last", &hotspots);
+
+    brief.push_other_agents(&describe_other_agents(&store, agent).await?);
+
+    let locks = agent.held_locks(&store).await?;
+    let paths = locks.iter().flat_map(|lock| &lock.paths);
+    brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
+    let queued = list_queued_tasks(agent, settings);
+    brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?);
+
+    let address = agent.board_address();
+    let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
+    if unread > 0 {
+        brief.push(&format!(
+            "Unread messages: {unread}. Read them with `agentcoord board read`."
+        ));
+    }
+
+    let claimable = store.state().await?.counts.pending;
+    if claimable > 0 {
+        brief.push(&format!("Tasks that any agent can claim: {claimable}"));
+    }
+    Ok(brief.finish())
 }
 
 fn describe_gap(gap: &Gap) -> String {

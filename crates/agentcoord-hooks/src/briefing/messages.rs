@@ -6,92 +6,97 @@ use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::escape::{mention_author, quote_excerpt};
 use agentcoord::{Error, Noun};
+use agentcoord_caller::Invocation;
 
-use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::state::conversation::Topic;
+use crate::state::conversation::{StateFile, Topic};
 
 const MAX_MESSAGES_AT_ONCE: usize = 10;
 
 const MAX_TITLE_CHARS: usize = 200;
 
-impl EventHandler {
-    /// Formats the messages that the model hasn't seen, and marks them as read.
-    #[boxed]
-    pub(crate) async fn read_all_messages(&self, agent: &Agent) -> Result<Vec<String>> {
-        let inbox = self.fetch_inbox(agent, None).await?;
-        if inbox.items.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut lines = self.format_unseen(&inbox.items);
-
-        let receipt = ReadInbox { up_to: inbox.up_to };
-        self.connection().await?.run(&agent.actor(), receipt).await?;
-        // They've left the inbox, so they can't come up again.
-        self.state.update(|state| state.told.forget_messages());
-
-        if inbox.more {
-            lines.push("More messages: agentcoord board read".to_owned());
-        }
-        Ok(lines)
+/// Formats the messages that the model hasn't seen, and marks them as read.
+#[boxed]
+pub(crate) async fn read_all_messages(
+    agent: &Agent,
+    invocation: &Invocation,
+    state: &StateFile,
+) -> Result<Vec<String>> {
+    let inbox = fetch_inbox(agent, invocation, None).await?;
+    if inbox.items.is_empty() {
+        return Ok(Vec::new());
     }
+    let mut lines = format_unseen(state, &inbox.items);
 
-    /// Formats the urgent messages that the model hasn't seen. Nothing is marked as read, so that the other messages
-    /// still arrive with the next prompt.
-    #[boxed]
-    pub(crate) async fn peek_urgent_messages(&self, agent: &Agent) -> Result<Vec<String>> {
-        let last_announced = self.invocation.last_announced_message(&agent.name).await;
-        let inbox = self.fetch_inbox(agent, last_announced).await?;
+    let receipt = ReadInbox { up_to: inbox.up_to };
+    agent.connection.run(&agent.actor(), receipt).await?;
+    // They've left the inbox, so they can't come up again.
+    state.update(|state| state.told.forget_messages());
 
-        Ok(self.format_unseen(inbox.items.iter().filter(|mail| is_urgent(mail))))
+    if inbox.more {
+        lines.push("More messages: agentcoord board read".to_owned());
     }
+    Ok(lines)
+}
 
-    /// Sends a message to the agent named `recipient`, unless one with the same key has already been sent.
-    #[boxed]
-    pub(crate) async fn send_message_once(
-        &self,
-        sender: &Agent,
-        recipient: &str,
-        text: String,
-        key: &str,
-        priority: ThreadPriority,
-    ) -> Result<()> {
-        let title: String = text.chars().take(MAX_TITLE_CHARS).collect();
-        let thread = OpenThread {
-            to: vec![format!("agent:{recipient}")],
-            key: Some(sha256(key.as_bytes())),
-            priority,
-            ..OpenThread::new(title, Some(text))
-        };
+/// Formats the urgent messages that the model hasn't seen. Nothing is marked as read, so that the other messages
+/// still arrive with the next prompt.
+#[boxed]
+pub(crate) async fn peek_urgent_messages(
+    agent: &Agent,
+    invocation: &Invocation,
+    state: &StateFile,
+) -> Result<Vec<String>> {
+    let last_announced = invocation.last_announced_message(&agent.name).await;
+    let inbox = fetch_inbox(agent, invocation, last_announced).await?;
 
-        match self.connection().await?.run(&sender.actor(), thread.seal()).await {
-            // A recipient that has left in the meantime doesn't need the message.
-            Ok(_) | Err(Error::NotFound { noun: Noun::Agent, .. }) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+    Ok(format_unseen(state, inbox.items.iter().filter(|mail| is_urgent(mail))))
+}
+
+/// Sends a message to the agent named `recipient`, unless one with the same key has already been sent.
+#[boxed]
+pub(crate) async fn send_message_once(
+    sender: &Agent,
+    recipient: &str,
+    text: String,
+    key: &str,
+    priority: ThreadPriority,
+) -> Result<()> {
+    let title: String = text.chars().take(MAX_TITLE_CHARS).collect();
+    let thread = OpenThread {
+        to: vec![format!("agent:{recipient}")],
+        key: Some(sha256(key.as_bytes())),
+        priority,
+        ..OpenThread::new(title, Some(text))
+    };
+
+    match sender.connection.run(&sender.actor(), thread.seal()).await {
+        // A recipient that has left in the meantime doesn't need the message.
+        Ok(_) | Err(Error::NotFound { noun: Noun::Agent, .. }) => Ok(()),
+        Err(error) => Err(error.into()),
     }
+}
 
-    /// Fetches a page of the inbox, and keeps the agent's own commands from announcing it again.
-    async fn fetch_inbox(&self, agent: &Agent, after: Option<u64>) -> Result<Inbox> {
-        let store = self.store().await?;
-        let address = agent.board_address();
-        let inbox = store.board().inbox(&address, after, MAX_MESSAGES_AT_ONCE).await?;
+/// Fetches a page of the inbox, and keeps the agent's own commands from announcing it again.
+async fn fetch_inbox(agent: &Agent, invocation: &Invocation, after: Option<u64>) -> Result<Inbox> {
+    let store = agent.store().await?;
+    let address = agent.board_address();
+    let inbox = store.board().inbox(&address, after, MAX_MESSAGES_AT_ONCE).await?;
 
-        if !inbox.items.is_empty() {
-            self.invocation.mark_messages_announced(&agent.name, inbox.up_to).await;
-        }
-        Ok(inbox)
+    if !inbox.items.is_empty() {
+        invocation.mark_messages_announced(&agent.name, inbox.up_to).await;
     }
+    Ok(inbox)
+}
 
-    /// Formats each message that hasn't been shown yet, and records that it now has been.
-    fn format_unseen<'a>(&self, mails: impl IntoIterator<Item = &'a Mail>) -> Vec<String> {
-        mails
-            .into_iter()
-            .filter(|mail| self.state.mark_told(Topic::Message(mail.message.seq)))
-            .map(format_message)
-            .collect()
-    }
+/// Formats each message that hasn't been shown yet, and records that it now has been.
+fn format_unseen<'a>(state: &StateFile, mails: impl IntoIterator<Item = &'a Mail>) -> Vec<String> {
+    mails
+        .into_iter()
+        .filter(|mail| state.mark_told(Topic::Message(mail.message.seq)))
+        .map(format_message)
+        .collect()
 }
 
 /// A message from a person is always urgent, because the agent may be waiting for that answer.

@@ -1,8 +1,8 @@
 //! What the model learns about the rest of the workspace: the [`brief`] at the start of a session, [`messages`]
 //! from other agents and from people, and when to [`reinstall`] dependencies.
 
-mod brief;
+pub(crate) mod brief;
 mod hotspots;
-mod landings;
-mod messages;
-mod reinstall;
+pub(crate) mod landings;
+pub(crate) mod messages;
+pub(crate) mod reinstall;

@@ -1,23 +1,26 @@
 //! What a hook does for each kind of event.
 //!
 //! The modules here only set the order of the steps. The steps themselves are in [`guard`](crate::guard),
-//! [`briefing`](crate::briefing), [`permission`](crate::permission) and [`build_slot`](crate::build_slot).
+//! [`briefing`](crate::briefing), [`permission`](crate::permission) and [`build_slot`](crate::build_slot). Those never
+//! see the [`EventHandler`], only the parts of it that they need.
 
+mod event_handler;
 mod session;
 mod tool_use;
 mod turn;
 
 use agentcoord::core::boxed;
 
-use crate::handler::EventHandler;
+pub(crate) use self::event_handler::EventHandler;
 use crate::handler::error::Result;
 use crate::integrations::{EventKind, Reply};
+use crate::permission::prompt::withdraw_answered_prompts;
 
 impl EventHandler {
     /// Acts on the event, and returns the reply.
     #[boxed(?Send)]
     pub(crate) async fn dispatch(&self) -> Result<Reply> {
-        self.withdraw_answered_prompts().await;
+        withdraw_answered_prompts(&self.event, &self.invocation, &self.state).await;
 
         match self.event.kind {
             EventKind::SessionStart => self.on_session_start().await,

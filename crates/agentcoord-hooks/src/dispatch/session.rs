@@ -5,25 +5,31 @@ use agentcoord::core::agent::Deregister;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{CodingAgent, IfUnknown, nearest_coding_agent, session_id_from_process};
+use agentcoord_caller::{
+    CodingAgent, Conversation, IfUnknown, Invocation, nearest_coding_agent, session_id_from_process,
+};
 
-use crate::handler::EventHandler;
+use super::event_handler::EventHandler;
+use crate::briefing::brief::write_brief;
+use crate::briefing::landings::announce_landings;
+use crate::event::Event;
+use crate::handler::agent::{is_in_team, is_inside_agentcoord_command};
 use crate::handler::error::Result;
 use crate::integrations::Reply;
 use crate::state::cleanup::sweep;
+use crate::state::conversation::StateFile;
 
 impl EventHandler {
     pub(super) async fn on_session_start(&self) -> Result<Reply> {
-        self.rebind_resumed_session().await?;
-        self.deregister_replaced_conversations().await?;
+        rebind_resumed_session(&self.invocation, &self.conversation).await?;
+        deregister_replaced_conversations(&self.invocation, &self.event).await?;
         let agent = self.identify_agent().await?;
 
-        self.state
-            .update(|state| self.record_session(state, &agent.owner.session));
-        self.abandon_changes(&agent);
+        self.state.update(|state| agent.record_session(state));
+        self.authorship(&agent).abandon();
         sweep(&self.settings().state_dir);
 
-        if let Some(reason) = self.connection().await?.unseen() {
+        if let Some(reason) = agent.connection.unseen() {
             self.notices.add(reason);
         }
 
@@ -34,10 +40,10 @@ impl EventHandler {
                  each other. Tell the user."
             ));
         }
-        if !self.is_in_team() {
-            lines.extend(self.write_brief(&agent).await?);
+        if !is_in_team(self.invocation.environment()) {
+            lines.extend(write_brief(&agent, self.settings()).await?);
         }
-        lines.extend(self.announce_landings(&agent));
+        lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         Ok(Reply::from_lines(&lines))
     }
 
@@ -53,97 +59,95 @@ impl EventHandler {
     pub(super) async fn on_subagent_stop(&self) -> Result<Reply> {
         // Cursor may not say which one has stopped. That one then stays until the conversation ends.
         if self.event.subagent.is_some() {
-            self.deregister_ending_agents().await?;
-        }
-        Ok(Reply::Silence)
-    }
-
-    pub(super) async fn on_session_end(&self) -> Result<Reply> {
-        self.deregister_ending_agents().await?;
-
-        // This comes second, because the state file lists the subagents to deregister.
-        self.state.remove();
-        Ok(Reply::Silence)
-    }
-
-    /// Ties a resumed conversation's session to the process that it's now running in.
-    async fn rebind_resumed_session(&self) -> Result<()> {
-        let invocation = &self.invocation;
-        let name = self.settings().agent().unwrap_or(&self.conversation.name);
-
-        if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
-            let registration = invocation.new_registration(name, &agent.role);
-            invocation
-                .register(self.conversation.registration(registration))
-                .await?;
-        }
-        Ok(())
-    }
-
-    /// Deregisters the agents of this process's earlier conversations. After `/clear` or a restart, some coding agents
-    /// don't report that the previous conversation has ended.
-    async fn deregister_replaced_conversations(&self) -> Result<()> {
-        let Some(coding_agent) = nearest_coding_agent().filter(CodingAgent::has_single_conversation) else {
-            return Ok(());
-        };
-        // An event without a session ID may well be from one of those conversations.
-        if session_id_from_process().as_ref() == Some(&self.event.reported_session_id) {
-            return Ok(());
-        }
-        let store = self.store().await?;
-        let own_key = self.invocation.host_key();
-
-        for agent in store.agents().list(false).await? {
-            if agent.process.as_ref() != Some(&coding_agent.process) {
-                continue;
-            }
-
-            let session = store.session(&agent.session).await?;
-            let is_main_agent = session.is_some_and(|session| session.parent.is_none());
-
-            // A resumed conversation is already registered, under the same key.
-            if is_main_agent && store.agent(&agent.name).await?.host_key != own_key {
-                tracing::debug!(agent = agent.name, "deregistering an earlier conversation");
-                self.deregister(&agent.session).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Deregisters the event's subagent if it has one, or else the whole conversation.
-    async fn deregister_ending_agents(&self) -> Result<()> {
-        if self.event.subagent.is_some() {
             let subagent = self.identify_agent().await?;
             self.finish_turn(&subagent);
 
             let session = subagent.owner.session;
             self.state.update(|state| state.subagents.remove(&session));
-            return self.deregister(&session).await;
+            deregister(&self.invocation, &session).await?;
         }
-
-        for session in self.state.update(|state| std::mem::take(&mut state.subagents)) {
-            self.deregister(&session).await?;
-        }
-
-        // The enclosing command's session outlives the conversation.
-        if self.is_inside_agentcoord_command() {
-            return Ok(());
-        }
-
-        match self.invocation.find_lock_owner(IfUnknown::Fail).await {
-            Ok(Some(main_agent)) => self.deregister(&main_agent.owner.session).await,
-            // An agent that never registered has no session to end.
-            Ok(None) | Err(_) => Ok(()),
-        }
+        Ok(Reply::Silence)
     }
 
-    async fn deregister(&self, session: &Id) -> Result<()> {
-        let actor = Actor::Session(session.clone());
-
-        match self.connection().await?.run(&actor, Deregister { reason: None }).await {
-            // A stale session has already ended.
-            Ok(_) | Err(Error::Stale { .. }) => Ok(()),
-            Err(error) => Err(error.into()),
+    pub(super) async fn on_session_end(&self) -> Result<Reply> {
+        if self.event.subagent.is_some() {
+            self.on_subagent_stop().await?;
+        } else {
+            deregister_conversation(&self.invocation, &self.state).await?;
         }
+
+        // This comes second, because the state file lists the subagents to deregister.
+        self.state.remove();
+        Ok(Reply::Silence)
+    }
+}
+
+/// Ties a resumed conversation's session to the process that it's now running in.
+async fn rebind_resumed_session(invocation: &Invocation, conversation: &Conversation) -> Result<()> {
+    let name = invocation.settings().agent().unwrap_or(&conversation.name);
+
+    if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
+        let registration = invocation.new_registration(name, &agent.role);
+        invocation.register(conversation.registration(registration)).await?;
+    }
+    Ok(())
+}
+
+/// Deregisters the agents of this process's earlier conversations. After `/clear` or a restart, some coding agents
+/// don't report that the previous conversation has ended.
+async fn deregister_replaced_conversations(invocation: &Invocation, event: &Event) -> Result<()> {
+    let Some(coding_agent) = nearest_coding_agent().filter(CodingAgent::has_single_conversation) else {
+        return Ok(());
+    };
+    // An event without a session ID may well be from one of those conversations.
+    if session_id_from_process().as_ref() == Some(&event.reported_session_id) {
+        return Ok(());
+    }
+    let store = invocation.store().await?;
+    let own_key = invocation.host_key();
+
+    for agent in store.agents().list(false).await? {
+        if agent.process.as_ref() != Some(&coding_agent.process) {
+            continue;
+        }
+
+        let session = store.session(&agent.session).await?;
+        let is_main_agent = session.is_some_and(|session| session.parent.is_none());
+
+        // A resumed conversation is already registered, under the same key.
+        if is_main_agent && store.agent(&agent.name).await?.host_key != own_key {
+            tracing::debug!(agent = agent.name, "deregistering an earlier conversation");
+            deregister(invocation, &agent.session).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Deregisters the conversation's subagents, and then its main agent.
+async fn deregister_conversation(invocation: &Invocation, state: &StateFile) -> Result<()> {
+    for session in state.update(|state| std::mem::take(&mut state.subagents)) {
+        deregister(invocation, &session).await?;
+    }
+
+    // The enclosing command's session outlives the conversation.
+    if is_inside_agentcoord_command(invocation.environment()) {
+        return Ok(());
+    }
+
+    match invocation.find_lock_owner(IfUnknown::Fail).await {
+        Ok(Some(main_agent)) => deregister(invocation, &main_agent.owner.session).await,
+        // An agent that never registered has no session to end.
+        Ok(None) | Err(_) => Ok(()),
+    }
+}
+
+async fn deregister(invocation: &Invocation, session: &Id) -> Result<()> {
+    let connection = invocation.connection().await?;
+    let actor = Actor::Session(session.clone());
+
+    match connection.run(&actor, Deregister { reason: None }).await {
+        // A stale session has already ended.
+        Ok(_) | Err(Error::Stale { .. }) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }

@@ -1,26 +1,46 @@
 //! Handles the events before and after a tool runs, and the permission prompt in between.
 
 use agentcoord::activity::Activity;
+use agentcoord::core::redact;
+use agentcoord::outcome::{Outcome, Refusal};
+use agentcoord::settings::HookMode;
 
+use super::event_handler::EventHandler;
+use crate::briefing::landings::announce_landings;
+use crate::briefing::messages::peek_urgent_messages;
+use crate::briefing::reinstall::announce_reinstalls;
+use crate::build_slot::{release_build_slot, wait_for_build_slot};
 use crate::event::change::Change;
-use crate::guard::{LockOutcome, Rejection, Renewal};
-use crate::handler::EventHandler;
+use crate::guard::Rejection;
+use crate::guard::command_changes::{CommandChanges, record_locked_files};
+use crate::guard::git_ownership::{check_git_ownership, record_git_ownership};
+use crate::guard::locking::LockOutcome;
+use crate::guard::refused_files::announce_freed_files;
+use crate::guard::renewal::{Renewal, renew_locks};
+use crate::guard::tree_wide::{check_tree_wide, warn_of_doubt};
+use crate::guard::trial_merge::start_trial_merges;
 use crate::handler::agent::Agent;
 use crate::handler::error::{HookError, Result};
+use crate::handler::outcomes::record_outcome;
+use crate::handler::status::{describe_change, mark_agent_busy, send_heartbeat, set_activity, summarize_tool_call};
 use crate::integrations::Reply;
+use crate::permission::prompt::{approval_wait, request_permission};
+use crate::permission::request::build_approval_request;
 
 impl EventHandler {
     /// Locks the files that the tool is about to change, or refuses to let it run.
     pub(super) async fn on_pre_tool_use(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
-        let is_command = self.event.change.as_shell().is_some();
+        let settings = self.settings();
+        let command = self.event.change.as_shell();
+        let is_warn_mode = settings.hook_mode() == HookMode::Warn;
 
         if self.event.change == Change::UnknownFiles {
             return Err(HookError::UnknownFiles);
         }
-        if is_command {
-            self.record_command_start(&agent);
-            self.record_locked_files().await?;
+        if command.is_some() {
+            self.running_commands(&agent).record_start();
+            record_locked_files(&agent.store().await?, &settings.root, &self.state).await?;
         }
 
         // Files that have been committed are no reason to refuse a command such as `git switch`.
@@ -30,29 +50,35 @@ impl EventHandler {
             .values()
             .any(|changes| !changes.tree_wide_commands.is_empty())
         {
-            self.committed_locks().await?.release_all().await?;
+            self.committed_locks(&agent).release_all().await?;
         }
 
         // These come before any lock is taken, so that a command that they refuse holds nothing.
         let mut warnings = Vec::new();
-        let objections = [self.check_tree_wide(&agent).await?, self.check_git_ownership()];
+        let objections = [
+            check_tree_wide(&agent, self.checkouts()).await?,
+            check_git_ownership(&agent, &self.changes, &settings.state_dir),
+        ];
         for objection in objections.into_iter().flatten() {
-            if !self.is_warn_mode() {
+            if !is_warn_mode {
                 return Ok(self.refuse(&agent, objection.into_rejection()));
             }
             warnings.push(objection.to_warning());
         }
-        warnings.extend(self.warn_of_doubt(&agent).await?);
-
-        let outcome = self.lock_changed_files(&agent, &mut warnings).await?;
-        match outcome {
-            LockOutcome::Refused(rejection) => return Ok(self.refuse(&agent, rejection)),
-            _ if is_command => self.mark_agent_busy(&agent).await?,
-            LockOutcome::NothingLocked => self.send_heartbeat(&agent).await?,
-            // Taking a lock already counts as progress.
-            LockOutcome::Locked => {}
+        if let Some(doubt) = self.changes.doubt {
+            warnings.extend(warn_of_doubt(&agent, self.checkouts(), doubt).await?);
         }
-        self.begin_changes(&agent);
+
+        let locker = self.locker(&agent);
+        let outcome = locker.lock_changed_files(is_warn_mode, &mut warnings).await?;
+        match (outcome, command) {
+            (LockOutcome::Refused(rejection), _) => return Ok(self.refuse(&agent, rejection)),
+            (_, Some(shell)) => mark_agent_busy(&agent, &shell.command).await?,
+            (LockOutcome::NothingLocked, None) => send_heartbeat(&agent).await?,
+            // Taking a lock already counts as progress.
+            (LockOutcome::Locked, None) => {}
+        }
+        self.authorship(&agent).begin();
         Ok(Reply::from_lines(&warnings))
     }
 
@@ -60,82 +86,117 @@ impl EventHandler {
     /// them are recorded.
     fn refuse(&self, agent: &Agent, rejection: Rejection) -> Reply {
         if let Some(cause) = rejection.cause {
-            self.note_refusal(agent.principal(), cause);
+            let shell = self.event.change.as_shell();
+            let command = shell.map(|shell| redact::command(&shell.command).to_string());
+            self.refusal
+                .get_or_init(|| (agent.clone(), Refusal { command, ..cause }));
         }
         Reply::BlockTool(rejection.message)
+    }
+
+    /// Adds the refusal, if there was one, to the event log. Call this once the reply is safe.
+    pub(crate) async fn record_refusal(&self) {
+        if let Some((agent, refusal)) = self.refusal.get() {
+            record_outcome(agent, Outcome::Refused(refusal.clone())).await;
+        }
+    }
+
+    /// Makes the heavy part of a command that's about to run wait for a build slot.
+    pub(crate) async fn on_heavy_command(&self, command: String) -> Result<Reply> {
+        let Some((executable, shell)) = self.options.executable.as_ref().zip(self.event.change.as_shell()) else {
+            return Ok(Reply::Silence);
+        };
+        let agent = self.identify_agent().await?;
+
+        wait_for_build_slot(&agent, self.settings(), executable, &shell.command, command).await
     }
 
     /// Cleans up after a command that won't run, since no further event will mention it.
     pub(crate) async fn on_command_refused(&self) -> Result<()> {
         let agent = self.identify_agent().await?;
-        self.finish_changes(&agent);
-        self.finish_tool_call(&agent).await.map(drop)
+        self.authorship(&agent).finish();
+        self.running_commands(&agent).finish_tool_call().await.map(drop)
     }
 
     pub(super) async fn on_permission_request(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
+        let root = &self.settings().root;
 
-        if let Some((request, wait)) = self.event.permission_request.as_ref().zip(self.approval_wait()) {
-            return self.request_permission(&agent, request, wait).await;
+        if let Some(call) = &self.event.permission_request
+            && let Some(wait) = approval_wait(&self.event, self.settings())
+        {
+            let cancellation = (self.options.watch_for_cancellation)().map_err(HookError::Cancellation)?;
+            let request = build_approval_request(call, describe_change(&self.event, root), &self.event.cwd);
+            return request_permission(&agent, &self.event, &self.state, request, wait, cancellation).await;
         }
 
         // The user may be looking at another terminal, so show the question in the agent's status.
         self.state.update(|state| state.is_asking_user = true);
-        let subject = self.summarize_tool_call();
-        self.set_activity(&agent, Activity::Asking(&subject)).await?;
+        let subject = summarize_tool_call(&self.event, root);
+        set_activity(&agent, &self.event, Activity::Asking(&subject)).await?;
         Ok(Reply::Silence)
     }
 
     /// Renews the agent's locks, records what the tool did, and tells the model what has happened in the meantime.
     pub(super) async fn on_post_tool_use(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
+        let state_dir = &self.settings().state_dir;
         let command = self.event.change.as_shell();
+        let running = self.running_commands(&agent);
 
         // No event reports the user's answer, but the tool has run, so there was one.
         if self.state.update(|state| std::mem::take(&mut state.is_asking_user)) {
-            self.set_activity(&agent, Activity::Working).await?;
+            set_activity(&agent, &self.event, Activity::Working).await?;
         }
 
-        let call = self.finish_tool_call(&agent).await?;
-        let changed = self.finish_changes(&agent);
-        self.lock_new_directories(&agent, &changed).await?;
+        let call = running.finish_tool_call().await?;
+        let changed = self.authorship(&agent).finish();
+        self.locker(&agent).lock_new_directories(&changed).await?;
 
-        let store = self.store().await?;
+        let store = agent.store().await?;
         let locks = agent.held_locks(&store).await?;
-        let renewal = self.renew_locks(&agent, &locks).await?;
+        let renewal = renew_locks(&agent, &locks).await?;
 
         // Renewing a lock and finishing the last command already count as progress.
         if renewal == Renewal::NotDue && (command.is_none() || call.is_waiting) {
-            self.send_heartbeat(&agent).await?;
+            send_heartbeat(&agent).await?;
         }
 
+        let foreign_changes = self.foreign_changes(&agent);
         for (root, changes) in &self.changes.checkouts {
-            self.record_finished_changes(&agent, root, &changes.paths)?;
-            self.start_trial_merges(root, &changes.paths);
+            foreign_changes.record_finished_changes(root, &changes.paths)?;
+            start_trial_merges(state_dir, root, &changes.paths, self.options.executable.as_deref());
         }
 
-        let unchecked_since = self.take_unchecked_command_time(&call);
-        self.credit_commits(&agent, &call);
+        let unchecked_since = running.take_unchecked_command_time(&call);
+        running.credit_commits(&call, state_dir);
         if let Some((shell, since)) = command.zip(unchecked_since) {
-            self.record_git_ownership(&agent, &shell.command, since);
+            record_git_ownership(&agent, state_dir, &shell.command, &self.event.tool_dir(), since);
         }
-        self.release_build_slot();
+        release_build_slot(&self.event, self.settings());
 
         let mut lines = Vec::new();
         if let Some(since) = unchecked_since {
-            lines.extend(self.report_changes_by_commands(&agent, &store, since).await?);
+            let changes = CommandChanges {
+                agent: &agent,
+                state: &self.state,
+                checkouts: self.checkouts(),
+            };
+            let findings = changes.report(&store, since).await?;
+            self.authorship(&agent).adopt(&findings.own_files);
+            lines.extend(findings.warnings);
         }
         // By now the agent's own commands are accounted for, so any other change came from someone else.
-        lines.extend(self.report_foreign_changes(&locks)?);
+        lines.extend(foreign_changes.report(&locks)?);
 
-        if self.may_have_committed(&call) {
-            self.committed_locks().await?.release_all().await?;
-            self.tidy_up_changes(true);
+        if running.may_have_committed(&call) {
+            self.committed_locks(&agent).release_all().await?;
+            self.authorship(&agent).tidy_up(true);
         }
-        lines.extend(self.announce_freed_files(&agent).await?);
-        lines.extend(self.peek_urgent_messages(&agent).await?);
-        lines.extend(self.announce_landings(&agent));
-        lines.extend(self.announce_reinstalls(&agent));
+        lines.extend(announce_freed_files(&agent, &self.state, state_dir).await?);
+        lines.extend(peek_urgent_messages(&agent, &self.invocation, &self.state).await?);
+        lines.extend(announce_landings(&agent, &self.event, &self.invocation));
+        lines.extend(announce_reinstalls(&agent, self.checkouts()));
         Ok(Reply::from_lines(&lines))
     }
 }

@@ -2,30 +2,36 @@
 
 use agentcoord::activity::Activity;
 use agentcoord::core::lock::Lock;
+use agentcoord::settings::Settings;
 
-use crate::handler::EventHandler;
-use crate::handler::agent::Agent;
+use super::event_handler::EventHandler;
+use crate::briefing::landings::{announce_failed_landings, announce_landings, list_queued_tasks};
+use crate::briefing::messages::{peek_urgent_messages, read_all_messages};
+use crate::briefing::reinstall::announce_reinstalls;
+use crate::guard::refused_files::announce_freed_files;
+use crate::handler::agent::{Agent, is_in_team};
 use crate::handler::error::Result;
+use crate::handler::status::set_activity;
 use crate::integrations::Reply;
 use crate::state::cleanup::sweep;
-use crate::state::conversation::Topic;
+use crate::state::conversation::{StateFile, Topic};
 
 impl EventHandler {
     pub(super) async fn on_user_prompt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
-        self.set_activity(&agent, Activity::Working).await?;
+        set_activity(&agent, &self.event, Activity::Working).await?;
 
         // Some coding agents don't report that the user has interrupted a turn.
         self.finish_turn(&agent);
 
-        let locks = agent.held_locks(&self.store().await?).await?;
-        let mut lines = self.read_all_messages(&agent).await?;
-        lines.extend(self.report_foreign_changes(&locks)?);
+        let locks = agent.held_locks(&agent.store().await?).await?;
+        let mut lines = read_all_messages(&agent, &self.invocation, &self.state).await?;
+        lines.extend(self.foreign_changes(&agent).report(&locks)?);
 
-        self.committed_locks().await?.release_among(&locks).await?;
-        lines.extend(self.announce_freed_files(&agent).await?);
-        lines.extend(self.announce_landings(&agent));
-        lines.extend(self.announce_reinstalls(&agent));
+        self.committed_locks(&agent).release_among(&locks).await?;
+        lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
+        lines.extend(announce_landings(&agent, &self.event, &self.invocation));
+        lines.extend(announce_reinstalls(&agent, self.checkouts()));
         Ok(Reply::from_lines(&lines))
     }
 
@@ -33,31 +39,31 @@ impl EventHandler {
     pub(super) async fn on_stop(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
-        self.tidy_up_changes(false);
+        self.authorship(&agent).tidy_up(false);
         sweep(&self.settings().state_dir);
 
-        let locks = agent.held_locks(&self.store().await?).await?;
-        self.committed_locks().await?.release_among(&locks).await?;
+        let locks = agent.held_locks(&agent.store().await?).await?;
+        self.committed_locks(&agent).release_among(&locks).await?;
 
         // Each failure is announced only once, so this can't keep a turn going forever.
-        let failures = self.announce_failed_landings(&agent);
+        let failures = announce_failed_landings(&agent, &self.event, &self.invocation);
         if !failures.is_empty() {
             return Ok(Reply::ContinueTurn(failures));
         }
 
         // A turn that we've already extended must be allowed to end. In a team, the last message is the agent's report.
-        if !self.event.is_stop_hook_active && !self.is_in_team() {
-            let messages = self.peek_urgent_messages(&agent).await?;
+        if !self.event.is_stop_hook_active && !is_in_team(self.invocation.environment()) {
+            let messages = peek_urgent_messages(&agent, &self.invocation, &self.state).await?;
             if !messages.is_empty() {
                 return Ok(Reply::ContinueTurn(messages));
             }
 
-            if let Some(reminder) = self.remind_of_unfinished_work(&agent, &locks).await? {
+            if let Some(reminder) = remind_of_unfinished_work(&agent, &locks, self.settings(), &self.state).await? {
                 return Ok(Reply::ContinueTurn(vec![reminder]));
             }
         }
 
-        self.set_activity(&agent, Activity::Idle).await?;
+        set_activity(&agent, &self.event, Activity::Idle).await?;
         Ok(Reply::Silence)
     }
 
@@ -66,27 +72,38 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
 
-        self.set_activity(&agent, Activity::Idle).await?;
+        set_activity(&agent, &self.event, Activity::Idle).await?;
         Ok(Reply::Silence)
     }
 
-    /// Reminds the agent of its explicit locks and its tasks, once per conversation.
-    async fn remind_of_unfinished_work(&self, agent: &Agent, locks: &[Lock]) -> Result<Option<String>> {
-        let queued = self.list_queued_tasks(agent);
-        let tasks = agent.describe_claimed_tasks(&self.store().await?, &queued).await?;
-
-        let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
-        let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);
-        let tasks = tasks.iter().map(|task| format!("task {task}"));
-        let held: Vec<String> = paths.chain(tasks).collect();
-
-        if held.is_empty() || !self.state.mark_told(Topic::UnfinishedWork) {
-            return Ok(None);
-        }
-        Ok(Some(format!(
-            "You still hold {}. If you're done, run `agentcoord locks release --all` or `agentcoord tasks done ID`. \
-             Otherwise, just end your turn. This is the only reminder.",
-            held.join(", ")
-        )))
+    /// Forgets the agent's tool calls, since none of them outlasts a turn.
+    pub(super) fn finish_turn(&self, agent: &Agent) {
+        self.authorship(agent).abandon();
+        self.running_commands(agent).finish_turn();
     }
+}
+
+/// Reminds the agent of its explicit locks and its tasks, once per conversation.
+async fn remind_of_unfinished_work(
+    agent: &Agent,
+    locks: &[Lock],
+    settings: &Settings,
+    state: &StateFile,
+) -> Result<Option<String>> {
+    let queued = list_queued_tasks(agent, settings);
+    let tasks = agent.describe_claimed_tasks(&agent.store().await?, &queued).await?;
+
+    let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
+    let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);
+    let tasks = tasks.iter().map(|task| format!("task {task}"));
+    let held: Vec<String> = paths.chain(tasks).collect();
+
+    if held.is_empty() || !state.mark_told(Topic::UnfinishedWork) {
+        return Ok(None);
+    }
+    Ok(Some(format!(
+        "You still hold {}. If you're done, run `agentcoord locks release --all` or `agentcoord tasks done ID`. \
+         Otherwise, just end your turn. This is the only reminder.",
+        held.join(", ")
+    )))
 }

@@ -9,17 +9,28 @@ use agentcoord::core::lock::LockPath;
 use agentcoord_commit::{Author, Ending, Journal, ToolCall};
 use agentcoord_git::{GitError, RepoPath, find_root};
 
+use crate::event::Event;
 use crate::event::change::Change;
-use crate::handler::EventHandler;
+use crate::event::targets::RepoChanges;
 use crate::handler::agent::Agent;
 
 /// Files and directories, by the root of their checkout or submodule.
 type Paths = BTreeMap<PathBuf, BTreeSet<RepoPath>>;
 
-impl EventHandler {
+/// Records an agent's changes in the journals.
+pub(crate) struct Authorship<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) event: &'a Event,
+    pub(crate) changes: &'a RepoChanges,
+    /// The root of the workspace's checkout.
+    pub(crate) root: &'a Path,
+}
+
+impl Authorship<'_> {
     /// Records what the event's tool finds.
-    pub(crate) fn begin_changes(&self, agent: &Agent) {
-        let (id, author) = (self.call_id(), self.author(agent));
+    pub(crate) fn begin(&self) {
+        let id = self.call_id();
+        let author = self.author();
 
         for (root, paths) in &group(&self.changes.files) {
             log_failure(Journal::of(root).begin(self.tool_call(&id, &author, paths)));
@@ -27,12 +38,13 @@ impl EventHandler {
     }
 
     /// Records what the event's tool has left. Returns the files that it has changed in the workspace's checkout.
-    pub(crate) fn finish_changes(&self, agent: &Agent) -> BTreeSet<RepoPath> {
+    pub(crate) fn finish(&self) -> BTreeSet<RepoPath> {
         // It's still at work, so this has to wait until the turn ends.
         if self.changes.runs_in_background {
             return BTreeSet::new();
         }
-        let (id, author) = (self.call_id(), self.author(agent));
+        let id = self.call_id();
+        let author = self.author();
 
         // Once a command has run, its patterns may not match anything.
         let mut groups = group(&self.changes.files);
@@ -43,33 +55,29 @@ impl EventHandler {
         let mut changed = BTreeSet::new();
         for (root, paths) in &groups {
             let finished = Journal::of(root).finish(Ending::Returned(self.tool_call(&id, &author, paths)));
-            changed.extend(
-                log_failure(finished)
-                    .filter(|_| *root == self.settings().root)
-                    .unwrap_or_default(),
-            );
+            changed.extend(log_failure(finished).filter(|_| root == self.root).unwrap_or_default());
         }
         changed
     }
 
     /// Records what has become of the files of tools that never reported back.
-    pub(crate) fn abandon_changes(&self, agent: &Agent) {
+    pub(crate) fn abandon(&self) {
         for root in self.list_own_roots() {
-            log_failure(Journal::of(&root).finish(Ending::Abandoned(&agent.name)));
+            log_failure(Journal::of(&root).finish(Ending::Abandoned(&self.agent.name)));
         }
     }
 
     /// Records that files which the agent holds have changed during its command.
-    pub(crate) fn adopt_changes(&self, agent: &Agent, files: &[(PathBuf, LockPath)]) {
+    pub(crate) fn adopt(&self, files: &[(PathBuf, LockPath)]) {
         let files: BTreeSet<PathBuf> = files.iter().map(|(root, path)| root.join(path.as_str())).collect();
 
         for (root, paths) in &group(&files) {
-            log_failure(Journal::of(root).adopt(&self.author(agent), paths));
+            log_failure(Journal::of(root).adopt(&self.author(), paths));
         }
     }
 
     /// Keeps the journal short.
-    pub(crate) fn tidy_up_changes(&self, has_committed: bool) {
+    pub(crate) fn tidy_up(&self, has_committed: bool) {
         for root in self.list_own_roots() {
             log_failure(Journal::of(&root).tidy_up(has_committed));
         }
@@ -77,18 +85,18 @@ impl EventHandler {
 
     /// Lists the roots of the workspace's checkout, and of the submodule that the tool runs in.
     fn list_own_roots(&self) -> BTreeSet<PathBuf> {
-        let dirs = [self.settings().root.clone(), self.event.tool_dir()];
+        let dirs = [self.root.to_owned(), self.event.tool_dir()];
         let roots = dirs
             .iter()
-            .filter_map(|dir| find_root(dir).filter(|root| root.starts_with(&dirs[0])));
+            .filter_map(|dir| find_root(dir).filter(|root| root.starts_with(self.root)));
         roots.map(Path::to_owned).collect()
     }
 
-    fn author(&self, agent: &Agent) -> Author {
+    fn author(&self) -> Author {
         Author {
-            name: agent.name.clone(),
-            lead: agent.lead.clone(),
-            conversation: self.event.subagent.is_none().then(|| self.conversation.key.clone()),
+            name: self.agent.name.clone(),
+            lead: self.agent.lead.clone(),
+            conversation: (!self.agent.is_subagent).then(|| self.agent.conversation.clone()),
         }
     }
 

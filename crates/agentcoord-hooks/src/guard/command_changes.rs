@@ -3,7 +3,7 @@
 //! We can't predict everything that a command writes, so this is the safety net: both the agent that ran the command and
 //! the file's holder get a warning.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use agentcoord::Store;
 use agentcoord::core::board::ThreadPriority;
@@ -16,10 +16,11 @@ use agentcoord_git::{Git, RepoPath};
 use agentcoord_land::was_changed_by_landing;
 
 use super::renewal::LOCK_TTL;
+use crate::briefing::messages::send_message_once;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::handler::{EventHandler, is_on_file};
-use crate::state::conversation::{FileKey, FileRecord, Topic};
+use crate::handler::{Checkouts, is_on_file};
+use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
 use crate::state::editors::EditorsFile;
 use crate::state::file_times::{changed_at, file_clock_now, removed_at};
 
@@ -35,42 +36,51 @@ enum FileChange {
     },
 }
 
-impl EventHandler {
-    /// Records which explicitly locked files exist before a command runs. Their holders may have no hooks to do that.
-    pub(crate) async fn record_locked_files(&self) -> Result<()> {
-        let mut files = Vec::new();
-        for (path, state) in self.store().await?.locks().list().await? {
-            let is_explicit = |lock: &Lock| lock.checkout.is_none() && is_on_file(lock, &path);
-            if state.holders.iter().any(is_explicit) && changed_at(&self.settings().root, &path).is_some() {
-                files.push(path);
-            }
+/// Records which explicitly locked files exist before a command runs. Their holders may have no hooks to do that.
+pub(crate) async fn record_locked_files(store: &Store, root: &Path, state: &StateFile) -> Result<()> {
+    let mut files = Vec::new();
+    for (path, locked) in store.locks().list().await? {
+        let is_explicit = |lock: &Lock| lock.checkout.is_none() && is_on_file(lock, &path);
+        if locked.holders.iter().any(is_explicit) && changed_at(root, &path).is_some() {
+            files.push(path);
         }
-
-        self.state.update(|state| state.locked_files = files);
-        Ok(())
     }
 
-    /// Checks all locked files in all checkouts for changes since the given time. Notifies their holders, and returns
-    /// the warnings for this agent.
+    state.update(|state| state.locked_files = files);
+    Ok(())
+}
+
+/// What commands have done to locked files.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// A warning for each file that another agent holds.
+    pub(crate) warnings: Vec<String>,
+    /// The changed files that the agent holds itself, each with the root of its checkout.
+    pub(crate) own_files: Vec<(PathBuf, LockPath)>,
+}
+
+/// Finds the locked files that an agent's commands may have changed.
+pub(crate) struct CommandChanges<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) state: &'a StateFile,
+    pub(crate) checkouts: Checkouts<'a>,
+}
+
+impl CommandChanges<'_> {
+    /// Checks all locked files in all checkouts for changes since the given time. Notifies their holders.
     ///
     /// A holder is notified even if it was running a command too, because there's no telling which one did it.
-    pub(crate) async fn report_changes_by_commands(
-        &self,
-        agent: &Agent,
-        store: &Store,
-        since: u64,
-    ) -> Result<Vec<String>> {
-        let roots = self.checkout_roots_by_id()?;
-        let own_path = agent.owner_path(store).await?;
-        let own_checkout = self.checkout_id(&self.settings().root)?;
-        let mut warnings = Vec::new();
-        let mut own_changes = Vec::new();
+    pub(crate) async fn report(&self, store: &Store, since: u64) -> Result<Findings> {
+        let roots = self.checkouts.roots_by_id()?;
+        let own_path = self.agent.owner_path(store).await?;
+        let own_checkout = self.checkouts.id(self.checkouts.own_root)?;
+        let mut findings = Findings::default();
 
         for (path, state) in store.locks().list().await? {
             for lock in state.holders.iter().filter(|lock| is_on_file(lock, &path)) {
                 // An explicit lock applies to every checkout, including ours.
                 let checkout = lock.checkout.as_ref().unwrap_or(&own_checkout);
-                let Some(root) = self.find_current_or_deleted_root(&roots, checkout, &path) else {
+                let Some(root) = self.checkouts.find_current_or_deleted_root(&roots, checkout, &path) else {
                     continue;
                 };
 
@@ -83,7 +93,7 @@ impl EventHandler {
                 let file = FileKey::new(checkout, &path);
                 if lock.owner == own_path {
                     self.accept_own_change(&file, changed_at);
-                    own_changes.push((root, path.clone()));
+                    findings.own_files.push((root, path.clone()));
                     continue;
                 }
                 if is_in_owner_chain(lock, &own_path) || was_changed_by_landing(&root, touched_at) {
@@ -103,13 +113,13 @@ impl EventHandler {
                 };
 
                 if let Some(change) = change {
-                    warnings.push(self.warn_both_agents(agent, &lock.name, &root, &path, change).await?);
+                    let warning = self.warn_both_agents(&lock.name, &root, &path, change).await?;
+                    findings.warnings.push(warning);
                 }
             }
         }
 
-        self.adopt_changes(agent, &own_changes);
-        Ok(warnings)
+        Ok(findings)
     }
 
     /// Attributes a change to the agent's own command, so that it isn't reported as a foreign change.
@@ -123,7 +133,7 @@ impl EventHandler {
 
     /// Reads what the conversation that holds `lock` has recorded about one of its files.
     fn find_holder_record(&self, lock: &Lock, state: &PathState, checkout: &Id, path: &LockPath) -> Option<FileRecord> {
-        let state_dir = &self.settings().state_dir;
+        let state_dir = self.checkouts.state_dir;
         let file = FileKey::new(checkout, path);
 
         let editors = EditorsFile::new(state_dir, path).read();
@@ -147,14 +157,7 @@ impl EventHandler {
     }
 
     /// Sends the holder an urgent message, and returns the warning for this agent.
-    async fn warn_both_agents(
-        &self,
-        agent: &Agent,
-        holder: &str,
-        root: &Path,
-        path: &LockPath,
-        change: FileChange,
-    ) -> Result<String> {
+    async fn warn_both_agents(&self, holder: &str, root: &Path, path: &LockPath, change: FileChange) -> Result<String> {
         let full_path = root.join(path.as_str());
         let full_path = full_path.display();
 
@@ -166,10 +169,9 @@ impl EventHandler {
         let message = format!(
             "{full_path}, which you hold, {verb} while another agent's shell command was running. Read it again."
         );
-        self.send_message_once(agent, holder, message, &key, ThreadPriority::High)
-            .await?;
+        send_message_once(self.agent, holder, message, &key, ThreadPriority::High).await?;
 
-        let file = self.display_path(root, path);
+        let file = self.checkouts.display_path(root, path);
         let holder = mention(holder);
         Ok(format!(
             "{file}, which {holder} is editing, {verb} while your command was running. If your command did it, tell \

@@ -16,8 +16,6 @@ use agentcoord::core::store::Backend;
 use agentcoord::{Connection, Error, Noun, Spelling};
 use agentcoord_git::{Checkout, CommitId, GitError, RepoPath, find_root, read_head};
 
-use crate::handler::EventHandler;
-use crate::handler::error::HookError;
 use crate::state::conversation::FileKey;
 use crate::state::editors::{Editor, EditorsFile};
 use crate::state::file_times::changed_at;
@@ -181,15 +179,6 @@ impl<'a> CommittedLocks<'a> {
             Ok(_) | Err(Error::Stale { noun: Noun::Lock, .. }) => Ok(true),
             Err(error) => Err(error),
         }
-    }
-}
-
-impl EventHandler {
-    pub(crate) async fn committed_locks(&self) -> Result<CommittedLocks<'_>, HookError> {
-        Ok(CommittedLocks::new(
-            self.connection().await?,
-            &self.settings().state_dir,
-        ))
     }
 }
 

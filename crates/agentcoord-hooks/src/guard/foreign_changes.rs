@@ -10,10 +10,11 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 
 use super::renewal::LOCK_TTL_MS;
-use crate::handler::EventHandler;
+use crate::event::Event;
+use crate::handler::Checkouts;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::state::conversation::{FileKey, FileRecord, ForeignChange};
+use crate::state::conversation::{FileKey, FileRecord, ForeignChange, StateFile};
 use crate::state::file_times::{changed_at, file_clock_now};
 
 /// How long an edit may take between being allowed and being reported as done.
@@ -27,28 +28,30 @@ pub(super) struct UpcomingChanges {
     pub(super) were_all_recorded: bool,
 }
 
-impl EventHandler {
+/// Records an agent's own changes, to tell them from everyone else's.
+pub(crate) struct ForeignChanges<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) event: &'a Event,
+    pub(crate) state: &'a StateFile,
+    pub(crate) checkouts: Checkouts<'a>,
+}
+
+impl ForeignChanges<'_> {
     /// Records that the agent is about to change these files.
-    pub(super) fn record_upcoming_changes(
-        &self,
-        agent: &Agent,
-        root: &Path,
-        checkout: &Id,
-        paths: &[LockPath],
-    ) -> UpcomingChanges {
+    pub(super) fn record_upcoming_changes(&self, root: &Path, checkout: &Id, paths: &[LockPath]) -> UpcomingChanges {
         let template = FileRecord {
             open_call: Some(self.event.command_key().unwrap_or_default()),
-            ..self.new_record(agent, file_clock_now() + MAX_EDIT_TIME_MS)
+            ..self.new_record(file_clock_now() + MAX_EDIT_TIME_MS)
         };
         let change_times: Vec<_> = paths.iter().map(|path| (path, changed_at(root, path))).collect();
-        let previous_records = self.replace_records(agent, checkout, &change_times, &template);
+        let previous_records = self.replace_records(checkout, &change_times, &template);
 
         let warnings = change_times
             .iter()
             .zip(&previous_records)
             .filter_map(|(&(path, changed_at), previous)| {
                 let change = previous.as_ref()?.find_foreign_change(changed_at)?;
-                Some(describe_foreign_change(&self.display_path(root, path), change))
+                Some(self.describe(root, path, change))
             })
             .collect();
         UpcomingChanges {
@@ -58,23 +61,18 @@ impl EventHandler {
     }
 
     /// Records that the agent has just changed these files.
-    pub(crate) fn record_finished_changes(&self, agent: &Agent, root: &Path, paths: &BTreeSet<LockPath>) -> Result<()> {
-        let checkout = self.checkout_id(root)?;
+    pub(crate) fn record_finished_changes(&self, root: &Path, paths: &BTreeSet<LockPath>) -> Result<()> {
+        let checkout = self.checkouts.id(root)?;
         let change_times: Vec<_> = paths.iter().map(|path| (path, changed_at(root, path))).collect();
 
         // Whatever has changed since the event before the tool is the tool's own work, so there's nothing to warn about.
-        self.replace_records(
-            agent,
-            &checkout,
-            &change_times,
-            &self.new_record(agent, file_clock_now()),
-        );
+        self.replace_records(&checkout, &change_times, &self.new_record(file_clock_now()));
         Ok(())
     }
 
-    fn new_record(&self, agent: &Agent, done_by: u64) -> FileRecord {
+    fn new_record(&self, done_by: u64) -> FileRecord {
         FileRecord {
-            agent_name: agent.name.clone(),
+            agent_name: self.agent.name.clone(),
             held_at: done_by,
             edited_at: if self.event.change.is_edit() { done_by } else { 0 },
             seen_change_at: 0,
@@ -86,13 +84,12 @@ impl EventHandler {
     /// Gives each file a copy of `template` with its own change time, and returns their previous records.
     fn replace_records(
         &self,
-        agent: &Agent,
         checkout: &Id,
         change_times: &[(&LockPath, Option<u64>)],
         template: &FileRecord,
     ) -> Vec<Option<FileRecord>> {
         self.state.update(|state| {
-            self.record_session(state, &agent.owner.session);
+            self.agent.record_session(state);
 
             let mut previous_records = Vec::new();
             for (path, changed_at) in change_times {
@@ -110,13 +107,13 @@ impl EventHandler {
     }
 
     /// Warns once about each change that something else has made to a file under one of the agent's `locks`.
-    pub(crate) fn report_foreign_changes(&self, locks: &[Lock]) -> Result<Vec<String>> {
+    pub(crate) fn report(&self, locks: &[Lock]) -> Result<Vec<String>> {
         let records = self.state.read().files;
         if records.is_empty() {
             return Ok(Vec::new());
         }
 
-        let roots = self.checkout_roots_by_id()?;
+        let roots = self.checkouts.roots_by_id()?;
         let mut warnings = Vec::new();
         let mut held_files = Vec::new();
 
@@ -126,13 +123,13 @@ impl EventHandler {
             for path in &lock.paths {
                 let file = FileKey::new(checkout, path);
                 let Some(record) = records.get(&file) else { continue };
-                let Some(root) = self.find_current_or_deleted_root(&roots, checkout, path) else {
+                let Some(root) = self.checkouts.find_current_or_deleted_root(&roots, checkout, path) else {
                     continue;
                 };
 
                 let changed_at = changed_at(&root, path);
                 let change = record.find_foreign_change(changed_at);
-                warnings.extend(change.map(|change| describe_foreign_change(&self.display_path(&root, path), change)));
+                warnings.extend(change.map(|change| self.describe(&root, path, change)));
                 held_files.push((file, changed_at, change));
             }
         }
@@ -154,16 +151,18 @@ impl EventHandler {
         });
         Ok(warnings)
     }
-}
 
-fn describe_foreign_change(file: &str, change: ForeignChange) -> String {
-    match change {
-        ForeignChange::Modified => {
-            format!("{file}, which you hold, was changed by someone else after your last edit. Read it again.")
+    fn describe(&self, root: &Path, path: &LockPath, change: ForeignChange) -> String {
+        let file = self.checkouts.display_path(root, path);
+
+        match change {
+            ForeignChange::Modified => {
+                format!("{file}, which you hold, was changed by someone else after your last edit. Read it again.")
+            }
+            ForeignChange::Deleted => format!(
+                "{file}, which you hold, was removed by someone else after your last edit. Any changes that you hadn't \
+                 committed were deleted with it."
+            ),
         }
-        ForeignChange::Deleted => format!(
-            "{file}, which you hold, was removed by someone else after your last edit. Any changes that you hadn't \
-             committed were deleted with it."
-        ),
     }
 }

@@ -15,7 +15,7 @@ use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
 
 use super::objection::Objection;
-use crate::handler::EventHandler;
+use crate::event::targets::RepoChanges;
 use crate::handler::agent::Agent;
 
 /// How far back from `HEAD` we look for new or dropped commits.
@@ -54,73 +54,69 @@ impl Author {
     }
 }
 
-impl EventHandler {
-    /// Returns an objection if the event's command would take over another agent's commit, stash entry or operation.
-    pub(crate) fn check_git_ownership(&self) -> Option<Objection> {
-        let changes = &self.changes;
-        if changes.rewrites.is_empty() && changes.stash_uses.is_empty() && changes.commits.is_empty() {
-            return None;
-        }
-
-        let ownership: Ownership = cache_file::read(&self.ownership_file());
-        let conversation = &self.conversation.key;
-        let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
-        let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
-        let check_commit = |commit| ownership.check_commit(commit, conversation);
-
-        changes
-            .rewrites
-            .iter()
-            .find_map(check_rewrite)
-            .or_else(|| changes.stash_uses.iter().find_map(check_stash_use))
-            .or_else(|| changes.commits.iter().find_map(check_commit))
+/// Returns an objection if the event's command would take over another agent's commit, stash entry or operation.
+pub(crate) fn check_git_ownership(agent: &Agent, changes: &RepoChanges, state_dir: &Path) -> Option<Objection> {
+    if changes.rewrites.is_empty() && changes.stash_uses.is_empty() && changes.commits.is_empty() {
+        return None;
     }
 
-    /// Records the commits, stash entries and operations that a command has left behind since `started_at`.
-    pub(crate) fn record_git_ownership(&self, agent: &Agent, command: &str, started_at: u64) {
-        // Each question costs a call to git, so only ask the likely ones. `agentcoord commit` makes commits too.
-        let may_have_committed = command.contains("commit");
-        if !may_have_committed && !command.contains("git") {
-            return;
-        }
+    let ownership: Ownership = cache_file::read(&ownership_file(state_dir));
+    let conversation = &agent.conversation;
+    let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
+    let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
+    let check_commit = |commit| ownership.check_commit(commit, conversation);
 
-        let directory = self.event.tool_dir();
-        let operation = find_operation(&directory);
+    changes
+        .rewrites
+        .iter()
+        .find_map(check_rewrite)
+        .or_else(|| changes.stash_uses.iter().find_map(check_stash_use))
+        .or_else(|| changes.commits.iter().find_map(check_commit))
+}
 
-        let mut stash = Vec::new();
-        if command.contains("stash") {
-            stash = list_stash(&directory);
-        }
-
-        let mut commits = Vec::new();
-        if may_have_committed {
-            // If git fails, as it does before the first commit, there's nothing to record.
-            let latest = Git::at(&directory).latest_commits(MAX_EXAMINED_COMMITS);
-            commits = latest.unwrap_or_default();
-        }
-
-        let author = Author {
-            name: agent.name.clone(),
-            conversation: self.conversation.key.clone(),
-        };
-        let credits = CommitCredits::read(&self.settings().state_dir);
-        let is_own = |name: &str| name == agent.name || name == agent.lead.0;
-        commits.retain(|commit| credits.find_by_id(&commit.id).is_none_or(is_own));
-
-        cache_file::update(&self.ownership_file(), |ownership: &mut Ownership| {
-            // A command that overlapped with this one may have seen its commit first.
-            for id in made_since(&commits, started_at).filter(|id| credits.find_by_id(id).is_some()) {
-                ownership.commits.retain(|(known, _)| known != id);
-            }
-            ownership.record_commits(&commits, started_at, &author);
-            ownership.record_stash(&stash, started_at, &author);
-            ownership.record_operation(operation, author);
-        });
+/// Records the commits, stash entries and operations that a command in `directory` has left behind since `started_at`.
+pub(crate) fn record_git_ownership(agent: &Agent, state_dir: &Path, command: &str, directory: &Path, started_at: u64) {
+    // Each question costs a call to git, so only ask the likely ones. `agentcoord commit` makes commits too.
+    let may_have_committed = command.contains("commit");
+    if !may_have_committed && !command.contains("git") {
+        return;
     }
 
-    fn ownership_file(&self) -> PathBuf {
-        self.settings().state_dir.join("git-state")
+    let operation = find_operation(directory);
+
+    let mut stash = Vec::new();
+    if command.contains("stash") {
+        stash = list_stash(directory);
     }
+
+    let mut commits = Vec::new();
+    if may_have_committed {
+        // If git fails, as it does before the first commit, there's nothing to record.
+        let latest = Git::at(directory).latest_commits(MAX_EXAMINED_COMMITS);
+        commits = latest.unwrap_or_default();
+    }
+
+    let author = Author {
+        name: agent.name.clone(),
+        conversation: agent.conversation.clone(),
+    };
+    let credits = CommitCredits::read(state_dir);
+    let is_own = |name: &str| name == agent.name || name == agent.lead.0;
+    commits.retain(|commit| credits.find_by_id(&commit.id).is_none_or(is_own));
+
+    cache_file::update(&ownership_file(state_dir), |ownership: &mut Ownership| {
+        // A command that overlapped with this one may have seen its commit first.
+        for id in made_since(&commits, started_at).filter(|id| credits.find_by_id(id).is_some()) {
+            ownership.commits.retain(|(known, _)| known != id);
+        }
+        ownership.record_commits(&commits, started_at, &author);
+        ownership.record_stash(&stash, started_at, &author);
+        ownership.record_operation(operation, author);
+    });
+}
+
+fn ownership_file(state_dir: &Path) -> PathBuf {
+    state_dir.join("git-state")
 }
 
 impl Ownership {

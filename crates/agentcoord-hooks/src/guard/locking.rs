@@ -9,7 +9,7 @@ use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, Re
 use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
 use agentcoord::duration::format_ahead;
-use agentcoord::escape::{mention, quote_excerpt, quote_path};
+use agentcoord::escape::{mention, quote_path};
 use agentcoord::outcome::Refusal;
 use agentcoord::{Error, Noun, Workspace};
 use agentcoord_caller::{refusal_from_conflicts, refusal_from_locks};
@@ -18,11 +18,18 @@ use agentcoord_git::RepoPath;
 use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
 
+use super::committed::CommittedLocks;
+use super::foreign_changes::ForeignChanges;
 use super::objection::Rejection;
+use super::overlaps::Overlaps;
+use super::purpose::describe_purpose;
+use super::refused_files::remember_refused_files;
 use super::renewal::LOCK_TTL_MS;
-use crate::handler::EventHandler;
+use crate::event::Event;
+use crate::handler::Checkouts;
 use crate::handler::agent::Agent;
 use crate::handler::error::{HookError, Result};
+use crate::state::conversation::StateFile;
 
 /// The result of trying to lock all of an event's files.
 #[derive(Debug)]
@@ -53,26 +60,38 @@ enum Attempt {
     },
 }
 
-impl EventHandler {
+/// Takes the locks for an agent's tool call.
+pub(crate) struct Locker<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) event: &'a Event,
+    pub(crate) state: &'a StateFile,
+    pub(crate) checkouts: Checkouts<'a>,
+}
+
+impl Locker<'_> {
     /// Locks all of the event's files in this repository, or none of them. Anything that the model should know is added
     /// to `warnings`.
-    pub(crate) async fn lock_changed_files(&self, agent: &Agent, warnings: &mut Vec<String>) -> Result<LockOutcome> {
+    pub(crate) async fn lock_changed_files(
+        &self,
+        is_warn_mode: bool,
+        warnings: &mut Vec<String>,
+    ) -> Result<LockOutcome> {
         let mut grants = Vec::new();
 
-        for (root, changes) in &self.changes.checkouts {
-            let checkout = self.checkout_id(root)?;
+        for (root, changes) in self.checkouts.changed {
+            let checkout = self.checkouts.id(root)?;
             let paths: Vec<LockPath> = changes.paths.iter().cloned().collect();
             if paths.is_empty() {
                 continue;
             }
-            let paths = self.connection().await?.spell_for_locking(root, &paths).await?;
+            let paths = self.agent.connection.spell_for_locking(root, &paths).await?;
 
             // `rm *.rs` can name more files than fit in one request.
             for batch in paths.chunks(limits::PATHS) {
-                let mut attempt = self.try_lock(agent, root, &checkout, batch).await?;
+                let mut attempt = self.try_lock(root, &checkout, batch).await?;
                 if let Attempt::Unconfirmed { warnings: more, .. } = attempt {
                     warnings.extend(more);
-                    attempt = self.try_lock(agent, root, &checkout, batch).await?;
+                    attempt = self.try_lock(root, &checkout, batch).await?;
                 }
 
                 match attempt {
@@ -81,18 +100,18 @@ impl EventHandler {
                         grants.push(grant);
                         warnings.extend(more);
                     }
-                    Attempt::Blocked { reason, .. } if self.is_warn_mode() => warnings.push(format!(
+                    Attempt::Blocked { reason, .. } if is_warn_mode => warnings.push(format!(
                         "{reason} Your change is allowed anyway, but coordinate with the holder."
                     )),
                     Attempt::Blocked { reason, paths, cause } => {
                         tracing::debug!(?paths, "refusing a change to locked files");
-                        self.release_new_locks(agent, &grants).await?;
-                        self.remember_refused_files(&checkout, &paths);
+                        self.release_new_locks(&grants).await?;
+                        remember_refused_files(self.state, &checkout, &paths);
 
                         let message = format!(
                             "{reason} Nothing was changed. Work on something else, and you'll be notified when it's \
                              free. To wait for it: {}",
-                            self.format_wait_command(agent, root, &paths)
+                            self.format_wait_command(root, &paths)
                         );
                         return Ok(LockOutcome::Refused(Rejection { message, cause }));
                     }
@@ -108,19 +127,19 @@ impl EventHandler {
 
     /// Swaps the lock on a path that a command has turned into a directory for locks on the `changed` files there.
     /// Those that don't fit in one request stay unlocked, but they're still recorded as the agent's work.
-    pub(crate) async fn lock_new_directories(&self, agent: &Agent, changed: &BTreeSet<RepoPath>) -> Result<()> {
+    pub(crate) async fn lock_new_directories(&self, changed: &BTreeSet<RepoPath>) -> Result<()> {
         if self.event.change.as_shell().is_none() || changed.is_empty() {
             return Ok(());
         }
-        let root = &self.settings().root;
-        let checkout = self.checkout_id(root)?;
+        let root = self.checkouts.own_root;
+        let checkout = self.checkouts.id(root)?;
         let parents: BTreeSet<RepoPath> = changed.iter().flat_map(RepoPath::parents).collect();
         let is_new_directory = |path: &LockPath| {
             !path.is_subtree() && parents.contains(&RepoPath::new(path.as_str())) && root.join(path.as_str()).is_dir()
         };
 
         let mut directories = Vec::new();
-        for lock in agent.held_locks(&self.store().await?).await? {
+        for lock in self.agent.held_locks(&self.agent.store().await?).await? {
             let paths: Vec<LockPath> = lock
                 .paths
                 .iter()
@@ -130,9 +149,9 @@ impl EventHandler {
             if lock.checkout.as_ref() == Some(&checkout) && !paths.is_empty() {
                 directories.extend(paths.iter().map(|path| RepoPath::new(path.as_str())));
                 let number = lock.number;
-                self.connection()
-                    .await?
-                    .run(&agent.actor(), ReleaseLock { number, paths })
+                self.agent
+                    .connection
+                    .run(&self.agent.actor(), ReleaseLock { number, paths })
                     .await?;
             }
         }
@@ -143,14 +162,24 @@ impl EventHandler {
         let files = inside.filter_map(|file| LockPath::parse(&file.to_string()).ok());
         let files: Vec<LockPath> = files.take(limits::PATHS).collect();
         if !files.is_empty() {
-            self.try_lock(agent, root, &checkout, &files).await?;
-            self.record_finished_changes(agent, root, &files.into_iter().collect())?;
+            self.try_lock(root, &checkout, &files).await?;
+            self.foreign_changes()
+                .record_finished_changes(root, &files.into_iter().collect())?;
         }
         Ok(())
     }
 
+    fn foreign_changes(&self) -> ForeignChanges<'_> {
+        ForeignChanges {
+            agent: self.agent,
+            event: self.event,
+            state: self.state,
+            checkouts: self.checkouts,
+        }
+    }
+
     /// Writes the command that waits for files of the checkout at `root`, as the agent would have to type it.
-    fn format_wait_command(&self, agent: &Agent, root: &Path, paths: &[LockPath]) -> String {
+    fn format_wait_command(&self, root: &Path, paths: &[LockPath]) -> String {
         let dir = real(&self.event.cwd).unwrap_or_default();
         let is_here = Workspace::discover(&dir, None).map_or(dir.starts_with(root), |found| found.root == root);
         let to_argument =
@@ -158,8 +187,8 @@ impl EventHandler {
         let arguments: Vec<String> = paths.iter().map(to_argument).collect();
 
         let mut command = format!("agentcoord locks wait {} --wait 10m", arguments.join(" "));
-        if self.event.subagent.is_some() {
-            command = format!("{command} --as {}", shell_quote(&agent.name));
+        if self.agent.is_subagent {
+            command = format!("{command} --as {}", shell_quote(&self.agent.name));
         }
         if is_here {
             command
@@ -169,11 +198,11 @@ impl EventHandler {
     }
 
     #[boxed]
-    async fn try_lock(&self, agent: &Agent, root: &Path, checkout: &Id, paths: &[LockPath]) -> Result<Attempt> {
-        let connection = self.connection().await?;
-        let actor = agent.actor();
+    async fn try_lock(&self, root: &Path, checkout: &Id, paths: &[LockPath]) -> Result<Attempt> {
+        let connection = &self.agent.connection;
+        let actor = self.agent.actor();
         let request = AcquireLock {
-            lane: agent.owner.lane.clone(),
+            lane: self.agent.owner.lane.clone(),
             checkout: Some(checkout.clone()),
             ttl: Some(LOCK_TTL_MS),
             // The coding agent would kill a hook that waits, and the model can do other work in the meantime.
@@ -185,7 +214,8 @@ impl EventHandler {
         let outcome = match connection.run(&actor, request.clone()).await {
             Ok(Acquire::Contended { conflicts }) => {
                 earlier_conflicts = conflicts;
-                self.committed_locks().await?.release_overlapping(paths).await?;
+                let committed = CommittedLocks::new(connection, self.checkouts.state_dir);
+                committed.release_overlapping(paths).await?;
 
                 // Unlike `run`, this first ends the sessions of processes that have died.
                 connection.acquire(&actor, request).await?
@@ -197,7 +227,7 @@ impl EventHandler {
                 return Ok(Attempt::Blocked {
                     reason: format!("You share the lock on this file with others: {reason}"),
                     paths: paths.to_vec(),
-                    cause: refusal_from_locks(&self.store().await?, &agent.name, paths).await,
+                    cause: refusal_from_locks(&self.agent.store().await?, &self.agent.name, paths).await,
                 });
             }
             outcome => outcome?,
@@ -206,7 +236,7 @@ impl EventHandler {
         match outcome {
             Acquire::Granted(grant) => {
                 let mut warnings = self.warn_of_dead_holders(&earlier_conflicts).await?;
-                let upcoming = self.record_upcoming_changes(agent, root, checkout, paths);
+                let upcoming = self.foreign_changes().record_upcoming_changes(root, checkout, paths);
                 warnings.extend(upcoming.warnings);
 
                 // Whoever releases a committed file removes its record first, so the lock may have gone just now.
@@ -216,16 +246,21 @@ impl EventHandler {
 
                 // An agent edits a file many times, but only needs to hear about other checkouts once.
                 if !grant.reacquired {
-                    warnings.extend(self.warn_of_overlaps(agent, root, checkout, &grant).await?);
+                    let overlaps = Overlaps {
+                        agent: self.agent,
+                        state: self.state,
+                        checkouts: self.checkouts,
+                    };
+                    warnings.extend(overlaps.warn(root, checkout, &grant).await?);
                 }
                 Ok(Attempt::Granted { grant, warnings })
             }
             Acquire::Contended { conflicts } => {
                 // Both reads share their round trips, so finding the cause doesn't delay the refusal.
-                let store = self.store().await?;
+                let store = self.agent.store().await?;
                 let (agents, cause) = tokio::join!(
                     store.agents().list(false),
-                    refusal_from_conflicts(&store, &agent.name, paths, &conflicts)
+                    refusal_from_conflicts(&store, &self.agent.name, paths, &conflicts)
                 );
 
                 let agents = agents?;
@@ -247,14 +282,14 @@ impl EventHandler {
     }
 
     /// Releases what this event has locked. Files that the agent already held stay locked.
-    async fn release_new_locks(&self, agent: &Agent, grants: &[Grant]) -> Result<()> {
+    async fn release_new_locks(&self, grants: &[Grant]) -> Result<()> {
         for grant in grants.iter().filter(|grant| !grant.reacquired) {
             let release = ReleaseLock {
                 number: grant.number,
                 paths: Vec::new(),
             };
 
-            match self.connection().await?.run(&agent.actor(), release).await {
+            match self.agent.connection.run(&self.agent.actor(), release).await {
                 // A stale lock is already gone.
                 Ok(_) | Err(Error::Stale { noun: Noun::Lock, .. }) => {}
                 Err(error) => return Err(error.into()),
@@ -269,7 +304,7 @@ impl EventHandler {
 
         for Conflict { path, name, .. } in earlier_conflicts.iter().filter(|conflict| !conflict.waiting) {
             // If the holder can't be looked up, a needless warning is the safer mistake.
-            let holder = self.store().await?.agent(name).await;
+            let holder = self.agent.store().await?.agent(name).await;
             if !holder.is_ok_and(|holder| holder.is_live) {
                 warnings.push(format!(
                     "{} is yours now: its previous holder, {}, exited without finishing. The file may contain \
@@ -299,12 +334,4 @@ fn describe_conflict(conflict: &Conflict, agents: &[AgentRecord]) -> String {
         .map(|deadline| format!("; the lock expires {} unless renewed", format_ahead(deadline)))
         .unwrap_or_default();
     format!("{path} is locked by {name}{purpose}{expiry}.")
-}
-
-/// Formats a lock's intent, or else what its holder is working on, as a parenthesis to follow the holder's name.
-pub(super) fn describe_purpose(intent: Option<&str>, holder: Option<&AgentRecord>) -> String {
-    intent
-        .or_else(|| holder?.working_on.as_deref())
-        .map(|purpose| format!(" ({})", quote_excerpt(purpose)))
-        .unwrap_or_default()
 }

@@ -1,5 +1,7 @@
 //! The edit guard, which keeps agents from overwriting each other's work.
 //!
+//! Each guard is a function or a type that borrows what it needs. The order is up to [`dispatch`](crate::dispatch).
+//!
 //! Before a tool runs:
 //!
 //! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout, and warns about
@@ -19,22 +21,21 @@
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
 
-mod authorship;
-mod command_changes;
+pub(crate) mod authorship;
+pub(crate) mod command_changes;
 pub(crate) mod committed;
-mod foreign_changes;
-mod git_ownership;
-mod locking;
+pub(crate) mod foreign_changes;
+pub(crate) mod git_ownership;
+pub(crate) mod locking;
 mod objection;
 mod open_changes;
 mod overlaps;
 pub(crate) mod pending_commit;
-mod refused_files;
-mod renewal;
-mod running_commands;
-mod tree_wide;
+mod purpose;
+pub(crate) mod refused_files;
+pub(crate) mod renewal;
+pub(crate) mod running_commands;
+pub(crate) mod tree_wide;
 pub(crate) mod trial_merge;
 
-pub(crate) use self::locking::LockOutcome;
 pub(crate) use self::objection::Rejection;
-pub(crate) use self::renewal::{LOCK_TTL, LOCK_TTL_MS, Renewal};

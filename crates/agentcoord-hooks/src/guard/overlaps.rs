@@ -15,22 +15,27 @@ use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
 
 use super::committed::Heads;
+use super::trial_merge::queue_trial_merge;
+use crate::briefing::messages::send_message_once;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::handler::{EventHandler, is_in_other_checkout};
+use crate::handler::{Checkouts, is_in_other_checkout};
+use crate::state::conversation::StateFile;
 use crate::state::editors::{Editor, EditorsFile, are_related};
 
-impl EventHandler {
+/// Compares an agent's new locks with the changes in other checkouts.
+pub(super) struct Overlaps<'a> {
+    pub(super) agent: &'a Agent,
+    pub(super) state: &'a StateFile,
+    pub(super) checkouts: Checkouts<'a>,
+}
+
+impl Overlaps<'_> {
     /// Records the agent as the editor of the files that it has just locked, and looks for other checkouts in which
     /// they're locked or have been changed. Returns the warnings for this agent.
-    pub(super) async fn warn_of_overlaps(
-        &self,
-        agent: &Agent,
-        root: &Path,
-        checkout: &Id,
-        grant: &Grant,
-    ) -> Result<Vec<String>> {
-        let store = self.store().await?;
+    pub(super) async fn warn(&self, root: &Path, checkout: &Id, grant: &Grant) -> Result<Vec<String>> {
+        let agent = self.agent;
+        let store = agent.store().await?;
         let own_path = agent.owner_path(&store).await?;
         let is_overlap = |lock: &Lock| is_in_other_checkout(lock, checkout) && !is_in_owner_chain(lock, &own_path);
 
@@ -59,7 +64,7 @@ impl EventHandler {
 
             for lock in locks.filter(is_overlap) {
                 if *can_merge && let Some(other_root) = self.find_checkout_root(&lock)? {
-                    self.queue_trial_merge(root, &other_root, path);
+                    queue_trial_merge(self.checkouts.state_dir, root, &other_root, path);
                     continue;
                 }
 
@@ -67,8 +72,7 @@ impl EventHandler {
 
                 let message = describe_overlap(path, &agent.name);
                 let key = format!("merge {} {} {path}", agent.owner.session, lock.session);
-                self.send_message_once(agent, &lock.name, message, &key, ThreadPriority::Normal)
-                    .await?;
+                send_message_once(agent, &lock.name, message, &key, ThreadPriority::Normal).await?;
             }
         }
         Ok(warnings)
@@ -77,16 +81,16 @@ impl EventHandler {
     /// A change that has been committed is no longer locked, but it can conflict until it lands. The trial merge finds
     /// out whether it has.
     fn register_editor(&self, editor: &Editor, path: &LockPath) {
-        for other in EditorsFile::new(&self.settings().state_dir, path).add(editor) {
+        for other in EditorsFile::new(self.checkouts.state_dir, path).add(editor) {
             if !are_related(&other.owner, &editor.owner) && other.root.exists() {
-                self.queue_trial_merge(&editor.root, &other.root, path);
+                queue_trial_merge(self.checkouts.state_dir, &editor.root, &other.root, path);
             }
         }
     }
 
     /// Finds the checkout that a lock applies to, or returns `None` if it's on another host.
     fn find_checkout_root(&self, lock: &Lock) -> Result<Option<PathBuf>> {
-        let mut roots = self.checkout_roots_by_id()?;
+        let mut roots = self.checkouts.roots_by_id()?;
         Ok(lock.checkout.as_ref().and_then(|checkout| roots.remove(checkout)))
     }
 }

@@ -9,7 +9,6 @@ use agentcoord::core::op::Actor;
 use agentcoord::duration::now_millis;
 use agentcoord::{Connection, Error, Noun};
 
-use crate::handler::EventHandler;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
 
@@ -27,35 +26,31 @@ pub(crate) enum Renewal {
     NotDue,
 }
 
-impl EventHandler {
-    /// Renews the file locks that are due. Directories are released instead, because they're only locked while a
-    /// command is changing them.
-    pub(crate) async fn renew_locks(&self, agent: &Agent, locks: &[Lock]) -> Result<Renewal> {
-        let connection = self.connection().await?;
-        let actor = agent.actor();
-        let mut renewal = Renewal::NotDue;
+/// Renews the file locks that are due. Directories are released instead, because they're only locked while a
+/// command is changing them.
+pub(crate) async fn renew_locks(agent: &Agent, locks: &[Lock]) -> Result<Renewal> {
+    let actor = agent.actor();
+    let mut renewal = Renewal::NotDue;
 
-        for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
-            match renew_files_and_release_directories(connection, &actor, lock).await {
-                Ok(Renewal::Renewed) => renewal = Renewal::Renewed,
-                // A stale lock has expired or been revoked since it was listed.
-                Ok(Renewal::NotDue) | Err(Error::Stale { noun: Noun::Lock, .. }) => {}
-                Err(error) => return Err(error.into()),
-            }
+    for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
+        match renew_files_and_release_directories(&agent.connection, &actor, lock).await {
+            Ok(Renewal::Renewed) => renewal = Renewal::Renewed,
+            // A stale lock has expired or been revoked since it was listed.
+            Ok(Renewal::NotDue) | Err(Error::Stale { noun: Noun::Lock, .. }) => {}
+            Err(error) => return Err(error.into()),
         }
-        Ok(renewal)
     }
+    Ok(renewal)
+}
 
-    /// Renews all of the agent's hook locks, including directories, for a command that hasn't started yet.
-    pub(crate) async fn renew_locks_while_waiting(&self, agent: &Agent) -> Result<()> {
-        let connection = self.connection().await?;
-        let locks = agent.held_locks(&self.store().await?).await?;
+/// Renews all of the agent's hook locks, including directories, for a command that hasn't started yet.
+pub(crate) async fn renew_locks_while_waiting(agent: &Agent) -> Result<()> {
+    let locks = agent.held_locks(&agent.store().await?).await?;
 
-        for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
-            connection.run(&agent.actor(), renewal_request(lock)).await?;
-        }
-        Ok(())
+    for lock in locks.iter().filter(|lock| lock.checkout.is_some()) {
+        agent.connection.run(&agent.actor(), renewal_request(lock)).await?;
     }
+    Ok(())
 }
 
 async fn renew_files_and_release_directories(

@@ -1,17 +1,19 @@
 //! Tracks a conversation's shell commands, so that its agent counts as busy while they run, and so that we know what to
 //! look at afterwards: which period for changes to files, and which commits.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use agentcoord::activity::Activity;
-use agentcoord::core::agent::UpdateAgent;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
 
-use crate::handler::EventHandler;
+use crate::event::Event;
+use crate::event::targets::RepoChanges;
 use crate::handler::agent::Agent;
 use crate::handler::error::Result;
-use crate::state::commands::{FinishedCall, MAX_COMMAND_TIME_MS};
+use crate::handler::status::set_activity;
+use crate::state::commands::FinishedCall;
+use crate::state::conversation::StateFile;
 use crate::state::file_times::file_clock_now;
 
 /// How many of a command's new commits we look at.
@@ -20,51 +22,48 @@ const MAX_NEW_COMMITS: usize = 20;
 /// Text that suggests that a commit's message comes from somewhere other than the command itself.
 const HIDDEN_MESSAGE_SIGNS: [&str; 5] = ["$", " -F", "--file", "--fixup", "--no-edit"];
 
-impl EventHandler {
-    pub(crate) fn record_command_start(&self, agent: &Agent) {
+/// Follows an agent's tool calls from start to finish.
+pub(crate) struct RunningCommands<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) event: &'a Event,
+    pub(crate) changes: &'a RepoChanges,
+    pub(crate) state: &'a StateFile,
+}
+
+impl RunningCommands<'_> {
+    pub(crate) fn record_start(&self) {
         let Some(key) = self.event.command_key() else { return };
         let head = self.read_head();
 
         self.state.update(|state| {
-            self.record_session(state, &agent.owner.session);
-            state.start_command(key, &agent.name, head, file_clock_now());
+            self.agent.record_session(state);
+            state.start_command(key, &self.agent.name, head, file_clock_now());
         });
-    }
-
-    /// A running command counts as work, even though no events arrive in the meantime.
-    pub(crate) async fn mark_agent_busy(&self, agent: &Agent) -> Result<()> {
-        let update = UpdateAgent {
-            status: Some(Activity::Running(&self.summarize_tool_call()).to_status()),
-            busy_for: Some(MAX_COMMAND_TIME_MS),
-            ..UpdateAgent::default()
-        };
-        self.update_agent(agent, update).await
     }
 
     /// Records that the event's tool call has finished, or won't run.
     ///
     /// Coding agents run several tools at once, so the agent stays busy until it isn't waiting for any command.
-    pub(crate) async fn finish_tool_call(&self, agent: &Agent) -> Result<FinishedCall> {
+    pub(crate) async fn finish_tool_call(&self) -> Result<FinishedCall> {
         let key = self.event.command_key().unwrap_or_default();
         let call = self
             .state
-            .update(|state| state.finish_call(&key, &agent.name, file_clock_now()));
+            .update(|state| state.finish_call(&key, &self.agent.name, file_clock_now()));
 
         let may_be_busy = call.was_waiting || self.event.change.as_shell().is_some();
         if may_be_busy && !call.is_waiting {
-            self.set_activity(agent, Activity::Working).await?;
+            set_activity(self.agent, self.event, Activity::Working).await?;
         }
         Ok(call)
     }
 
     /// Forgets the agent's tool calls, since none of them outlasts a turn.
-    pub(crate) fn finish_turn(&self, agent: &Agent) {
-        self.abandon_changes(agent);
+    pub(crate) fn finish_turn(&self) {
         self.state.update(|state| {
-            state.finish_turn(&agent.name);
+            state.finish_turn(&self.agent.name);
 
             // Between turns, it's far more likely a person who changes files. Their holders still hear of it.
-            if self.event.subagent.is_none() {
+            if !self.agent.is_subagent {
                 state.stop_watching_background();
             }
         });
@@ -93,7 +92,7 @@ impl EventHandler {
     }
 
     /// Credits the commits that have appeared during a command to the agents that made them.
-    pub(crate) fn credit_commits(&self, agent: &Agent, call: &FinishedCall) {
+    pub(crate) fn credit_commits(&self, call: &FinishedCall, state_dir: &Path) {
         let Some((shell, start)) = self.event.change.as_shell().zip(call.command.as_ref()) else {
             return;
         };
@@ -109,7 +108,6 @@ impl EventHandler {
             .map_or("HEAD".to_owned(), |head| format!("{head}..HEAD"));
         let git = Git::at(self.commit_dir());
         let commits = git.log_revisions(&range, MAX_NEW_COMMITS).unwrap_or_default();
-        let state_dir = &self.settings().state_dir;
 
         // Our git hook knows who ran it, though not which of that agent's subagents. Without it, the command has to do.
         let mut likely_own = Vec::new();
@@ -120,9 +118,9 @@ impl EventHandler {
             let announcer = git.tree_of(&commit.id).ok();
             let announcer = announcer.and_then(|tree| CommitCredits::find_announcement(state_dir, &tree));
             let is_own = likely_own.iter().any(|own| own.id == commit.id)
-                && announcer.as_ref().is_none_or(|name| *name == agent.lead.0);
+                && announcer.as_ref().is_none_or(|name| *name == self.agent.lead.0);
 
-            if let Some(name) = is_own.then_some(&agent.name).or(announcer.as_ref()) {
+            if let Some(name) = is_own.then_some(&self.agent.name).or(announcer.as_ref()) {
                 CommitCredits::record(state_dir, commit, name);
             }
         }

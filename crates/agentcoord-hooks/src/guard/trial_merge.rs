@@ -25,10 +25,10 @@ use agentcoord_land::{AutoMergeScope, would_auto_merge};
 use agentcoord_system::signals;
 use serde::{Deserialize, Serialize};
 
-use super::locking::describe_purpose;
 use super::open_changes::{Editors, OpenChange};
+use super::purpose::describe_purpose;
 use crate::handler::error::{HookError, Result};
-use crate::handler::{EventHandler, new_runtime};
+use crate::handler::new_runtime;
 use crate::state::cleanup::MERGES_DIRECTORY_NAME;
 use crate::state::conversation::Topic;
 use crate::state::editors::are_related;
@@ -69,35 +69,30 @@ impl CheckoutPair {
     }
 }
 
-impl EventHandler {
-    /// Includes a file in future trial merges of two checkouts.
-    pub(super) fn queue_trial_merge(&self, root: &Path, other_root: &Path, path: &LockPath) {
-        // Both agents have to arrive at the same file name.
-        let mut roots = [root, other_root];
-        roots.sort();
-        let digest = sha256(&roots.map(|root| root.as_os_str().as_encoded_bytes()).join(&0));
+/// Includes a file in future trial merges of two checkouts.
+pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path, path: &LockPath) {
+    // Both agents have to arrive at the same file name.
+    let mut roots = [root, other_root];
+    roots.sort();
+    let digest = sha256(&roots.map(|root| root.as_os_str().as_encoded_bytes()).join(&0));
 
-        cache_file::update(&self.pairs_dir().join(&digest[..32]), |pair: &mut CheckoutPair| {
-            pair.roots = roots.map(Path::to_owned);
-            pair.files.insert(path.to_string());
+    let pair_file = state_dir.join(MERGES_DIRECTORY_NAME).join(&digest[..32]);
+    cache_file::update(&pair_file, |pair: &mut CheckoutPair| {
+        pair.roots = roots.map(Path::to_owned);
+        pair.files.insert(path.to_string());
+    });
+}
+
+/// Starts a trial merge with each other checkout in which one of these files is also being changed.
+pub(crate) fn start_trial_merges(state_dir: &Path, root: &Path, paths: &BTreeSet<LockPath>, executable: Option<&Path>) {
+    for pair_file in notes::all(&state_dir.join(MERGES_DIRECTORY_NAME)) {
+        let is_scheduled = cache_file::update(&pair_file, |pair: &mut CheckoutPair| {
+            pair.is_affected_by(root, paths) && pair.schedule_merge(file_clock_now())
         });
-    }
 
-    /// Starts a trial merge with each other checkout in which one of these files is also being changed.
-    pub(crate) fn start_trial_merges(&self, root: &Path, paths: &BTreeSet<LockPath>) {
-        for pair_file in notes::all(&self.pairs_dir()) {
-            let is_scheduled = cache_file::update(&pair_file, |pair: &mut CheckoutPair| {
-                pair.is_affected_by(root, paths) && pair.schedule_merge(file_clock_now())
-            });
-
-            if is_scheduled && let Some(executable) = &self.options.executable {
-                spawn_trial_merge(executable, &pair_file);
-            }
+        if is_scheduled && let Some(executable) = executable {
+            spawn_trial_merge(executable, &pair_file);
         }
-    }
-
-    fn pairs_dir(&self) -> PathBuf {
-        self.settings().state_dir.join(MERGES_DIRECTORY_NAME)
     }
 }
 

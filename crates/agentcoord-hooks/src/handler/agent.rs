@@ -7,14 +7,15 @@ use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::environment::Environment;
 use agentcoord::escape::quote_excerpt;
-use agentcoord::{Error, Store};
+use agentcoord::{Connection, Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
-use agentcoord_caller::{CallerError, IfUnknown, Principal};
+use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation};
 
 use super::error::Result;
-use super::event_handler::EventHandler;
-use crate::event::Subagent;
+use crate::event::{Event, Subagent};
+use crate::state::conversation::{ConversationState, StateFile};
 
 const MAX_SUBAGENT_KIND_CHARS: usize = 40;
 
@@ -29,15 +30,15 @@ pub(crate) struct Agent {
     pub(crate) name: String,
     /// The name and lane of the agent at the top, which is this one unless it's a subagent.
     pub(crate) lead: (String, String),
+    /// The key of its conversation.
+    pub(crate) conversation: String,
+    /// Whether the coding agent reports it as a subagent.
+    pub(crate) is_subagent: bool,
+    /// The connection through which it was identified.
+    pub(crate) connection: Connection,
 }
 
 impl Agent {
-    fn new(owner: impl Into<Owner>, name: String) -> Self {
-        let owner: Owner = owner.into();
-        let lead = (name.clone(), owner.lane.as_str().to_owned());
-        Self { owner, name, lead }
-    }
-
     pub(crate) fn actor(&self) -> Actor {
         Actor::Session(self.owner.session.clone())
     }
@@ -46,10 +47,14 @@ impl Agent {
         format!("agent:{}", self.name)
     }
 
-    pub(crate) fn principal(&self) -> Principal {
-        Principal {
-            actor: self.actor(),
-            name: self.board_address(),
+    pub(crate) async fn store(&self) -> Result<Store> {
+        Ok(self.connection.store().await?)
+    }
+
+    /// Stores the main agent's session in the conversation's state, so that pruning can tell when it has ended.
+    pub(crate) fn record_session(&self, state: &mut ConversationState) {
+        if !self.is_subagent {
+            state.session = Some(self.owner.session.clone());
         }
     }
 
@@ -103,91 +108,99 @@ impl Agent {
     }
 }
 
-impl EventHandler {
-    /// Finds the event's agent, and registers it if this is its first event.
-    #[boxed]
-    pub(crate) async fn identify_agent(&self) -> Result<Agent> {
-        let mut agent = self.identify_main_agent().await?;
-        let lead = agent.lead.clone();
+/// Finds the event's agent, and registers it if this is its first event.
+#[boxed]
+pub(crate) async fn identify_agent(
+    event: &Event,
+    conversation: &Conversation,
+    invocation: &Invocation,
+    state: &StateFile,
+) -> Result<Agent> {
+    let (mut owner, mut name) = identify_main_agent(invocation, &conversation.name).await?;
+    let lead = (name.clone(), owner.lane.as_str().to_owned());
 
-        // That command may start several coding agents, which have to exclude each other too. `team` gives each a session.
-        if self.is_inside_agentcoord_command() && !self.is_in_team() {
-            let conversation = Subagent {
-                id: self.event.session_id.clone(),
-                kind: self.event.sender.to_owned(),
-            };
-            agent = self.identify_subagent(agent, &conversation).await?;
-        }
-
-        if let Some(subagent) = &self.event.subagent {
-            agent = self.identify_subagent(agent, subagent).await?;
-        }
-
-        tracing::debug!(agent = agent.name, "identified the event's agent");
-        Ok(Agent { lead, ..agent })
-    }
-
-    /// Whether the coding agent was started by `agentcoord run` or a similar command.
-    pub(crate) fn is_inside_agentcoord_command(&self) -> bool {
-        let environment = self.invocation.environment();
-        environment.variable(SESSION).is_some() || environment.variable(OWNER).is_some()
-    }
-
-    /// Whether `agentcoord team` has started the coding agent. That briefs it, and looks after its task and its landings.
-    pub(crate) fn is_in_team(&self) -> bool {
-        self.invocation.environment().variable(TEAM).is_some()
-    }
-
-    async fn identify_main_agent(&self) -> Result<Agent> {
-        match self.invocation.lock_owner(IfUnknown::Register).await {
-            Ok(found) => Ok(Agent::new(found.owner, found.name)),
-            // An environment variable names another conversation's agent, or a session that has ended.
-            Err(
-                CallerError::NameTaken { .. }
-                | CallerError::SessionEnded(_)
-                | CallerError::OwnerSessionEnded(_)
-                | CallerError::Backend(Error::Stale { .. }),
-            ) => self.identify_by_generated_name().await,
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Uses the conversation's generated name, whatever the environment says.
-    async fn identify_by_generated_name(&self) -> Result<Agent> {
-        let name = &self.conversation.name;
-        if let Some(agent) = self.find_live_agent(name).await? {
-            return Ok(agent);
-        }
-
-        let registration = self.invocation.new_registration(name, "agent");
-        let caller = self.invocation.register(RegisterAgent::generated(registration)).await?;
-        Ok(Agent::new(caller.session, caller.name))
-    }
-
-    /// Each subagent gets a child session, so that subagents exclude each other.
-    #[boxed]
-    async fn identify_subagent(&self, parent: Agent, subagent: &Subagent) -> Result<Agent> {
-        let name = subagent_name(subagent);
-        if let Some(agent) = self.find_live_agent(&name).await? {
-            return Ok(agent);
-        }
-
-        let registration = Register {
-            parent: Some(parent.owner),
-            ..self.invocation.new_registration(&name, "subagent")
+    // That command may start several coding agents, which have to exclude each other too. `team` gives each a session.
+    let environment = invocation.environment();
+    if is_inside_agentcoord_command(environment) && !is_in_team(environment) {
+        let coding_agent = Subagent {
+            id: event.session_id.clone(),
+            kind: event.sender.to_owned(),
         };
-        let caller = self.invocation.register(RegisterAgent::generated(registration)).await?;
-
-        self.state
-            .update(|state| state.subagents.insert(caller.session.clone()));
-        Ok(Agent::new(caller.session, caller.name))
+        (owner, name) = identify_subagent(invocation, state, owner, &coding_agent).await?;
     }
 
-    async fn find_live_agent(&self, name: &str) -> Result<Option<Agent>> {
-        let host_key = self.invocation.host_key();
-        let found = self.invocation.find_live_agent(name, &host_key).await?;
-        Ok(found.map(|agent| Agent::new(agent.session, agent.name)))
+    if let Some(subagent) = &event.subagent {
+        (owner, name) = identify_subagent(invocation, state, owner, subagent).await?;
     }
+
+    tracing::debug!(agent = name, "identified the event's agent");
+    Ok(Agent {
+        owner,
+        name,
+        lead,
+        conversation: conversation.key.clone(),
+        is_subagent: event.subagent.is_some(),
+        connection: invocation.connection().await?.clone(),
+    })
+}
+
+/// Whether the coding agent was started by `agentcoord run` or a similar command.
+pub(crate) fn is_inside_agentcoord_command(environment: &Environment) -> bool {
+    environment.variable(SESSION).is_some() || environment.variable(OWNER).is_some()
+}
+
+/// Whether `agentcoord team` has started the coding agent. That briefs it, and looks after its task and its landings.
+pub(crate) fn is_in_team(environment: &Environment) -> bool {
+    environment.variable(TEAM).is_some()
+}
+
+/// Returns the main agent's lock owner and name.
+async fn identify_main_agent(invocation: &Invocation, generated_name: &str) -> Result<(Owner, String)> {
+    match invocation.lock_owner(IfUnknown::Register).await {
+        Ok(found) => Ok((found.owner, found.name)),
+        // An environment variable names another conversation's agent, or a session that has ended.
+        Err(
+            CallerError::NameTaken { .. }
+            | CallerError::SessionEnded(_)
+            | CallerError::OwnerSessionEnded(_)
+            | CallerError::Backend(Error::Stale { .. }),
+        ) => identify_by_generated_name(invocation, generated_name).await,
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Uses the conversation's generated name, whatever the environment says.
+async fn identify_by_generated_name(invocation: &Invocation, name: &str) -> Result<(Owner, String)> {
+    if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
+        return Ok((agent.session.into(), agent.name));
+    }
+
+    let registration = invocation.new_registration(name, "agent");
+    let caller = invocation.register(RegisterAgent::generated(registration)).await?;
+    Ok((caller.session.into(), caller.name))
+}
+
+/// Each subagent gets a child session, so that subagents exclude each other.
+#[boxed]
+async fn identify_subagent(
+    invocation: &Invocation,
+    state: &StateFile,
+    parent: Owner,
+    subagent: &Subagent,
+) -> Result<(Owner, String)> {
+    let name = subagent_name(subagent);
+    if let Some(agent) = invocation.find_live_agent(&name, &invocation.host_key()).await? {
+        return Ok((agent.session.into(), agent.name));
+    }
+
+    let registration = Register {
+        parent: Some(parent),
+        ..invocation.new_registration(&name, "subagent")
+    };
+    let caller = invocation.register(RegisterAgent::generated(registration)).await?;
+
+    state.update(|state| state.subagents.insert(caller.session.clone()));
+    Ok((caller.session.into(), caller.name))
 }
 
 /// Derives a name that's the same for each of a subagent's events.

@@ -13,29 +13,34 @@ use agentcoord::escape::mention;
 use agentcoord_git::checkout_roots;
 
 use super::error::Result;
-use super::event_handler::EventHandler;
+use crate::event::targets::CheckoutChanges;
 use crate::state::editors::EditorsFile;
 
-impl EventHandler {
-    pub(crate) fn checkout_id(&self, root: &Path) -> Result<Id> {
-        Ok(agentcoord::checkout(root, &self.settings().state_dir)?)
+/// The checkouts of the repository that an event is handled in.
+#[derive(Clone, Copy)]
+pub(crate) struct Checkouts<'a> {
+    /// The root of the agent's own checkout.
+    pub(crate) own_root: &'a Path,
+    pub(crate) state_dir: &'a Path,
+    /// What the event changes in each checkout, by its root.
+    pub(crate) changed: &'a BTreeMap<PathBuf, CheckoutChanges>,
+}
+
+impl Checkouts<'_> {
+    pub(crate) fn id(&self, root: &Path) -> Result<Id> {
+        Ok(agentcoord::checkout(root, self.state_dir)?)
     }
 
     /// Maps the id of each of the repository's checkouts on this host to its root.
-    pub(crate) fn checkout_roots_by_id(&self) -> Result<BTreeMap<Id, PathBuf>> {
-        let own_root = &self.settings().root;
-
+    pub(crate) fn roots_by_id(&self) -> Result<BTreeMap<Id, PathBuf>> {
         // Outside a git repository, there are only the directories that we already know about.
-        let workspace = Workspace::discover(own_root, None).ok();
+        let workspace = Workspace::discover(self.own_root, None).ok();
         let git_dir = workspace.and_then(|workspace| workspace.git_dir);
         let mut roots = git_dir.map(|git_dir| checkout_roots(&git_dir)).unwrap_or_default();
-        roots.push(own_root.clone());
-        roots.extend(self.changes.checkouts.keys().cloned());
+        roots.push(self.own_root.to_owned());
+        roots.extend(self.changed.keys().cloned());
 
-        roots
-            .into_iter()
-            .map(|root| Ok((self.checkout_id(&root)?, root)))
-            .collect()
+        roots.into_iter().map(|root| Ok((self.id(&root)?, root))).collect()
     }
 
     /// Finds the checkout of a locked file among `roots`, or else where it was before it was deleted. Returns `None`
@@ -47,7 +52,7 @@ impl EventHandler {
         path: &LockPath,
     ) -> Option<PathBuf> {
         roots.get(checkout).cloned().or_else(|| {
-            let editors = EditorsFile::new(&self.settings().state_dir, path).read();
+            let editors = EditorsFile::new(self.state_dir, path).read();
             let editor = editors.into_iter().find(|editor| editor.checkout == *checkout)?;
             Some(editor.root).filter(|root| !root.exists())
         })
@@ -55,7 +60,7 @@ impl EventHandler {
 
     /// Formats a path for the model: relative in the agent's own checkout, and absolute in any other.
     pub(crate) fn display_path(&self, root: &Path, path: &LockPath) -> String {
-        if root == self.settings().root {
+        if root == self.own_root {
             mention(path)
         } else {
             mention(root.join(path.as_str()).display())

@@ -3,5 +3,5 @@
 //! Only a valid approval allows a tool to run. In every other case but a rejection, including errors, the hook says
 //! nothing and the coding agent asks its user as usual.
 
-mod prompt;
-mod request;
+pub(crate) mod prompt;
+pub(crate) mod request;

@@ -4,88 +4,92 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, Verdict};
+use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval, Verdict};
 use agentcoord::core::op::Actor;
+use agentcoord::settings::Settings;
 use agentcoord::{Connection, duration};
+use agentcoord_caller::Invocation;
 use tokio::time::Instant;
 
-use super::request::build_approval_request;
-use crate::event::{Event, ToolCall};
-use crate::handler::EventHandler;
+use crate::event::Event;
 use crate::handler::agent::Agent;
-use crate::handler::error::{HookError, Result};
+use crate::handler::error::Result;
+use crate::handler::options::Cancellation;
 use crate::integrations::{EventKind, Reply};
-use crate::state::conversation::OpenPrompt;
+use crate::state::conversation::{OpenPrompt, StateFile};
 
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
 
-impl EventHandler {
-    /// How long this event may wait for an approval, or `None` if it won't request one.
-    pub(crate) fn approval_wait(&self) -> Option<Duration> {
-        self.event.permission_request.as_ref()?;
-        self.settings().permission_prompt_wait()
+/// How long this event may wait for an approval, or `None` if it won't request one.
+pub(crate) fn approval_wait(event: &Event, settings: &Settings) -> Option<Duration> {
+    event.permission_request.as_ref()?;
+    settings.permission_prompt_wait()
+}
+
+/// Asks people whether a tool may run. Fails if the votes don't support the verdict.
+pub(crate) async fn request_permission(
+    agent: &Agent,
+    event: &Event,
+    state: &StateFile,
+    mut request: RequestApproval,
+    wait: Duration,
+    cancellation: Cancellation,
+) -> Result<Reply> {
+    let connection = &agent.connection;
+    let actor = agent.actor();
+
+    request.expires_in = duration::millis(wait);
+    let approval = connection.request_approval(&actor, request).await?;
+
+    let approval_id = approval.id().to_owned();
+    let prompt = OpenPrompt {
+        session: agent.owner.session.clone(),
+        subagent_id: event.subagent_id().map(str::to_owned),
+        change: event.change.to_stored(),
+    };
+    state.update(|state| state.open_prompts.insert(approval_id.clone(), prompt));
+
+    let verdict = connection.verdict(&actor, &approval, Some(Instant::now() + wait));
+    let decision = tokio::select! {
+        verdict = verdict => verdict.map(|verdict| reply_for_verdict(&verdict)),
+        () = cancellation => Ok(None),
+        never = run_housekeeping(connection) => match never {},
+    };
+
+    state.update(|state| state.open_prompts.remove(&approval_id));
+    // Otherwise people could answer a prompt that no longer exists.
+    if !matches!(decision, Ok(Some(_))) {
+        cancel_approval(connection, &actor, approval_id).await;
+    }
+    Ok(decision?.unwrap_or(Reply::Silence))
+}
+
+/// Withdraws the approvals for prompts that, judging by this event, were answered in the coding agent itself.
+pub(crate) async fn withdraw_answered_prompts(event: &Event, invocation: &Invocation, state: &StateFile) {
+    if invocation.settings().permission_prompt_wait().is_none() {
+        return;
     }
 
-    /// Asks people whether a tool may run. Fails if the votes don't support the verdict.
-    pub(crate) async fn request_permission(&self, agent: &Agent, call: &ToolCall, wait: Duration) -> Result<Reply> {
-        let cancellation = (self.options.watch_for_cancellation)().map_err(HookError::Cancellation)?;
-        let connection = self.connection().await?;
-        let actor = agent.actor();
+    let answered = state.update(|state| {
+        let (answered, open): (BTreeMap<_, _>, _) = std::mem::take(&mut state.open_prompts)
+            .into_iter()
+            .partition(|(_, prompt)| is_closed_by(prompt, event));
+        state.open_prompts = open;
+        answered
+    });
 
-        let mut request = build_approval_request(call, self.describe_change(), &self.event.cwd);
-        request.expires_in = duration::millis(wait);
-        let approval = connection.request_approval(&actor, request).await?;
-
-        let approval_id = approval.id().to_owned();
-        let prompt = OpenPrompt {
-            session: agent.owner.session.clone(),
-            subagent_id: self.event.subagent_id().map(str::to_owned),
-            change: self.event.change.to_stored(),
-        };
-        self.state
-            .update(|state| state.open_prompts.insert(approval_id.clone(), prompt));
-
-        let verdict = connection.verdict(&actor, &approval, Some(Instant::now() + wait));
-        let decision = tokio::select! {
-            verdict = verdict => verdict.map(|verdict| reply_for_verdict(&verdict)),
-            () = cancellation => Ok(None),
-            never = run_housekeeping(connection) => match never {},
-        };
-
-        self.state.update(|state| state.open_prompts.remove(&approval_id));
-        // Otherwise people could answer a prompt that no longer exists.
-        if !matches!(decision, Ok(Some(_))) {
-            self.cancel_approval(&actor, approval_id).await;
-        }
-        Ok(decision?.unwrap_or(Reply::Silence))
-    }
-
-    /// Withdraws the approvals for prompts that, judging by this event, were answered in the coding agent itself.
-    pub(crate) async fn withdraw_answered_prompts(&self) {
-        if self.settings().permission_prompt_wait().is_none() {
-            return;
-        }
-
-        let answered = self.state.update(|state| {
-            let (answered, open): (BTreeMap<_, _>, _) = std::mem::take(&mut state.open_prompts)
-                .into_iter()
-                .partition(|(_, prompt)| is_closed_by(prompt, &self.event));
-            state.open_prompts = open;
-            answered
-        });
-
-        for (approval_id, prompt) in answered {
-            self.cancel_approval(&Actor::Session(prompt.session), approval_id).await;
+    for (approval_id, prompt) in answered {
+        // Without a backend, the approval just expires.
+        if let Ok(connection) = invocation.connection().await {
+            cancel_approval(connection, &Actor::Session(prompt.session), approval_id).await;
         }
     }
+}
 
-    /// Failing is harmless: either the approval has already been decided, or it will soon expire.
-    async fn cancel_approval(&self, actor: &Actor, approval: String) {
-        if let Ok(connection) = self.connection().await
-            && let Err(error) = connection.run(actor, CancelApproval { approval }).await
-        {
-            tracing::debug!(%error, "could not withdraw an approval");
-        }
+/// Failing is harmless: either the approval has already been decided, or it will soon expire.
+async fn cancel_approval(connection: &Connection, actor: &Actor, approval: String) {
+    if let Err(error) = connection.run(actor, CancelApproval { approval }).await {
+        tracing::debug!(%error, "could not withdraw an approval");
     }
 }
 

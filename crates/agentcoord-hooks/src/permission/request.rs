@@ -15,7 +15,7 @@ const MAX_DESCRIPTION_CHARS: usize = 500;
 
 /// Builds an approval whose digest covers all of the call's arguments. Without a `summary`, the description shows the
 /// arguments themselves.
-pub(super) fn build_approval_request(call: &ToolCall, summary: Option<String>, cwd: &Path) -> RequestApproval {
+pub(crate) fn build_approval_request(call: &ToolCall, summary: Option<String>, cwd: &Path) -> RequestApproval {
     let summary = summary.unwrap_or_else(|| call.input.to_string());
     let mut description = escape_line(&format!("{}: {summary}", call.tool));
     if let Some((end, _)) = description.char_indices().nth(MAX_DESCRIPTION_CHARS) {

@@ -3,42 +3,39 @@
 //! Coding agents only show some responses to their model. Text that comes up at any other time waits in the
 //! conversation's state file.
 
-use crate::handler::EventHandler;
+use crate::event::Event;
 use crate::integrations::{EventKind, Reply};
+use crate::state::conversation::StateFile;
 
-impl EventHandler {
-    /// Adds notices and pending text to a reply, or saves them for later if the model wouldn't see them.
-    pub(super) fn deliver(&self, reply: Reply) -> Option<Reply> {
-        let mut context = self.notices.texts();
-
-        match reply {
-            Reply::Silence => {}
-            Reply::AddContext(lines) => context.extend(lines),
-            // These replies have no field for additional text.
-            Reply::BlockTool(_) | Reply::ContinueTurn(_) | Reply::Allow | Reply::Deny(_) => {
-                self.state.update(|state| state.pending_context.extend(context));
-                return Some(reply);
-            }
+/// Adds `context` and pending text to a reply, or saves them for later if the model wouldn't see them.
+pub(super) fn deliver(reply: Reply, mut context: Vec<String>, event: &Event, state: &StateFile) -> Option<Reply> {
+    match reply {
+        Reply::Silence => {}
+        Reply::AddContext(lines) => context.extend(lines),
+        // These replies have no field for additional text.
+        Reply::BlockTool(_) | Reply::ContinueTurn(_) | Reply::Allow | Reply::Deny(_) => {
+            state.update(|state| state.pending_context.extend(context));
+            return Some(reply);
         }
-
-        // The state file has just been removed, and touching it would create it again.
-        if self.event.kind == EventKind::SessionEnd {
-            return None;
-        }
-        if context.is_empty() && !self.state.has_pending_context() {
-            return Some(Reply::Silence);
-        }
-
-        let deliverable = self.state.update(|state| {
-            state.pending_context.extend(context);
-            if self.event.response_reaches_model() {
-                std::mem::take(&mut state.pending_context)
-            } else {
-                Vec::new()
-            }
-        });
-        Some(Reply::from_lines(&deliverable))
     }
+
+    // The state file has just been removed, and touching it would create it again.
+    if event.kind == EventKind::SessionEnd {
+        return None;
+    }
+    if context.is_empty() && !state.has_pending_context() {
+        return Some(Reply::Silence);
+    }
+
+    let deliverable = state.update(|state| {
+        state.pending_context.extend(context);
+        if event.response_reaches_model() {
+            std::mem::take(&mut state.pending_context)
+        } else {
+            Vec::new()
+        }
+    });
+    Some(Reply::from_lines(&deliverable))
 }
 
 /// Combines two replies to one event. The first decision, such as a refusal, wins over any text, and text wins over

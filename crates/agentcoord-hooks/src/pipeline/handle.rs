@@ -10,17 +10,19 @@ use agentcoord::environment::Environment;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 
-use super::delivery::combine_replies;
-use super::outage::{Failure, reply_without_settings};
+use super::delivery::{combine_replies, deliver};
+use super::outage::{Failure, investigate_failure, reply_to_failure, reply_without_settings};
 use super::watchdog::Watchdog;
 use crate::build_slot::find_heavy_command;
+use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::{Effort, RepoChanges, group_by_repo};
 use crate::handler::error::{HookError, Result};
+use crate::handler::new_runtime;
 use crate::handler::options::HookOptions;
 use crate::handler::outcomes::RECORDING_TIMEOUT;
-use crate::handler::{EventHandler, new_runtime};
 use crate::integrations::{EventKind, HookCall, Reply, Response};
+use crate::permission::prompt::approval_wait;
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::subagent_links::link_subagent;
 
@@ -139,8 +141,8 @@ fn handle_in_repo(
     }
 
     match outcome {
-        Ok(reply) => handler.deliver(reply),
-        Err(failure) => handler.reply_to_failure(failure),
+        Ok(reply) => deliver(reply, handler.notices.texts(), event, &handler.state),
+        Err(failure) => reply_to_failure(&handler, failure),
     }
 }
 
@@ -148,7 +150,9 @@ fn handle_in_repo(
 fn dispatch_with_time_limit(handler: Arc<EventHandler>) -> Result<Reply, Failure> {
     let limit = match handler.event.kind {
         EventKind::SessionEnd => SESSION_END_TIMEOUT,
-        EventKind::PermissionRequest => STORE_TIMEOUT + handler.approval_wait().unwrap_or_default(),
+        EventKind::PermissionRequest => {
+            STORE_TIMEOUT + approval_wait(&handler.event, handler.settings()).unwrap_or_default()
+        }
         _ => STORE_TIMEOUT,
     };
 
@@ -183,7 +187,7 @@ fn dispatch_with_time_limit(handler: Arc<EventHandler>) -> Result<Reply, Failure
 #[boxed(?Send)]
 async fn try_dispatch(handler: &EventHandler) -> Result<Reply, Failure> {
     if handler.options.call == HookCall::SelfTest {
-        handler.store().await?;
+        handler.invocation.store().await.map_err(HookError::from)?;
         return Ok(Reply::Silence);
     }
 
@@ -192,7 +196,7 @@ async fn try_dispatch(handler: &EventHandler) -> Result<Reply, Failure> {
             handler.help_with_upkeep().await;
             Ok(reply)
         }
-        Err(error) => Err(handler.investigate_failure(error).await),
+        Err(error) => Err(investigate_failure(handler, error).await),
     }
 }
 
@@ -208,7 +212,7 @@ fn queue_for_build_slot(event: &Event, conversation: &Conversation, options: &Ho
     let handler = EventHandler::new(event, RepoChanges::default(), conversation, settings, options);
 
     new_runtime()
-        .and_then(|runtime| runtime.block_on(handler.wait_for_build_slot(command)))
+        .and_then(|runtime| runtime.block_on(handler.on_heavy_command(command)))
         .inspect_err(|error| tracing::debug!(%error, "running the command without a build slot"))
         .ok()
 }

@@ -11,12 +11,14 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::escape::{excerpt, mention};
+use agentcoord::settings::HookMode;
 use agentcoord_caller::Conversation;
 
+use crate::dispatch::EventHandler;
 use crate::event::Event;
-use crate::guard::{LOCK_TTL, LOCK_TTL_MS};
+use crate::guard::renewal::{LOCK_TTL, LOCK_TTL_MS};
 use crate::handler::error::{HookError, Result};
-use crate::handler::{EventHandler, is_in_other_checkout};
+use crate::handler::{Checkouts, is_in_other_checkout};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
@@ -65,102 +67,102 @@ impl fmt::Display for KnownLock {
     }
 }
 
-impl EventHandler {
-    /// Checks whether another agent holds a file that was about to change. On a full disk nothing can be locked, but
-    /// existing locks can still be read.
-    pub(super) async fn investigate_failure(&self, error: HookError) -> Failure {
-        if self.event.kind != EventKind::PreToolUse {
-            return error.into();
-        }
+/// Checks whether another agent holds a file that was about to change. On a full disk nothing can be locked, but
+/// existing locks can still be read.
+pub(super) async fn investigate_failure(handler: &EventHandler, error: HookError) -> Failure {
+    if handler.event.kind != EventKind::PreToolUse {
+        return error.into();
+    }
 
-        // If reading fails too, the first error is the one to report.
-        let known_lock = self.find_lock_in_backend().await.unwrap_or_default();
-        Failure {
-            error: Box::new(error),
-            known_lock,
+    // If reading fails too, the first error is the one to report.
+    let known_lock = find_lock_in_backend(handler).await.unwrap_or_default();
+    Failure {
+        error: Box::new(error),
+        known_lock,
+    }
+}
+
+pub(super) fn reply_to_failure(handler: &EventHandler, failure: Failure) -> Option<Reply> {
+    let Failure { error, known_lock } = failure;
+    tracing::debug!(code = error.stored_code(), "could not handle the event");
+
+    let is_warn_mode = handler.settings().hook_mode() == HookMode::Warn;
+    if handler.event.kind == EventKind::PreToolUse && error.is_outage() && !is_warn_mode {
+        let cause = error.full_message();
+
+        if let Some(lock) = known_lock.or_else(|| find_lock_in_state_files(handler.checkouts(), &handler.state)) {
+            return Some(Reply::BlockTool(format!(
+                "{lock} ({cause}). Nothing was changed. Work on something else for now."
+            )));
+        }
+        // The agent may need a command to fix the outage.
+        if handler.settings().hooks_fail_closed() && handler.event.change.is_edit() {
+            return Some(Reply::BlockTool(format!(
+                "AgentCoord's backend is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was \
+                 changed."
+            )));
         }
     }
 
-    pub(super) fn reply_to_failure(&self, failure: Failure) -> Option<Reply> {
-        let Failure { error, known_lock } = failure;
-        tracing::debug!(code = error.stored_code(), "could not handle the event");
+    warn_once(&handler.event, &handler.state, &error)
+}
 
-        if self.event.kind == EventKind::PreToolUse && error.is_outage() && !self.is_warn_mode() {
-            let cause = error.full_message();
+async fn find_lock_in_backend(handler: &EventHandler) -> Result<Option<KnownLock>> {
+    let checkouts = handler.checkouts();
+    let store = handler.invocation.store().await?;
+    let own_path = match handler.identify_agent().await {
+        Ok(agent) => agent.owner_path(&store).await?,
+        // A new agent can't be registered now, but it doesn't hold anything either.
+        Err(_) => String::new(),
+    };
 
-            if let Some(lock) = known_lock.or_else(|| self.find_lock_in_state_files()) {
-                return Some(Reply::BlockTool(format!(
-                    "{lock} ({cause}). Nothing was changed. Work on something else for now."
-                )));
-            }
-            // The agent may need a command to fix the outage.
-            if self.settings().hooks_fail_closed() && self.event.change.is_edit() {
-                return Some(Reply::BlockTool(format!(
-                    "AgentCoord's backend is unavailable ({cause}), and hooks.on_error is `closed`. Nothing was \
-                     changed."
-                )));
-            }
-        }
-
-        warn_once(&self.event, &self.state, &error)
-    }
-
-    async fn find_lock_in_backend(&self) -> Result<Option<KnownLock>> {
-        let store = self.store().await?;
-        let own_path = match self.identify_agent().await {
-            Ok(agent) => agent.owner_path(&store).await?,
-            // A new agent can't be registered now, but it doesn't hold anything either.
-            Err(_) => String::new(),
+    for (root, changes) in checkouts.changed {
+        // If the checkout's id can't be written, any lock on the path counts.
+        let checkout = checkouts.id(root).ok();
+        let blocks_edit = |lock: &Lock| {
+            let is_elsewhere = checkout.as_ref().is_some_and(|id| is_in_other_checkout(lock, id));
+            lock.mode == LockMode::Exclusive && !own_path.starts_with(&lock.owner) && !is_elsewhere
         };
 
-        for (root, changes) in &self.changes.checkouts {
-            // If the checkout's id can't be written, any lock on the path counts.
-            let checkout = self.checkout_id(root).ok();
-            let blocks_edit = |lock: &Lock| {
-                let is_elsewhere = checkout.as_ref().is_some_and(|id| is_in_other_checkout(lock, id));
-                lock.mode == LockMode::Exclusive && !own_path.starts_with(&lock.owner) && !is_elsewhere
-            };
+        for path in &changes.paths {
+            let overlapping = store.locks().around(path).await?;
+            let mut locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
 
-            for path in &changes.paths {
-                let overlapping = store.locks().around(path).await?;
-                let mut locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
-
-                if let Some(lock) = locks.find(blocks_edit) {
-                    return Ok(Some(KnownLock::InBackend {
-                        path: path.clone(),
-                        holder: lock.name.clone(),
-                    }));
-                }
+            if let Some(lock) = locks.find(blocks_edit) {
+                return Ok(Some(KnownLock::InBackend {
+                    path: path.clone(),
+                    holder: lock.name.clone(),
+                }));
             }
         }
-        Ok(None)
     }
+    Ok(None)
+}
 
-    fn find_lock_in_state_files(&self) -> Option<KnownLock> {
-        self.changes.checkouts.iter().find_map(|(root, changes)| {
-            // Nothing can have been recorded about a checkout that has no id.
-            let checkout = self.checkout_id(root).ok()?;
+fn find_lock_in_state_files(checkouts: Checkouts<'_>, state: &StateFile) -> Option<KnownLock> {
+    checkouts.changed.iter().find_map(|(root, changes)| {
+        // Nothing can have been recorded about a checkout that has no id.
+        let checkout = checkouts.id(root).ok()?;
 
-            changes.paths.iter().find_map(|path| {
-                let holder = self.find_recent_holder(&checkout, path)?;
-                let path = path.clone();
-                Some(KnownLock::InStateFile { path, holder })
-            })
+        changes.paths.iter().find_map(|path| {
+            let holder = find_recent_holder(checkouts.state_dir, state, &checkout, path)?;
+            let path = path.clone();
+            Some(KnownLock::InStateFile { path, holder })
         })
-    }
+    })
+}
 
-    /// Finds another agent on this host that held the file so recently that its lock can't have expired.
-    fn find_recent_holder(&self, checkout: &Id, path: &LockPath) -> Option<String> {
-        let file = FileKey::new(checkout, path);
-        let own_name = self.state.read().files.swap_remove(&file).map(|own| own.agent_name);
-        let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
+/// Finds another agent on this host that held the file so recently that its lock can't have expired.
+fn find_recent_holder(state_dir: &Path, state: &StateFile, checkout: &Id, path: &LockPath) -> Option<String> {
+    let file = FileKey::new(checkout, path);
+    let own_name = state.read().files.swap_remove(&file).map(|own| own.agent_name);
+    let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
 
-        FileRecord::find_all(&self.settings().state_dir, &file, LOCK_TTL)
-            .into_iter()
-            .filter(|record| record.held_at > expired_before)
-            .map(|record| record.agent_name)
-            .find(|name| Some(name) != own_name.as_ref())
-    }
+    FileRecord::find_all(state_dir, &file, LOCK_TTL)
+        .into_iter()
+        .filter(|record| record.held_at > expired_before)
+        .map(|record| record.agent_name)
+        .find(|name| Some(name) != own_name.as_ref())
 }
 
 /// Replies to an event in a directory whose settings or repository can't be used.
