@@ -21,12 +21,12 @@ use agentcoord_build_queue::{
 };
 use agentcoord_caller::find_command_parent;
 
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::outcomes::record_outcome;
+use crate::context::status::{mark_agent_busy, update_agent};
 use crate::event::Event;
 use crate::guard::renewal::renew_locks_while_waiting;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::outcomes::record_outcome;
-use crate::handler::status::{mark_agent_busy, update_agent};
 use crate::integrations::Reply;
 
 /// A shorter wait doesn't show up in the agent's status or the event log.

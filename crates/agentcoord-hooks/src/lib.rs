@@ -12,29 +12,29 @@
 //! 2. `pipeline` creates a handler for each repository, runs it under a time limit, and deals with failures.
 //! 3. `dispatch` lists the steps for each kind of event.
 //! 4. `guard` locks files and refuses changes, `briefing` informs the model, `permission` turns prompts into approvals,
-//!    and `build_slot` queues heavy commands. What they have in common is in `handler`.
+//!    and `build_slot` queues heavy commands. What they have in common is in `context`.
 //!
 //! Each event usually gets a new process, so whatever has to outlast it is kept in `state`.
 
 mod briefing;
 mod build_slot;
+mod context;
 mod dispatch;
 mod event;
 mod guard;
-mod handler;
 pub mod install;
 pub mod integrations;
 mod permission;
 mod pipeline;
 mod state;
 
+pub use self::context::error::HookError;
+pub use self::context::options::{Cancellation, HookOptions};
 pub use self::event::Event;
 pub use self::event::parse::EventError;
 pub use self::guard::committed::CommittedLocks;
 pub use self::guard::pending_commit::PendingCommit;
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
-pub use self::handler::error::HookError;
-pub use self::handler::options::{Cancellation, HookOptions};
 pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};

@@ -11,8 +11,8 @@ use agentcoord::settings::Settings;
 
 use super::hotspots::frequently_changed_files;
 use super::landings::list_queued_tasks;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
 use crate::install::{Gap, find_gaps};
 
 /// About 400 tokens.

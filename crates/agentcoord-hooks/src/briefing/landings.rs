@@ -4,8 +4,8 @@ use agentcoord::settings::Settings;
 use agentcoord_caller::Invocation;
 use agentcoord_land::{Listener, Queue, Reports};
 
+use crate::context::agent::{Agent, is_in_team};
 use crate::event::Event;
-use crate::handler::agent::{Agent, is_in_team};
 
 /// Describes the outcomes that the agent hasn't heard, provided that the model will see this response.
 pub(crate) fn announce_landings(agent: &Agent, event: &Event, invocation: &Invocation) -> Vec<String> {

@@ -8,8 +8,8 @@ use agentcoord::escape::{mention_author, quote_excerpt};
 use agentcoord::{Error, Noun};
 use agentcoord_caller::Invocation;
 
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
 use crate::state::conversation::{StateFile, Topic};
 
 const MAX_MESSAGES_AT_ONCE: usize = 10;

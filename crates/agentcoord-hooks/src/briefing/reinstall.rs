@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use agentcoord_land::{Reader, announce_reinstall};
 
-use crate::handler::Checkouts;
-use crate::handler::agent::Agent;
+use crate::context::Checkouts;
+use crate::context::agent::Agent;
 
 /// Covers the agent's own checkout, and any other in which the tool has just changed files.
 pub(crate) fn announce_reinstalls(agent: &Agent, checkouts: Checkouts<'_>) -> Vec<String> {

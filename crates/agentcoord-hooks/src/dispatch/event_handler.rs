@@ -6,6 +6,10 @@ use agentcoord::outcome::Refusal;
 use agentcoord::settings::Settings;
 use agentcoord_caller::{Conversation, Invocation, NoticeLog};
 
+use crate::context::Checkouts;
+use crate::context::agent::{Agent, identify_agent};
+use crate::context::error::Result;
+use crate::context::options::HookOptions;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
 use crate::guard::authorship::Authorship;
@@ -13,10 +17,6 @@ use crate::guard::committed::CommittedLocks;
 use crate::guard::foreign_changes::ForeignChanges;
 use crate::guard::locking::Locker;
 use crate::guard::running_commands::RunningCommands;
-use crate::handler::Checkouts;
-use crate::handler::agent::{Agent, identify_agent};
-use crate::handler::error::Result;
-use crate::handler::options::HookOptions;
 use crate::state::conversation::StateFile;
 
 /// Handles one event in one repository. It connects to the backend on first use.

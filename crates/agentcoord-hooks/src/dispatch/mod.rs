@@ -12,7 +12,7 @@ mod turn;
 use agentcoord::core::boxed;
 
 pub(crate) use self::event_handler::EventHandler;
-use crate::handler::error::Result;
+use crate::context::error::Result;
 use crate::integrations::{EventKind, Reply};
 use crate::permission::prompt::withdraw_answered_prompts;
 

@@ -12,9 +12,9 @@ use agentcoord_caller::{
 use super::event_handler::EventHandler;
 use crate::briefing::brief::write_brief;
 use crate::briefing::landings::announce_landings;
+use crate::context::agent::{is_in_team, is_inside_agentcoord_command};
+use crate::context::error::Result;
 use crate::event::Event;
-use crate::handler::agent::{is_in_team, is_inside_agentcoord_command};
-use crate::handler::error::Result;
 use crate::integrations::Reply;
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;

@@ -9,10 +9,10 @@ use agentcoord::core::lock::LockPath;
 use agentcoord_commit::{Author, Ending, Journal, ToolCall};
 use agentcoord_git::{GitError, RepoPath, find_root};
 
+use crate::context::agent::Agent;
 use crate::event::Event;
 use crate::event::change::Change;
 use crate::event::targets::RepoChanges;
-use crate::handler::agent::Agent;
 
 /// Files and directories, by the root of their checkout or submodule.
 type Paths = BTreeMap<PathBuf, BTreeSet<RepoPath>>;

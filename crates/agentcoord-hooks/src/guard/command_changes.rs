@@ -17,9 +17,9 @@ use agentcoord_land::was_changed_by_landing;
 
 use super::renewal::LOCK_TTL;
 use crate::briefing::messages::send_message_once;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::{Checkouts, is_on_file};
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::{Checkouts, is_on_file};
 use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
 use crate::state::editors::EditorsFile;
 use crate::state::file_times::{changed_at, file_clock_now, removed_at};

@@ -10,10 +10,10 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 
 use super::renewal::LOCK_TTL_MS;
+use crate::context::Checkouts;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
 use crate::event::Event;
-use crate::handler::Checkouts;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
 use crate::state::conversation::{FileKey, FileRecord, ForeignChange, StateFile};
 use crate::state::file_times::{changed_at, file_clock_now};
 

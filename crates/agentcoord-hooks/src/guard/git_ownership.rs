@@ -15,8 +15,8 @@ use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
 use serde::{Deserialize, Serialize};
 
 use super::objection::Objection;
+use crate::context::agent::Agent;
 use crate::event::targets::RepoChanges;
-use crate::handler::agent::Agent;
 
 /// How far back from `HEAD` we look for new or dropped commits.
 const MAX_EXAMINED_COMMITS: usize = 20;

@@ -25,10 +25,10 @@ use super::overlaps::Overlaps;
 use super::purpose::describe_purpose;
 use super::refused_files::remember_refused_files;
 use super::renewal::LOCK_TTL_MS;
+use crate::context::Checkouts;
+use crate::context::agent::Agent;
+use crate::context::error::{HookError, Result};
 use crate::event::Event;
-use crate::handler::Checkouts;
-use crate::handler::agent::Agent;
-use crate::handler::error::{HookError, Result};
 use crate::state::conversation::StateFile;
 
 /// The result of trying to lock all of an event's files.

@@ -9,7 +9,7 @@ use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_land::list_unlanded_files;
 
 use super::renewal::LOCK_TTL;
-use crate::handler::error::Result;
+use crate::context::error::Result;
 use crate::state::conversation::{FileKey, StateFile};
 use crate::state::editors::{Editor, EditorsFile};
 

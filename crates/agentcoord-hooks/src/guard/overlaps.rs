@@ -17,9 +17,9 @@ use agentcoord_git::trial_merge;
 use super::committed::Heads;
 use super::trial_merge::queue_trial_merge;
 use crate::briefing::messages::send_message_once;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::{Checkouts, is_in_other_checkout};
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::{Checkouts, is_in_other_checkout};
 use crate::state::conversation::StateFile;
 use crate::state::editors::{Editor, EditorsFile, are_related};
 

@@ -11,9 +11,9 @@ use agentcoord::core::store::Backend;
 use agentcoord::escape::mention;
 
 use super::committed::CommittedLocks;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::is_in_other_checkout;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::is_in_other_checkout;
 use crate::state::conversation::{FileKey, StateFile};
 
 pub(super) fn remember_refused_files(state: &StateFile, checkout: &Id, paths: &[LockPath]) {

@@ -9,8 +9,8 @@ use agentcoord::core::op::Actor;
 use agentcoord::duration::now_millis;
 use agentcoord::{Connection, Error, Noun};
 
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
 
 /// How long a file stays locked after the agent's last action.
 pub(crate) const LOCK_TTL_MS: u64 = 600_000;

@@ -7,11 +7,11 @@ use agentcoord::activity::Activity;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
 
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::status::set_activity;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::status::set_activity;
 use crate::state::commands::FinishedCall;
 use crate::state::conversation::StateFile;
 use crate::state::file_times::file_clock_now;

@@ -12,9 +12,9 @@ use agentcoord::outcome::Refusal;
 use agentcoord_shell::Doubt;
 
 use super::objection::Objection;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::{Checkouts, is_in_other_checkout, is_on_file};
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::{Checkouts, is_in_other_checkout, is_on_file};
 
 const MAX_LISTED_FILES: usize = 5;
 

@@ -27,8 +27,8 @@ use serde::{Deserialize, Serialize};
 
 use super::open_changes::{Editors, OpenChange};
 use super::purpose::describe_purpose;
-use crate::handler::error::{HookError, Result};
-use crate::handler::new_runtime;
+use crate::context::error::{HookError, Result};
+use crate::context::new_runtime;
 use crate::state::cleanup::MERGES_DIRECTORY_NAME;
 use crate::state::conversation::Topic;
 use crate::state::editors::are_related;

@@ -11,10 +11,10 @@ use agentcoord::{Connection, duration};
 use agentcoord_caller::Invocation;
 use tokio::time::Instant;
 
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::context::options::Cancellation;
 use crate::event::Event;
-use crate::handler::agent::Agent;
-use crate::handler::error::Result;
-use crate::handler::options::Cancellation;
 use crate::integrations::{EventKind, Reply};
 use crate::state::conversation::{OpenPrompt, StateFile};
 

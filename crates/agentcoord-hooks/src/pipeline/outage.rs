@@ -14,11 +14,11 @@ use agentcoord::escape::{excerpt, mention};
 use agentcoord::settings::HookMode;
 use agentcoord_caller::Conversation;
 
+use crate::context::error::{HookError, Result};
+use crate::context::{Checkouts, is_in_other_checkout};
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::guard::renewal::{LOCK_TTL, LOCK_TTL_MS};
-use crate::handler::error::{HookError, Result};
-use crate::handler::{Checkouts, is_in_other_checkout};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
