@@ -1,16 +1,16 @@
 //! Workers claim tasks, pass each one to a handler, and record the results.
 
 mod backoff;
+mod batch;
+mod claim_guard;
 mod handler;
-mod held;
 mod isolation;
 mod pace;
 mod phase;
 mod recorder;
 mod slot;
+mod summary;
 mod trace;
-mod turns;
-mod worked;
 
 use std::fmt;
 use std::pin::Pin;
@@ -25,9 +25,9 @@ use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
 use serde::Serialize;
 use slot::{Orders, Slots, Until};
+pub use summary::Worked;
 use tokio::task::JoinSet;
 use tracing::Instrument;
-pub use worked::Worked;
 
 use crate::session::CoordinationClient;
 use crate::task::{Failure, Fate, IntoFailure, Tags, Task, as_json};

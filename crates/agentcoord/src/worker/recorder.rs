@@ -7,10 +7,10 @@ use agentcoord_core::error::Refusal;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Result, boxed};
 
-use super::held::Held;
+use super::batch::{Part, Turns};
+use super::claim_guard::Held;
 use super::pace::Seat;
 use super::phase::{Phase, Phases};
-use super::turns::{Part, Turns};
 use crate::session::CoordinationClient;
 use crate::task::{Ending, Failure, Fate, Outcome, RetryPolicy, Standing, Task, fit_result};
 

@@ -13,13 +13,13 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::backoff::Patience;
+use super::claim_guard::Held;
 use super::handler::{Handler, Ran};
-use super::held::Held;
 use super::pace::{Pace, Seat};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
+use super::summary::Worked;
 use super::trace;
-use super::worked::Worked;
 use crate::session::CoordinationClient;
 use crate::task::{self, Fate, Task};
 

@@ -12,7 +12,7 @@ use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::held::Held;
+use super::claim_guard::Held;
 use crate::connection::{Claimed, Ended};
 use crate::session::CoordinationClient;
 
