@@ -4,7 +4,7 @@ use agentcoord_core::approval::{Approval, ApprovalRecord, RequestApproval, Verdi
 use agentcoord_core::ids::Id;
 use agentcoord_core::time::WallMs;
 
-use super::{Doubt, Roll, spell};
+use super::{Doubt, Roll, format_statement};
 
 /// The terms of an approval request. A requester that knows them uses its own copy rather than trusting the backend's.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,7 @@ impl From<&Approval> for Terms {
             eligible,
             ..
         } = approval.record.clone();
+
         Self {
             id,
             digest,
@@ -46,6 +47,7 @@ impl From<&RequestApproval> for Terms {
             eligible,
             ..
         } = request.clone();
+
         Self {
             id,
             digest,
@@ -58,17 +60,18 @@ impl From<&RequestApproval> for Terms {
 
 /// A running tally of votes, in which each person and each key counts once.
 #[derive(Debug)]
+// RENAME: Tally
 pub(crate) struct Counting<'a> {
-    pub(crate) roll: &'a Roll,
-    pub(crate) namespace: &'a str,
-    pub(crate) terms: &'a Terms,
-    pub(crate) expires_at: WallMs,
-    pub(crate) requested_by: &'a str,
-    pub(crate) now: WallMs,
+    roll: &'a Roll,
+    namespace: &'a str,
+    terms: &'a Terms,
+    expires_at: WallMs,
+    requested_by: &'a str,
+    now: WallMs,
     /// The names and key fingerprints counted so far.
-    seen: Vec<(String, String)>,
-    yes: u32,
-    no: u32,
+    voters: Vec<(String, String)>,
+    approvals: u32,
+    rejections: u32,
 }
 
 impl<'a> Counting<'a> {
@@ -86,45 +89,49 @@ impl<'a> Counting<'a> {
             expires_at,
             requested_by,
             now,
-            seen: Vec::new(),
-            yes: 0,
-            no: 0,
+            voters: Vec::new(),
+            approvals: 0,
+            rejections: 0,
         }
     }
 
+    /// Counts a vote, or returns why it doesn't count.
     pub(crate) fn add(&mut self, vote: &Vote) -> Result<(), Doubt> {
         let Terms {
             id, digest, eligible, ..
         } = self.terms;
+
         let name = vote.by.strip_prefix("human:").ok_or(Doubt::NotAPerson)?;
         let signature = vote.signature.as_deref().ok_or(Doubt::Unsigned)?;
-        let text = spell(self.namespace, id, digest, vote.verdict, self.expires_at);
-        let key = self.roll.check(name, &text, signature, self.now)?;
-        let asked = self.requested_by.strip_prefix("human:");
-        // A person may have several names, but the key shows that it is the same person.
-        if asked.is_some_and(|asked| same_name(asked, name) || self.roll.is_key_of(&key, asked)) {
+        let statement = format_statement(self.namespace, id, digest, vote.verdict, self.expires_at);
+        let key = self.roll.verify_signature(name, &statement, signature, self.now)?;
+
+        // A person may have several names, but the key shows that it's the same person.
+        if let Some(requester) = self.requested_by.strip_prefix("human:")
+            && (same_name(requester, name) || self.roll.is_key_of(&key, requester))
+        {
             return Err(Doubt::OwnRequest);
         }
-        if !eligible.is_empty() && !eligible.iter().any(|known| same_name(known, name)) {
+        if !eligible.is_empty() && !eligible.iter().any(|voter| same_name(voter, name)) {
             return Err(Doubt::NotEligible);
         }
-        if self
-            .seen
-            .iter()
-            .any(|(known, with)| same_name(known, name) || *with == key)
-        {
+
+        let is_same_voter = |(voter, voter_key): &(String, String)| same_name(voter, name) || *voter_key == key;
+        if self.voters.iter().any(is_same_voter) {
             return Err(Doubt::VotedBefore);
         }
-        self.seen.push((name.to_owned(), key));
+
+        self.voters.push((name.to_owned(), key));
         match vote.verdict {
-            Verdict::Approve => self.yes += 1,
-            Verdict::Reject => self.no += 1,
+            Verdict::Approve => self.approvals += 1,
+            Verdict::Reject => self.rejections += 1,
         }
         Ok(())
     }
 
     /// Returns the number of votes for and against.
+    // RENAME: vote_counts
     pub(crate) fn result(&self) -> (u32, u32) {
-        (self.yes, self.no)
+        (self.approvals, self.rejections)
     }
 }

@@ -25,8 +25,7 @@ pub use signers::Roll;
 /// The SSH signature namespace for votes (`ssh-keygen -Y sign -n`).
 pub const SIGNATURE_NAMESPACE: &str = "agentcoord-approval";
 
-/// The maximum size of a key list, in bytes.
-const LIST: u64 = 1024 * 1024;
+const MAX_KEY_LIST_BYTES: u64 = 1024 * 1024;
 
 /// The files that list the approvers' keys. Only votes signed by an approver count.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +67,7 @@ impl KeyList {
         path
     }
 
-    fn bytes(&self, field: &'static str) -> Result<Cow<'_, [u8]>> {
+    fn contents(&self, field: &'static str) -> Result<Cow<'_, [u8]>> {
         match self {
             Self::File(path) => read_named(field, path).map(Cow::Owned),
             Self::Read(_, bytes) => Ok(Cow::Borrowed(bytes)),
@@ -81,12 +80,9 @@ impl KeyList {
 /// # Errors
 /// `Invalid` if the file can't be read. The error names the setting and the file.
 pub fn read_named(field: &'static str, path: &Path) -> Result<Vec<u8>> {
-    agentcoord_fs::open::read_named(path, LIST).map_err(|e| {
-        Error::invalid(
-            field,
-            path.display().to_string(),
-            format!("a readable file no larger than 1 MiB ({e})"),
-        )
+    agentcoord_fs::open::read_named(path, MAX_KEY_LIST_BYTES).map_err(|error| {
+        let allowed = format!("a readable file no larger than 1 MiB ({error})");
+        Error::invalid(field, path.display().to_string(), allowed)
     })
 }
 
@@ -97,13 +93,15 @@ impl Approvers {
     /// `Invalid` if a list can't be read or parsed, in which case no votes count. The error names the file and line.
     pub fn read(&self) -> Result<Roll> {
         let allowed = &self.allowed_signers;
-        let mut roll =
-            Roll::parse(&allowed.bytes("approvers")?).map_err(|wrong| wrong.in_file("approvers", allowed.path()))?;
+        let contents = allowed.contents("approvers")?;
+        let mut roll = Roll::parse(&contents).map_err(|error| error.in_file("approvers", allowed.path()))?;
+
         if let Some(revoked) = &self.revoked_keys {
-            let bytes = revoked.bytes("revoked_approvers")?;
-            roll.revoke(&bytes)
-                .map_err(|wrong| wrong.in_file("revoked_approvers", revoked.path()))?;
+            let contents = revoked.contents("revoked_approvers")?;
+            roll.revoke_keys(&contents)
+                .map_err(|error| error.in_file("revoked_approvers", revoked.path()))?;
         }
+
         Ok(roll)
     }
 }
@@ -113,10 +111,10 @@ impl Approvers {
 /// To sign a vote, run `ssh-keygen -Y sign -n agentcoord-approval` on this text.
 #[must_use]
 pub fn statement(namespace: &str, approval: &Approval, verdict: Verdict) -> String {
-    spell(namespace, &approval.id, &approval.digest, verdict, approval.expires_at)
+    format_statement(namespace, &approval.id, &approval.digest, verdict, approval.expires_at)
 }
 
-fn spell(namespace: &str, approval: &Id, digest: &str, verdict: Verdict, expires_at: WallMs) -> String {
+fn format_statement(namespace: &str, approval: &Id, digest: &str, verdict: Verdict, expires_at: WallMs) -> String {
     let verdict = match verdict {
         Verdict::Approve => "approve",
         Verdict::Reject => "reject",
@@ -125,6 +123,7 @@ fn spell(namespace: &str, approval: &Id, digest: &str, verdict: Verdict, expires
         .ok()
         .and_then(|at| at.format(&Rfc3339).ok())
         .unwrap_or_else(|| expires_at.to_string());
+
     format!(
         "{SIGNATURE_NAMESPACE} 1\nnamespace {namespace}\napproval {approval}\ndigest {digest}\nverdict {verdict}\n\
          expires {expires}\n"

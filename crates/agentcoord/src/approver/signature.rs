@@ -7,13 +7,13 @@ use ring::signature::{
     ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, ED25519, RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
     RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
-use ssh_key::public::{EcdsaPublicKey, KeyData};
+use ssh_key::public::{EcdsaPublicKey, KeyData, RsaPublicKey};
 use ssh_key::{Algorithm, EcdsaCurve, HashAlg, Mpint, SshSig};
 
 use super::SIGNATURE_NAMESPACE;
 
 /// The longest RSA modulus that we can verify, in bytes.
-const LONGEST_RSA: usize = 1024;
+const MAX_RSA_MODULUS_BYTES: usize = 1024;
 
 /// Why a vote doesn't count.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,8 +97,8 @@ impl fmt::Display for Doubt {
 }
 
 /// Parses an ASCII-armored signature, and checks that it was made for a vote.
-pub(super) fn read(armored: &str) -> Result<SshSig, Doubt> {
-    let signature = SshSig::from_pem(armored.trim_ascii()).map_err(|e| Doubt::Unreadable(e.to_string()))?;
+pub(super) fn parse(armored: &str) -> Result<SshSig, Doubt> {
+    let signature = SshSig::from_pem(armored.trim_ascii()).map_err(unreadable)?;
     if signature.namespace() != SIGNATURE_NAMESPACE {
         return Err(Doubt::OtherPurpose(signature.namespace().to_owned()));
     }
@@ -111,42 +111,29 @@ pub(super) fn fingerprint(key: &KeyData) -> String {
 }
 
 /// Verifies a signature over `text`, using the public key embedded in the signature.
-pub(super) fn check(signature: &SshSig, text: &str) -> Result<(), Doubt> {
-    let unreadable = |e: ssh_key::Error| Doubt::Unreadable(e.to_string());
+pub(super) fn verify(signature: &SshSig, text: &str) -> Result<(), Doubt> {
     let signed = SshSig::signed_data(SIGNATURE_NAMESPACE, signature.hash_alg(), text.as_bytes()).map_err(unreadable)?;
-    let (algorithm, bytes) = (signature.signature().algorithm(), signature.signature_bytes());
-    match (signature.public_key(), algorithm) {
-        (KeyData::Ed25519(key), Algorithm::Ed25519) => verify(&ED25519, &key.0, &signed, bytes),
-        (KeyData::Ecdsa(key), Algorithm::Ecdsa { curve }) if key.curve() == curve => ecdsa(key, &signed, bytes),
-        (KeyData::Rsa(key), Algorithm::Rsa { hash: Some(hash) }) => {
-            let (n, e) = (key.n.as_positive_bytes(), key.e.as_positive_bytes());
-            let (Some(n), Some(e)) = (n, e) else {
-                return Err(Doubt::Forged);
-            };
-            if n.len() > LONGEST_RSA {
-                return Err(unsupported("RSA keys longer than 8192 bits"));
-            }
-            // As with `ssh-keygen`, a short key is acceptable if it's on the list of approvers.
-            let algorithm = match hash {
-                HashAlg::Sha256 => &RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
-                HashAlg::Sha512 => &RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
-                other => return Err(Doubt::Unreadable(format!("RSA with {other} is not supported"))),
-            };
-            RsaPublicKeyComponents { n, e }
-                .verify(algorithm, &signed, bytes)
-                .map_err(|_| Doubt::Forged)
-        }
+    let bytes = signature.signature_bytes();
+
+    match (signature.public_key(), signature.signature().algorithm()) {
+        (KeyData::Ed25519(key), Algorithm::Ed25519) => verify_with(&ED25519, &key.0, &signed, bytes),
+        (KeyData::Ecdsa(key), Algorithm::Ecdsa { curve }) if key.curve() == curve => verify_ecdsa(key, &signed, bytes),
+        (KeyData::Rsa(key), Algorithm::Rsa { hash: Some(hash) }) => verify_rsa(key, hash, &signed, bytes),
         (KeyData::SkEd25519(key), Algorithm::SkEd25519) => {
-            let (bytes, touched) = touched(bytes, key.application(), &signed)?;
-            verify(&ED25519, &key.public_key().0, &touched, bytes)
+            let (bytes, signed) = unwrap_security_key_signature(bytes, key.application(), &signed)?;
+            verify_with(&ED25519, &key.public_key().0, &signed, bytes)
         }
         (KeyData::SkEcdsaSha2NistP256(key), Algorithm::SkEcdsaSha2NistP256) => {
-            let (bytes, touched) = touched(bytes, key.application(), &signed)?;
-            let bytes = fixed(bytes, EcdsaCurve::NistP256)?;
-            verify(&ECDSA_P256_SHA256_FIXED, key.ec_point().as_bytes(), &touched, &bytes)
+            let (bytes, signed) = unwrap_security_key_signature(bytes, key.application(), &signed)?;
+            let bytes = to_fixed_width(bytes, EcdsaCurve::NistP256)?;
+            verify_with(&ECDSA_P256_SHA256_FIXED, key.ec_point().as_bytes(), &signed, &bytes)
         }
         (key, _) => Err(unsupported(&format!("{} keys", key.algorithm()))),
     }
+}
+
+fn unreadable(error: ssh_key::Error) -> Doubt {
+    Doubt::Unreadable(error.to_string())
 }
 
 /// Builds the error for a signature that OpenSSH accepts but this module can't verify.
@@ -154,56 +141,91 @@ fn unsupported(what: &str) -> Doubt {
     Doubt::Unreadable(format!("{what} are not supported; sign with an Ed25519 key"))
 }
 
-fn verify(with: &'static dyn VerificationAlgorithm, key: &[u8], signed: &[u8], bytes: &[u8]) -> Result<(), Doubt> {
-    UnparsedPublicKey::new(with, key)
-        .verify(signed, bytes)
+fn verify_with(
+    algorithm: &'static dyn VerificationAlgorithm,
+    key: &[u8],
+    signed: &[u8],
+    signature: &[u8],
+) -> Result<(), Doubt> {
+    UnparsedPublicKey::new(algorithm, key)
+        .verify(signed, signature)
         .map_err(|_| Doubt::Forged)
 }
 
-fn ecdsa(key: &EcdsaPublicKey, signed: &[u8], bytes: &[u8]) -> Result<(), Doubt> {
-    let with: &'static dyn VerificationAlgorithm = match key.curve() {
+fn verify_rsa(key: &RsaPublicKey, hash: HashAlg, signed: &[u8], signature: &[u8]) -> Result<(), Doubt> {
+    let n = key.n.as_positive_bytes().ok_or(Doubt::Forged)?;
+    let e = key.e.as_positive_bytes().ok_or(Doubt::Forged)?;
+    if n.len() > MAX_RSA_MODULUS_BYTES {
+        return Err(unsupported("RSA keys longer than 8192 bits"));
+    }
+
+    // As with `ssh-keygen`, a short key is acceptable if it's on the list of approvers.
+    let algorithm = match hash {
+        HashAlg::Sha256 => &RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
+        HashAlg::Sha512 => &RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
+        other => return Err(Doubt::Unreadable(format!("RSA with {other} is not supported"))),
+    };
+
+    RsaPublicKeyComponents { n, e }
+        .verify(algorithm, signed, signature)
+        .map_err(|_| Doubt::Forged)
+}
+
+fn verify_ecdsa(key: &EcdsaPublicKey, signed: &[u8], signature: &[u8]) -> Result<(), Doubt> {
+    let algorithm: &'static dyn VerificationAlgorithm = match key.curve() {
         EcdsaCurve::NistP256 => &ECDSA_P256_SHA256_FIXED,
         EcdsaCurve::NistP384 => &ECDSA_P384_SHA384_FIXED,
         EcdsaCurve::NistP521 => return Err(unsupported("P-521 keys")),
     };
-    verify(with, key.as_sec1_bytes(), signed, &fixed(bytes, key.curve())?)
+
+    let signature = to_fixed_width(signature, key.curve())?;
+    verify_with(algorithm, key.as_sec1_bytes(), signed, &signature)
 }
 
 /// Converts an ECDSA signature to fixed-width form, with both integers padded to the size of the curve's field.
-fn fixed(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt> {
+fn to_fixed_width(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt> {
     let width = match curve {
         EcdsaCurve::NistP256 => 32,
         EcdsaCurve::NistP384 => 48,
         EcdsaCurve::NistP521 => 66,
     };
-    let mut both = Vec::with_capacity(2 * width);
+
+    let mut fixed = Vec::with_capacity(2 * width);
     for _ in 0..2 {
         let (length, rest) = bytes.split_first_chunk::<4>().ok_or(Doubt::Forged)?;
         let length = u32::from_be_bytes(*length) as usize;
         let (number, rest) = rest.split_at_checked(length).ok_or(Doubt::Forged)?;
         bytes = rest;
-        let number = Mpint::from_bytes(number).map_err(|e| Doubt::Unreadable(e.to_string()))?;
+
+        let number = Mpint::from_bytes(number).map_err(unreadable)?;
         let digits = number
             .as_positive_bytes()
-            .filter(|d| d.len() <= width)
+            .filter(|digits| digits.len() <= width)
             .ok_or(Doubt::Forged)?;
+
         // SSH leaves out leading zeros, which the fixed format needs.
-        both.resize(both.len() + width - digits.len(), 0);
-        both.extend_from_slice(digits);
+        fixed.resize(fixed.len() + width - digits.len(), 0);
+        fixed.extend_from_slice(digits);
     }
-    Ok(both)
+    Ok(fixed)
 }
 
 /// Strips the flags and counter that a security key appends to its signature, and returns the bare signature along with
 /// the data that the key signed. Fails unless the user touched the key.
-fn touched<'a>(bytes: &'a [u8], application: &str, signed: &[u8]) -> Result<(&'a [u8], Vec<u8>), Doubt> {
-    const PRESENT: u8 = 1;
-    let (signature, added) = bytes.split_last_chunk::<5>().ok_or(Doubt::Forged)?;
-    if added[0] & PRESENT == 0 {
+fn unwrap_security_key_signature<'a>(
+    bytes: &'a [u8],
+    application: &str,
+    signed: &[u8],
+) -> Result<(&'a [u8], Vec<u8>), Doubt> {
+    const USER_PRESENT: u8 = 1;
+
+    let (signature, trailer) = bytes.split_last_chunk::<5>().ok_or(Doubt::Forged)?;
+    if trailer[0] & USER_PRESENT == 0 {
         return Err(Doubt::Unreadable("the security key was not touched".to_owned()));
     }
+
+    // OpenSSH's PROTOCOL.u2f defines this layout.
     let application = digest(&SHA256, application.as_bytes());
     let signed = digest(&SHA256, signed);
-    // OpenSSH's PROTOCOL.u2f defines this layout.
-    Ok((signature, [application.as_ref(), added, signed.as_ref()].concat()))
+    Ok((signature, [application.as_ref(), trailer, signed.as_ref()].concat()))
 }

@@ -15,8 +15,8 @@ use super::SIGNATURE_NAMESPACE;
 use super::signature::{self, Doubt, fingerprint};
 
 /// The time zones in which a day begins first and last.
-const EASTERNMOST: UtcOffset = utc_offset(14);
-const WESTERNMOST: UtcOffset = utc_offset(-12);
+const EASTERNMOST_ZONE: UtcOffset = utc_offset(14);
+const WESTERNMOST_ZONE: UtcOffset = utc_offset(-12);
 
 const fn utc_offset(hours: i8) -> UtcOffset {
     match UtcOffset::from_hms(hours, 0, 0) {
@@ -53,13 +53,21 @@ struct Signer {
 
 /// A line that couldn't be parsed.
 #[derive(Debug)]
-pub(super) struct Wrong {
+pub(super) struct ParseError {
     line: usize,
     given: String,
     allowed: String,
 }
 
-impl Wrong {
+impl ParseError {
+    fn new(line: usize, given: &str, allowed: impl Into<String>) -> Self {
+        Self {
+            line,
+            given: given.to_owned(),
+            allowed: allowed.into(),
+        }
+    }
+
     pub(super) fn in_file(self, field: &'static str, path: &Path) -> Error {
         let allowed = format!("{}; see line {} of {}", self.allowed, self.line, path.display());
         Error::invalid(field, self.given, allowed)
@@ -67,34 +75,23 @@ impl Wrong {
 }
 
 impl Roll {
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, Wrong> {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, ParseError> {
         let mut roll = Self::default();
-        for (line, text) in lines(bytes)? {
-            let wrong = |allowed: String| Wrong {
-                line,
-                given: text.to_owned(),
-                allowed,
-            };
-            roll.signers.extend(signer(text).map_err(wrong)?);
+        for (line, text) in numbered_lines(bytes)? {
+            let signer = parse_signer(text).map_err(|allowed| ParseError::new(line, text, allowed))?;
+            roll.signers.extend(signer);
         }
         Ok(roll)
     }
 
-    pub(super) fn revoke(&mut self, bytes: &[u8]) -> Result<(), Wrong> {
+    pub(super) fn revoke_keys(&mut self, bytes: &[u8]) -> Result<(), ParseError> {
         if bytes.starts_with(b"SSHKRL") {
-            let allowed = "public keys, one per line; binary revocation lists are not supported".to_owned();
-            return Err(Wrong {
-                line: 1,
-                given: "SSHKRL".to_owned(),
-                allowed,
-            });
+            let allowed = "public keys, one per line; binary revocation lists are not supported";
+            return Err(ParseError::new(1, "SSHKRL", allowed));
         }
-        for (line, text) in lines(bytes)? {
-            let key = key(text).map_err(|allowed| Wrong {
-                line,
-                given: text.to_owned(),
-                allowed,
-            })?;
+
+        for (line, text) in numbered_lines(bytes)? {
+            let key = parse_key(text).map_err(|allowed| ParseError::new(line, text, allowed))?;
             self.revoked.push(key);
         }
         Ok(())
@@ -102,30 +99,31 @@ impl Roll {
 
     /// Verifies a signature over `text`, and returns the key's fingerprint. The key must be listed under `name` and be
     /// valid at `now`.
-    pub(super) fn check(&self, name: &str, text: &str, armored: &str, now: WallMs) -> Result<String, Doubt> {
-        let signed = signature::read(armored)?;
-        let print = fingerprint(signed.public_key());
-        if self.revoked.contains(signed.public_key()) {
-            return Err(Doubt::KeyRevoked(print));
+    pub(super) fn verify_signature(&self, name: &str, text: &str, armored: &str, now: WallMs) -> Result<String, Doubt> {
+        let signature = signature::parse(armored)?;
+        let key = signature.public_key();
+        if self.revoked.contains(key) {
+            return Err(Doubt::KeyRevoked(fingerprint(key)));
         }
-        signature::check(&signed, text)?;
+        signature::verify(&signature, text)?;
+
         // A key can appear on several lines, for example with different validity periods. One match is enough.
-        let mut doubt = Doubt::UnknownKey(print.clone());
-        for signer in self.signers.iter().filter(|s| s.key == *signed.public_key()) {
-            doubt = match signer.admits(name, now) {
-                Ok(()) => return Ok(print),
+        let mut rejection = Doubt::UnknownKey(fingerprint(key));
+        for signer in self.signers.iter().filter(|signer| signer.key == *key) {
+            rejection = match signer.check_allowed(name, now) {
+                Ok(()) => return Ok(fingerprint(key)),
                 Err(reason) => reason,
             };
         }
-        Err(doubt)
+        Err(rejection)
     }
 
     /// Returns whether the key with this fingerprint is listed under `name`, regardless of its validity period and
     /// namespaces.
-    pub(super) fn is_key_of(&self, print: &str, name: &str) -> bool {
+    pub(super) fn is_key_of(&self, key_fingerprint: &str, name: &str) -> bool {
         self.signers
             .iter()
-            .any(|s| s.names.fit(name) && fingerprint(&s.key) == print)
+            .any(|signer| signer.names.matches(name) && fingerprint(&signer.key) == key_fingerprint)
     }
 
     /// Returns the name that a public key can vote under at `now`.
@@ -136,18 +134,21 @@ impl Roll {
     /// `line` is the key in the format used by `.pub` files and `ssh-add -L`.
     #[must_use]
     pub fn voter(&self, line: &str, wanted: &[&str], now: WallMs) -> Option<String> {
-        let key = key(line).ok()?;
+        let key = parse_key(line).ok()?;
         if self.revoked.contains(&key) {
             return None;
         }
-        let lines = || self.signers.iter().filter(|s| s.key == key);
-        if let Some(name) = wanted.iter().find(|name| lines().any(|s| s.admits(name, now).is_ok())) {
-            return Some((*name).to_owned());
+
+        let signers = || self.signers.iter().filter(|signer| signer.key == key);
+        let is_allowed = |name: &&str| signers().any(|signer| signer.check_allowed(name, now).is_ok());
+        if let Some(name) = wanted.iter().copied().find(is_allowed) {
+            return Some(name.to_owned());
         }
-        let mut spelled: Vec<&str> = lines().filter_map(|s| s.names.single()).collect();
-        spelled.retain(|name| lines().any(|s| s.admits(name, now).is_ok()));
-        spelled.dedup();
-        match spelled.as_slice() {
+
+        let mut names: Vec<&str> = signers().filter_map(|signer| signer.names.single_name()).collect();
+        names.retain(is_allowed);
+        names.dedup();
+        match names.as_slice() {
             [name] => Some((*name).to_owned()),
             _ => None,
         }
@@ -155,80 +156,92 @@ impl Roll {
 }
 
 impl Signer {
-    fn admits(&self, name: &str, now: WallMs) -> Result<(), Doubt> {
-        let print = || fingerprint(&self.key);
-        if !self.names.fit(name) {
-            return Err(Doubt::NotTheirKey(print()));
+    /// Checks that this line lets `name` sign a vote at `now`.
+    fn check_allowed(&self, name: &str, now: WallMs) -> Result<(), Doubt> {
+        if !self.names.matches(name) {
+            return Err(Doubt::NotTheirKey(fingerprint(&self.key)));
         }
-        if !self.namespaces.as_ref().is_none_or(|n| n.fit(SIGNATURE_NAMESPACE)) {
-            return Err(Doubt::OtherUse(print()));
+        if let Some(namespaces) = &self.namespaces
+            && !namespaces.matches(SIGNATURE_NAMESPACE)
+        {
+            return Err(Doubt::OtherUse(fingerprint(&self.key)));
         }
+
         if self.valid_after.is_some_and(|from| now < from) || self.valid_before.is_some_and(|until| now > until) {
-            return Err(Doubt::KeyNotValidNow(print()));
+            return Err(Doubt::KeyNotValidNow(fingerprint(&self.key)));
         }
         Ok(())
     }
 }
 
 /// Returns each line with its line number, skipping blank lines and comments.
-fn lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, Wrong> {
-    let text = std::str::from_utf8(bytes).map_err(|_| Wrong {
-        line: 1,
-        given: "bytes".to_owned(),
-        allowed: "UTF-8 text".to_owned(),
-    })?;
-    let numbered = text.lines().enumerate().map(|(at, line)| (at + 1, line.trim()));
+fn numbered_lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, ParseError> {
+    let text = std::str::from_utf8(bytes).map_err(|_| ParseError::new(1, "bytes", "UTF-8 text"))?;
+
+    let numbered = text.lines().enumerate().map(|(index, line)| (index + 1, line.trim()));
     Ok(numbered
         .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
         .collect())
 }
 
 /// Splits off the first word, which may contain whitespace inside double quotes.
-fn word(text: &str) -> Option<(&str, &str)> {
+fn split_word(text: &str) -> Option<(&str, &str)> {
     let mut quoted = false;
     let end = text.find(|c: char| {
         quoted ^= c == '"';
         !quoted && c.is_ascii_whitespace()
     });
     let end = end.unwrap_or(text.len());
-    (end > 0 && !quoted).then(|| (&text[..end], text[end..].trim_start()))
+
+    if end == 0 || quoted {
+        return None;
+    }
+    Some((&text[..end], text[end..].trim_start()))
 }
 
 /// Parses a key in the form `type base64 comment`.
-fn key(text: &str) -> Result<KeyData, String> {
+fn parse_key(text: &str) -> Result<KeyData, String> {
     let mut words = text.split_ascii_whitespace();
-    let (kind, base64) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let key = PublicKey::from_openssh(&format!("{kind} {base64}"));
-    key.map(|key| key.key_data().clone())
-        .map_err(|e| format!("a public key in the format of a .pub file ({e})"))
+    let kind = words.next().unwrap_or_default();
+    let base64 = words.next().unwrap_or_default();
+
+    match PublicKey::from_openssh(&format!("{kind} {base64}")) {
+        Ok(key) => Ok(key.key_data().clone()),
+        Err(error) => Err(format!("a public key in the format of a .pub file ({error})")),
+    }
 }
 
 /// Parses a line in the form `names [options] key`. Returns `None` for a certificate authority, because certificates
 /// aren't supported and the authority's own key can't sign votes.
-fn signer(line: &str) -> Result<Option<Signer>, String> {
-    let shape = || "names, options and a public key; see ALLOWED SIGNERS in ssh-keygen(1)".to_owned();
-    let (names, rest) = word(line).ok_or_else(shape)?;
+fn parse_signer(line: &str) -> Result<Option<Signer>, String> {
+    let expected = || "names, options and a public key; see ALLOWED SIGNERS in ssh-keygen(1)".to_owned();
+    let (names, rest) = split_word(line).ok_or_else(expected)?;
     let names = Patterns::new(names.trim_matches('"'));
-    let (options, rest) = match key(rest) {
+
+    let (options, rest) = match parse_key(rest) {
         Ok(_) => ("", rest),
-        Err(_) => word(rest).ok_or_else(shape)?,
+        Err(_) => split_word(rest).ok_or_else(expected)?,
     };
+
     let mut signer = Signer {
         names,
         namespaces: None,
         valid_after: None,
         valid_before: None,
-        key: key(rest)?,
+        key: parse_key(rest)?,
     };
-    for option in split(options) {
-        let (name, value) = option
-            .split_once('=')
-            .map_or((option, None), |(n, v)| (n, Some(v.trim_matches('"'))));
+
+    for option in split_options(options) {
+        let (name, value) = match option.split_once('=') {
+            Some((name, value)) => (name, Some(value.trim_matches('"'))),
+            None => (option, None),
+        };
+
         match (name.to_ascii_lowercase().as_str(), value) {
             ("cert-authority", None) => return Ok(None),
             ("namespaces", Some(list)) => signer.namespaces = Some(Patterns::new(list)),
-            ("valid-after", Some(at)) => signer.valid_after = Some(moment(at, WESTERNMOST)?),
-            ("valid-before", Some(at)) => signer.valid_before = Some(moment(at, EASTERNMOST)?),
+            ("valid-after", Some(at)) => signer.valid_after = Some(parse_time(at, WESTERNMOST_ZONE)?),
+            ("valid-before", Some(at)) => signer.valid_before = Some(parse_time(at, EASTERNMOST_ZONE)?),
             _ => return Err("the options namespaces, valid-after, valid-before and cert-authority".to_owned()),
         }
     }
@@ -236,7 +249,7 @@ fn signer(line: &str) -> Result<Option<Signer>, String> {
 }
 
 /// Splits options on commas, except inside double quotes.
-fn split(options: &str) -> impl Iterator<Item = &str> {
+fn split_options(options: &str) -> impl Iterator<Item = &str> {
     let mut quoted = false;
     let parts = options.split(move |c: char| {
         quoted ^= c == '"';
@@ -250,22 +263,28 @@ fn split(options: &str) -> impl Iterator<Item = &str> {
 /// OpenSSH treats a time without the `Z` as local. But agents in different time zones count the same votes and have to
 /// agree, so a key is only valid while it's valid in every zone. The caller passes the westernmost zone for the start
 /// of a validity period, and the easternmost for the end.
-fn moment(text: &str, local: UtcOffset) -> Result<WallMs, String> {
-    let wrong = || "a UTC time in the form YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ".to_owned();
-    let (digits, zone) = text
-        .strip_suffix(['Z', 'z'])
-        .map_or((text, local), |digits| (digits, UtcOffset::UTC));
+fn parse_time(text: &str, local: UtcOffset) -> Result<WallMs, String> {
+    let expected = || "a UTC time in the form YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ".to_owned();
+
+    let (digits, zone) = match text.strip_suffix(['Z', 'z']) {
+        Some(digits) => (digits, UtcOffset::UTC),
+        None => (text, local),
+    };
     if !matches!(digits.len(), 8 | 12 | 14) || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return Err(wrong());
+        return Err(expected());
     }
+
     let number = |from: usize, to: usize| digits.get(from..to).and_then(|d| d.parse::<u16>().ok()).unwrap_or(0);
-    let small = |from| u8::try_from(number(from, from + 2)).unwrap_or(u8::MAX);
-    let date = Month::try_from(small(4))
-        .and_then(|month| Date::from_calendar_date(i32::from(number(0, 4)), month, small(6)))
-        .map_err(|_| wrong())?;
-    let time = Time::from_hms(small(8), small(10), small(12)).map_err(|_| wrong())?;
+    let two_digits = |from| u8::try_from(number(from, from + 2)).unwrap_or(u8::MAX);
+    let date = Month::try_from(two_digits(4))
+        .and_then(|month| Date::from_calendar_date(i32::from(number(0, 4)), month, two_digits(6)))
+        .map_err(|_| expected())?;
+    let time = Time::from_hms(two_digits(8), two_digits(10), two_digits(12)).map_err(|_| expected())?;
+
     let seconds = PrimitiveDateTime::new(date, time).assume_offset(zone).unix_timestamp();
-    u64::try_from(seconds).map(|s| s * 1_000).map_err(|_| wrong())
+    u64::try_from(seconds)
+        .map(|seconds| seconds * 1_000)
+        .map_err(|_| expected())
 }
 
 /// A comma-separated list of names, which may use the wildcards `*` and `?`. A leading `!` excludes a name.
@@ -277,19 +296,21 @@ impl Patterns {
         Self(
             list.split(',')
                 .map(str::trim)
-                .filter(|p| !p.is_empty())
+                .filter(|pattern| !pattern.is_empty())
                 .map(str::to_owned)
                 .collect(),
         )
     }
 
-    fn fit(&self, text: &str) -> bool {
-        let (denied, named): (Vec<_>, Vec<_>) = self.0.iter().partition(|p| p.starts_with('!'));
-        named.iter().any(|p| fits(p, text)) && !denied.iter().any(|p| fits(&p[1..], text))
+    fn matches(&self, text: &str) -> bool {
+        let (excluded, included): (Vec<_>, Vec<_>) = self.0.iter().partition(|pattern| pattern.starts_with('!'));
+
+        included.iter().any(|pattern| matches_wildcard(pattern, text))
+            && !excluded.iter().any(|pattern| matches_wildcard(&pattern[1..], text))
     }
 
     /// Returns the name, if the list has exactly one and it has no wildcards.
-    fn single(&self) -> Option<&str> {
+    fn single_name(&self) -> Option<&str> {
         match self.0.as_slice() {
             [name] if !name.contains(['*', '?', '!']) => Some(name),
             _ => None,
@@ -297,8 +318,10 @@ impl Patterns {
     }
 }
 
-fn fits(pattern: &str, text: &str) -> bool {
-    let (mut pattern, mut text) = (pattern.chars(), text.chars());
+fn matches_wildcard(pattern: &str, text: &str) -> bool {
+    let mut pattern = pattern.chars();
+    let mut text = text.chars();
+
     loop {
         match pattern.next() {
             None => return text.next().is_none(),
@@ -306,7 +329,7 @@ fn fits(pattern: &str, text: &str) -> bool {
                 let text = text.as_str();
                 return (0..=text.len())
                     .filter_map(|at| text.get(at..))
-                    .any(|tail| fits(pattern.as_str(), tail));
+                    .any(|tail| matches_wildcard(pattern.as_str(), tail));
             }
             Some(wanted) => match text.next() {
                 Some(c) if wanted == '?' || wanted == c => {}
@@ -321,27 +344,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_are_those_of_openssh() {
-        let fit = |list: &str, text: &str| Patterns::new(list).fit(text);
-        assert!(fit("ada", "ada") && fit("eve,ada", "ada") && fit("*@example.com", "ada@example.com"));
-        assert!(fit("a?a", "ada") && fit("*", "") && fit("a*a*", "abracadabra"));
-        assert!(!fit("ada", "Ada") && !fit("ad", "ada") && !fit("a?", "ada") && !fit("", "ada"));
+    fn patterns_match_as_in_openssh() {
+        let is_match = |list: &str, text: &str| Patterns::new(list).matches(text);
+
+        assert!(is_match("ada", "ada") && is_match("eve,ada", "ada") && is_match("*@example.com", "ada@example.com"));
+        assert!(is_match("a?a", "ada") && is_match("*", "") && is_match("a*a*", "abracadabra"));
+        assert!(!is_match("ada", "Ada") && !is_match("ad", "ada") && !is_match("a?", "ada") && !is_match("", "ada"));
         assert!(
-            !fit("*,!eve", "eve") && fit("*,!eve", "ada") && !fit("!eve", "ada"),
+            !is_match("*,!eve", "eve") && is_match("*,!eve", "ada") && !is_match("!eve", "ada"),
             "a denial alone matches no name"
         );
     }
 
     #[test]
-    fn times_with_a_z_are_utc_and_others_hold_in_every_time_zone() {
-        let utc = |text: &str| moment(text, UtcOffset::UTC);
+    fn times_are_utc_with_a_z_and_use_the_given_zone_otherwise() {
+        let utc = |text: &str| parse_time(text, UtcOffset::UTC);
+
         assert_eq!(utc("19700102Z"), Ok(86_400_000));
         assert_eq!(utc("202601020304Z"), Ok(1_767_323_040_000));
         assert_eq!(utc("20260102030405Z"), Ok(1_767_323_045_000));
-        assert_eq!(moment("19700102Z", EASTERNMOST), Ok(86_400_000));
-        assert_eq!(moment("19700102", WESTERNMOST), Ok(36 * 3_600_000));
-        assert_eq!(moment("19700102", EASTERNMOST), Ok(10 * 3_600_000));
-        for wrong in [
+        assert_eq!(parse_time("19700102Z", EASTERNMOST_ZONE), Ok(86_400_000));
+        assert_eq!(parse_time("19700102", WESTERNMOST_ZONE), Ok(36 * 3_600_000));
+        assert_eq!(parse_time("19700102", EASTERNMOST_ZONE), Ok(10 * 3_600_000));
+
+        for invalid in [
             "2026010",
             "2026010203Z",
             "20261302Z",
@@ -351,14 +377,15 @@ mod tests {
             "soon",
             "",
         ] {
-            assert!(utc(wrong).is_err(), "{wrong}");
+            assert!(utc(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn lines_that_cannot_be_read_make_the_file_unusable() {
+    fn invalid_line_makes_the_file_unusable() {
         const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICw0ZIYj7xAhhCDBeSJZ0mOOpYyjJdMMaWN0GYNKeu8v";
         let signers = |text: &str| Roll::parse(text.as_bytes()).map(|roll| roll.signers.len());
+
         assert_eq!(signers(&format!("# people\n\n  ada {KEY} a comment\n")).ok(), Some(1));
         assert_eq!(
             signers(&format!(
@@ -372,17 +399,19 @@ mod tests {
             Some(0),
             "certificates do not count"
         );
-        for wrong in [
+
+        for invalid in [
             "ada",
             "ada ssh-ed25519",
             "ada ssh-ed25519 AAAA",
             "ada colour=\"red\" KEY",
             "ada valid-before=\"2030\" KEY",
         ] {
-            let text = format!("ada {KEY}\n{}", wrong.replace("KEY", KEY));
-            assert_eq!(Roll::parse(text.as_bytes()).expect_err(wrong).line, 2);
+            let text = format!("ada {KEY}\n{}", invalid.replace("KEY", KEY));
+            assert_eq!(Roll::parse(text.as_bytes()).expect_err(invalid).line, 2);
         }
-        assert!(Roll::default().revoke(b"SSHKRL\n\0").is_err());
-        assert!(Roll::default().revoke(KEY.as_bytes()).is_ok());
+
+        assert!(Roll::default().revoke_keys(b"SSHKRL\n\0").is_err());
+        assert!(Roll::default().revoke_keys(KEY.as_bytes()).is_ok());
     }
 }

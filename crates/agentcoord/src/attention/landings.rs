@@ -13,17 +13,17 @@ use super::need::Need;
 use crate::activity::Activity;
 use crate::duration;
 
-const TAG: &str = "failed-landing";
-const PEOPLE: &str = "human:anyone";
+const FAILED_LANDING_TAG: &str = "failed-landing";
+const ANY_PERSON: &str = "human:anyone";
 const AGENT_PREFIX: &str = "agent:";
 
 /// Builds the thread that tells people about a failed landing once `agent` has stopped.
 #[must_use]
 pub fn report_failed_landing(agent: &str, title: String, text: String) -> OpenThread {
     let thread = OpenThread {
-        tags: vec![TAG.to_owned()],
+        tags: vec![FAILED_LANDING_TAG.to_owned()],
         link: Some(format!("{AGENT_PREFIX}{agent}")),
-        to: vec![PEOPLE.to_owned()],
+        to: vec![ANY_PERSON.to_owned()],
         // The text quotes branches and files, in which an `@` doesn't address anyone.
         mentions: Vec::new(),
         ..OpenThread::new(title, Some(text))
@@ -32,7 +32,7 @@ pub fn report_failed_landing(agent: &str, title: String, text: String) -> OpenTh
 }
 
 /// Splits the messages to people into the newest failed landings, and real questions.
-pub(super) fn separate(mails: Vec<Mail>) -> (Vec<Need>, Vec<Mail>) {
+pub(super) fn split_off_landings(mails: Vec<Mail>) -> (Vec<Need>, Vec<Mail>) {
     let mut landings = Vec::new();
     let mut questions = Vec::new();
 
@@ -66,7 +66,7 @@ pub(super) fn find_abandoned(mut landings: Vec<Need>, agents: &[Agent], stuck_af
 }
 
 fn find_agent(mail: &Mail) -> Option<String> {
-    let is_report = mail.thread.tags.iter().any(|tag| tag == TAG);
+    let is_report = mail.thread.tags.iter().any(|tag| tag == FAILED_LANDING_TAG);
     let link = mail.thread.link.as_deref().filter(|_| is_report)?;
     link.strip_prefix(AGENT_PREFIX).map(str::to_owned)
 }

@@ -67,7 +67,7 @@ impl Backlog {
         )?;
         pending.sort_by_key(|approval| approval.requested_at);
 
-        let (failed_landings, questions) = landings::separate(questions);
+        let (failed_landings, questions) = landings::split_off_landings(questions);
         let omitted = Omitted {
             questions: questions.len().saturating_sub(limits::QUESTIONS),
             failures: omitted_failures,
