@@ -110,9 +110,10 @@ fn is_running_command(agent: &Agent, command: &str) -> bool {
         return false;
     }
 
-    let all = process::all();
-    all.iter()
-        .any(|one| redact::could_be(command, &one.command.join(" ")) && one.is_descendant_of(coding_agent.pid, &all))
+    let processes = process::all();
+    processes.iter().any(|process| {
+        redact::could_be(command, &process.command.join(" ")) && process.is_descendant_of(coding_agent.pid, &processes)
+    })
 }
 
 #[cfg(test)]

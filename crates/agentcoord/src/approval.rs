@@ -7,12 +7,12 @@ use std::time::Duration;
 use agentcoord_core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval};
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::store::Backend;
+use agentcoord_core::time::millis;
 use agentcoord_core::{Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::Asked;
 use crate::session::{CoordinationClient, Pending};
-use agentcoord_core::time::millis;
 
 /// The outcome of an approval request. A timeout is never reported as a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,9 +33,9 @@ pub enum Decision {
 }
 
 impl From<&Consumed> for Decision {
-    fn from(answer: &Consumed) -> Self {
-        match answer.status {
-            ApprovalStatus::Approved if answer.consumed => Self::Approved,
+    fn from(reply: &Consumed) -> Self {
+        match reply.status {
+            ApprovalStatus::Approved if reply.consumed => Self::Approved,
             ApprovalStatus::Approved => Self::ConsumedBefore,
             ApprovalStatus::Rejected => Self::Rejected,
             ApprovalStatus::Expired => Self::Expired,
@@ -56,7 +56,7 @@ impl CoordinationClient {
     ) -> ApprovalBuilder<'_> {
         ApprovalBuilder {
             client: self,
-            body: RequestApproval::new(action_type, description),
+            request: RequestApproval::new(action_type, description),
         }
     }
 
@@ -78,49 +78,49 @@ impl CoordinationClient {
 #[must_use = "an approval is requested when it is awaited"]
 pub struct ApprovalBuilder<'a> {
     client: &'a CoordinationClient,
-    body: RequestApproval,
+    request: RequestApproval,
 }
 
 impl ApprovalBuilder<'_> {
     /// Sets the exact action to approve, as JSON text. The approval covers this payload.
     pub fn payload(mut self, payload: impl Into<String>) -> Self {
-        self.body.payload = Some(payload.into());
+        self.request.payload = Some(payload.into());
         self
     }
 
     /// Attaches a diff for the voters to review. The approval covers this diff.
     pub fn diff(mut self, diff: impl Into<String>) -> Self {
-        self.body.diff = Some(diff.into());
+        self.request.diff = Some(diff.into());
         self
     }
 
     /// Sets how many people must approve. Defaults to one.
     pub fn quorum(mut self, quorum: u32) -> Self {
-        self.body.quorum = quorum;
+        self.request.quorum = quorum;
         self
     }
 
     /// Sets how many people must vote against the request to reject it. Defaults to one.
     pub fn rejections(mut self, rejections: u32) -> Self {
-        self.body.rejections = rejections;
+        self.request.rejections = rejections;
         self
     }
 
     /// Adds a person to the list of eligible voters. Call it once for each person. By default, any person can vote.
     pub fn eligible(mut self, name: impl Into<String>) -> Self {
-        self.body.eligible.push(name.into());
+        self.request.eligible.push(name.into());
         self
     }
 
     /// Sets how long the request stays open. Defaults to an hour.
     pub fn expires_in(mut self, expiry: Duration) -> Self {
-        self.body.expires_in = millis(expiry);
+        self.request.expires_in = millis(expiry);
         self
     }
 
     /// Sets an idempotency key. A later request with the same key returns the same approval.
     pub fn key(mut self, key: impl Into<String>) -> Self {
-        self.body.key = Some(key.into());
+        self.request.key = Some(key.into());
         self
     }
 }
@@ -130,14 +130,12 @@ impl<'a> IntoFuture for ApprovalBuilder<'a> {
     type IntoFuture = Pending<'a, Approval>;
 
     fn into_future(self) -> Self::IntoFuture {
+        let Self { client, request } = self;
+
         Box::pin(async move {
-            let asked = self
-                .client
-                .connection()
-                .request_approval(self.client.actor(), self.body)
-                .await?;
+            let asked = client.connection().request_approval(client.actor(), request).await?;
             Ok(Approval {
-                client: self.client.clone(),
+                client: client.clone(),
                 asked,
             })
         })
@@ -207,23 +205,22 @@ impl Approval {
     /// The first half of [`Approval::decision_within`], for callers that can be cancelled after it has returned.
     #[doc(hidden)]
     pub async fn unreported_decision(&self, wait: Duration) -> Result<Consumed> {
-        self.verdict(Instant::now().checked_add(wait)).await
+        self.wait_for_verdict(Instant::now().checked_add(wait)).await
     }
 
     /// The second half of [`Approval::decision_within`], which only returns [`Decision::Approved`] once.
     #[doc(hidden)]
-    pub fn report(&self, answer: Consumed) -> Decision {
-        Decision::from(&self.asked.report(answer))
+    pub fn report(&self, reply: Consumed) -> Decision {
+        Decision::from(&self.asked.report(reply))
     }
 
     #[boxed]
-    async fn verdict(&self, deadline: Option<Instant>) -> Result<Consumed> {
-        let (connection, actor) = (self.client.connection(), self.client.actor());
+    async fn wait_for_verdict(&self, deadline: Option<Instant>) -> Result<Consumed> {
+        let connection = self.client.connection();
         let mut closing = self.client.closing();
-        let answer = closing
-            .or(connection.unreported_verdict(actor, &self.asked, deadline))
-            .await;
-        answer.unwrap_or_else(|| Err(closing.error()))
+
+        let verdict = connection.unreported_verdict(self.client.actor(), &self.asked, deadline);
+        closing.or(verdict).await.unwrap_or_else(|| Err(closing.error()))
     }
 
     /// Cancels the request. Any calls that are waiting for it return [`Decision::Cancelled`].
@@ -231,9 +228,9 @@ impl Approval {
     /// # Errors
     /// `WrongState` if it has already been decided.
     pub async fn cancel(self) -> Result<()> {
-        let body = CancelApproval {
+        let request = CancelApproval {
             approval: self.asked.id().to_owned(),
         };
-        self.client.run(body).await.map(drop)
+        self.client.run(request).await.map(drop)
     }
 }

@@ -32,7 +32,7 @@ impl Entry {
     /// Creates an entry with the current time.
     pub fn new(
         agent: impl Into<String>,
-        kind: impl Into<String>,
+        decision_type: impl Into<String>,
         context: impl Into<String>,
         reason: impl Into<String>,
     ) -> Self {
@@ -41,7 +41,7 @@ impl Entry {
             id: Id::random(),
             time: now.format(&Rfc3339).unwrap_or_default(),
             agent: agent.into(),
-            decision_type: kind.into(),
+            decision_type: decision_type.into(),
             context: context.into(),
             reason: reason.into(),
             details: None,
@@ -64,16 +64,18 @@ impl Entry {
     /// # Errors
     /// `Invalid` if the decision type, context or reason is blank.
     pub fn encode(&self) -> Result<String> {
-        for (field, text) in [
+        let required = [
             ("decision_type", &self.decision_type),
             ("context", &self.context),
             ("reason", &self.reason),
-        ] {
+        ];
+        for (field, text) in required {
             if text.trim().is_empty() {
                 return Err(Error::invalid(field, text, "some text"));
             }
         }
-        serde_json::to_string(self).map_err(|e| Error::backend("could not encode an audit entry", e))
+
+        serde_json::to_string(self).map_err(|error| Error::backend("could not encode an audit entry", error))
     }
 
     /// Decodes a stored entry.
@@ -81,6 +83,6 @@ impl Entry {
     /// # Errors
     /// `Corrupt` if the text isn't a valid entry.
     pub fn decode(text: &str) -> Result<Self> {
-        serde_json::from_str(text).map_err(|e| Error::corrupt("audit entry", e))
+        serde_json::from_str(text).map_err(|error| Error::corrupt("audit entry", error))
     }
 }

@@ -7,10 +7,10 @@ use agentcoord_core::ids::Id;
 use agentcoord_fs::open::read_named;
 use agentcoord_fs::{notes, relocation};
 
-const FILE: &str = "agentcoord/checkout";
+/// The file that holds the ID, relative to the checkout's private directory.
+const ID_FILE: &str = "agentcoord/checkout";
 
-/// The maximum size of a file that points to a git directory, in bytes.
-const LINK: u64 = 16 * 1024;
+const MAX_SMALL_FILE_BYTES: u64 = 16 * 1024;
 
 /// Returns the random ID that identifies the checkout at `root` in [automatic
 /// locks](agentcoord_core::lock::AcquireLock).
@@ -25,32 +25,45 @@ pub fn checkout(root: &Path, state_dir: &Path) -> Result<Id> {
     let Some(private) = private_directory(root) else {
         return notes::id(&state_dir.join("checkout"));
     };
-    let beside = private.join(FILE);
+
+    let id_file = private.join(ID_FILE);
     if !relocation::is_foreign(&private) {
-        return notes::id(&beside);
+        return notes::id(&id_file);
     }
-    let known = text(&beside).and_then(|text| text.trim().parse().ok());
+
+    if let Some(id) = read_small_file(&id_file).and_then(|text| text.trim().parse().ok()) {
+        return Ok(id);
+    }
+
     let name = private.file_name().unwrap_or_default();
-    known.map_or_else(|| notes::id(&state_dir.join("checkouts").join(name)), Ok)
+    notes::id(&state_dir.join("checkouts").join(name))
 }
 
 /// Returns the checkout's private metadata directory, or `None` outside git and jj.
 fn private_directory(root: &Path) -> Option<PathBuf> {
-    let (git, jj) = (root.join(".git"), root.join(".jj"));
-    if git.is_dir() {
-        return Some(git);
+    let dot_git = root.join(".git");
+    if dot_git.is_dir() {
+        return Some(dot_git);
     }
-    named_by(&git).or_else(|| jj.join("repo").is_file().then_some(jj))
+    if let Some(git_dir) = follow_gitfile(&dot_git) {
+        return Some(git_dir);
+    }
+
+    let dot_jj = root.join(".jj");
+    dot_jj.join("repo").is_file().then_some(dot_jj)
 }
 
 /// Follows a `.git` file to the private directory of a linked worktree or submodule.
-pub(crate) fn named_by(dot_git: &Path) -> Option<PathBuf> {
-    Some(dot_git.parent()?.join(text(dot_git)?.strip_prefix("gitdir:")?.trim()))
+pub(crate) fn follow_gitfile(dot_git: &Path) -> Option<PathBuf> {
+    let contents = read_small_file(dot_git)?;
+    let target = contents.strip_prefix("gitdir:")?.trim();
+    Some(dot_git.parent()?.join(target))
 }
 
-/// Reads a file that contains a directory's path.
-pub(crate) fn text(path: &Path) -> Option<String> {
-    String::from_utf8(read_named(path, LINK).ok()?).ok()
+/// Reads a file that only contains a path or an ID.
+pub(crate) fn read_small_file(path: &Path) -> Option<String> {
+    let bytes = read_named(path, MAX_SMALL_FILE_BYTES).ok()?;
+    String::from_utf8(bytes).ok()
 }
 
 #[cfg(test)]
@@ -58,22 +71,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_worktree_is_a_checkout_of_its_own() -> Result<()> {
+    fn each_worktree_has_its_own_checkout_id() -> Result<()> {
         let dir = tempfile::tempdir().expect("a directory");
         let [main, linked, plain] = ["main", "linked", "plain"].map(|name| dir.path().join(name));
+
         std::fs::create_dir_all(main.join(".git/worktrees/linked")).expect("a repository");
         std::fs::create_dir(&linked).expect("a worktree");
-        std::fs::write(
-            linked.join(".git"),
-            format!("gitdir: {}\n", main.join(".git/worktrees/linked").display()),
-        )
-        .expect("a link");
+        let gitfile = format!("gitdir: {}\n", main.join(".git/worktrees/linked").display());
+        std::fs::write(linked.join(".git"), gitfile).expect("a link");
+
         let state = main.join(".git/agentcoord");
         let ids = [
             checkout(&main, &state)?,
             checkout(&linked, &state)?,
             checkout(&plain, &dir.path().join("state"))?,
         ];
+
         assert!(ids[0] != ids[1] && ids[1] != ids[2] && ids[0] != ids[2]);
         assert_eq!(checkout(&linked, &state)?, ids[1]);
         Ok(())

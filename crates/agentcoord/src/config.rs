@@ -12,7 +12,7 @@ use agentcoord_redis::RedisUrl;
 use crate::approver::Approvers;
 
 /// The default for [`Config::patience`].
-const PATIENCE: Duration = Duration::from_secs(5);
+const DEFAULT_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Which backends a workspace uses. This only applies when the workspace is created. To change it later, run
 /// `agentcoord store`.
@@ -93,8 +93,11 @@ pub struct Config {
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // A parsed URL hides its secrets.
-        let redis_url = self.redis_url.as_deref().map(|url| RedisUrl::parse(url).ok());
-        let redis_url = redis_url.map(|url| url.map_or_else(|| "(invalid)".to_owned(), |url| url.to_string()));
+        let redis_url = self.redis_url.as_deref().map(|url| match RedisUrl::parse(url) {
+            Ok(url) => url.to_string(),
+            Err(_) => "(invalid)".to_owned(),
+        });
+
         f.debug_struct("Config")
             .field("root", &self.root)
             .field("state_dir", &self.state_dir)
@@ -119,7 +122,7 @@ impl Config {
             session_ttl: Duration::from_millis(limits::SESSION_TTL),
             retention: PruneHistory::default(),
             approvers: None,
-            patience: PATIENCE,
+            patience: DEFAULT_PATIENCE,
             detection: Duration::from_millis(limits::DETECTION),
             return_after: Duration::from_millis(limits::RETURN_AFTER),
         }

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_no_duration_is_refused() {
+    fn invalid_durations_are_refused() {
         for text in [
             "",
             " ",

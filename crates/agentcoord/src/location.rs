@@ -91,20 +91,25 @@ mod tests {
     #[test]
     fn branch_is_found_in_a_checkout_and_in_a_linked_worktree() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (main, second) = (dir.path().join("shop"), dir.path().join("shop-login"));
+        let main = dir.path().join("shop");
+        let second = dir.path().join("shop-login");
+
         std::fs::create_dir_all(main.join(".git/worktrees/login")).expect("written");
         std::fs::create_dir(&second).expect("written");
         std::fs::write(main.join(".git/HEAD"), "ref: refs/heads/shop\n").expect("written");
         std::fs::write(main.join(".git/worktrees/login/HEAD"), "ref: refs/heads/fix/login\n").expect("written");
         std::fs::write(second.join(".git"), "gitdir: ../shop/.git/worktrees/login\n").expect("written");
+
         let at = |directory: &Path| AgentLocation {
             directory: directory.to_owned(),
             tty: Some("pts/3".into()),
             tmux: None,
             branch: read_branch(directory),
         };
+
         assert_eq!(at(&main).to_string(), "shop, pts/3");
         assert_eq!(at(&second).to_string(), "shop-login on fix/login, pts/3");
+
         let location = AgentLocation {
             tmux: Some("%3".into()),
             ..at(&dir.path().join("gone"))

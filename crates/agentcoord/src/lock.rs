@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use crate::connection::{Cancellation, News, SAFETY};
 use crate::lock_paths::lock_paths;
-use crate::path_like::{PathLike, as_text};
+use crate::path_like::{PathLike, paths_to_strings};
 use crate::session::{CoordinationClient, Pending, Standing, TakenHere, waits};
 
 impl CoordinationClient {
@@ -49,11 +49,14 @@ impl CoordinationClient {
     /// This method is cancel safe.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn standing_of(&self, lock: &Grant, known: Standing) -> Standing {
-        let (mut worse, mut session) = (self.standing(), self.standing());
-        let asked = async {
+        let mut session_watch = self.standing();
+        let session_worsened = session_watch.wait_for(|standing| *standing > known);
+
+        let mut session = self.standing();
+        let lock_changed = async {
             let mut news = News::about(Some(&lock.ticket), self.connection());
             loop {
-                match self.holds(lock).await {
+                match self.is_lock_held(lock).await {
                     Ok(false) => return Standing::Ended,
                     Ok(true) if *session.borrow_and_update() < known => return Standing::Live,
                     // A failed check says nothing about the lock.
@@ -65,18 +68,20 @@ impl CoordinationClient {
                 }
             }
         };
+
         tokio::select! {
-            session = worse.wait_for(|now| *now > known) => session.map_or(Standing::Ended, |now| *now),
-            now = asked => now,
+            session = session_worsened => session.map_or(Standing::Ended, |standing| *standing),
+            standing = lock_changed => standing,
         }
     }
 
     /// Asks the backend whether a lock still covers all of its paths.
     #[boxed]
-    async fn holds(&self, lock: &Grant) -> Result<bool> {
+    async fn is_lock_held(&self, lock: &Grant) -> Result<bool> {
         // Subscribe before checking, so that we don't miss a change.
         self.connection().subscribe_to_tickets().await?;
         let store = self.store().await?;
+
         for path in &lock.paths {
             if !store.locks().verify(path, lock.token).await?.current {
                 return Ok(false);
@@ -90,20 +95,20 @@ impl CoordinationClient {
 ///
 /// # Cancel safety
 /// Dropping the future withdraws the request, and releases the lock if it was granted in the meantime. You lose your
-/// place in line.
+/// place in the wait queue.
 #[derive(Clone, Debug)]
 #[must_use = "a lock is taken when it is awaited"]
 pub struct LockBuilder {
     client: CoordinationClient,
     /// The lane of the claim or guard that the lock is nested in.
-    within: Option<Lane>,
+    parent_lane: Option<Lane>,
     lane: Option<String>,
     paths: Vec<PathBuf>,
     intent: Option<String>,
     ttl: Option<Duration>,
     wait: Duration,
     mode: LockMode,
-    at: &'static Location<'static>,
+    caller: &'static Location<'static>,
 }
 
 impl LockBuilder {
@@ -111,19 +116,19 @@ impl LockBuilder {
     #[track_caller]
     pub(crate) fn new(
         client: CoordinationClient,
-        within: Option<Lane>,
+        parent_lane: Option<Lane>,
         paths: impl IntoIterator<Item = PathBuf>,
     ) -> Self {
         Self {
             client,
-            within,
+            parent_lane,
             lane: None,
             paths: paths.into_iter().collect(),
             intent: None,
             ttl: None,
             wait: Duration::ZERO,
             mode: LockMode::Exclusive,
-            at: Location::caller(),
+            caller: Location::caller(),
         }
     }
 
@@ -139,8 +144,7 @@ impl LockBuilder {
         self
     }
 
-    /// Sets how long to wait in line for the lock. Pass `Duration::MAX` to wait indefinitely. The default is not to
-    /// wait.
+    /// Sets how long to wait for the lock. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -176,39 +180,43 @@ impl LockBuilder {
     /// # Cancel safety
     /// This method is cancel safe. Dropping the future removes the request from the queue.
     pub async fn until_free(self) -> Result<()> {
-        let body = self.request()?;
-        let (connection, actor) = (self.client.connection(), self.client.actor());
-        match self
-            .warn_of_own_locks(&body.paths, connection.wait_free(actor, body.clone().into()))
-            .await?
-        {
+        let request = self.build_request()?;
+        let connection = self.client.connection();
+        let reply = connection.wait_free(self.client.actor(), request.clone().into());
+
+        match self.warn_about_own_locks(&request.paths, reply).await? {
             Acquire::Free => Ok(()),
-            outcome => Err(self.refusal(&body.paths, outcome)),
+            outcome => Err(self.to_error(&request.paths, outcome)),
         }
     }
 
-    fn request(&self) -> Result<AcquireLock> {
-        static GUARDS: AtomicU64 = AtomicU64::new(1);
+    fn build_request(&self) -> Result<AcquireLock> {
+        static NEXT_GUARD_ID: AtomicU64 = AtomicU64::new(1);
+
         let root = &self.client.connection().config().root;
-        let mut body = AcquireLock::new(lock_paths(root, self.client.cwd(), &as_text(&self.paths)?)?);
-        let lane = match (&self.lane, &self.within) {
+        let paths = lock_paths(root, self.client.cwd(), &paths_to_strings(&self.paths)?)?;
+        let mut request = AcquireLock::new(paths);
+
+        let lane = match (&self.lane, &self.parent_lane) {
             (Some(name), _) => Lane::named(name)?,
-            (None, Some(within)) => within.clone(),
+            (None, Some(parent_lane)) => parent_lane.clone(),
             (None, None) => current_lane()?,
         };
+
         // Give each guard its own owner. An owner that asks twice gets back the lock it already holds, so two guards
         // would end up sharing one lock.
-        body.lane = lane.guard(GUARDS.fetch_add(1, Ordering::Relaxed));
-        body.intent.clone_from(&self.intent);
-        body.ttl = self.ttl.map(millis);
-        body.wait = waits(self.wait);
-        body.mode = self.mode;
-        Ok(body)
+        request.lane = lane.guard(NEXT_GUARD_ID.fetch_add(1, Ordering::Relaxed));
+        request.intent.clone_from(&self.intent);
+        request.ttl = self.ttl.map(millis);
+        request.wait = waits(self.wait);
+        request.mode = self.mode;
+        Ok(request)
     }
 
-    async fn take(self) -> Result<FileLock> {
-        let body = self.request()?;
-        let (connection, actor) = (self.client.connection(), self.client.actor());
+    async fn acquire(self) -> Result<FileLock> {
+        let request = self.build_request()?;
+        let connection = self.client.connection();
+
         // Wait for dropped guards to release their locks, so that this request isn't refused because of one of them.
         tokio::select! {
             () = connection.cancellations().all_over() => {}
@@ -217,72 +225,67 @@ impl LockBuilder {
                 return Err(Error::unavailable("timed out releasing locks that were dropped earlier"));
             }
         }
+
         // Start the clock before sending the request, so that our deadline is never later than the backend's.
-        let sent = Instant::now();
-        match self
-            .warn_of_own_locks(&body.paths, connection.acquire(actor, body.clone()))
-            .await?
-        {
-            Acquire::Granted(lock) => {
-                let taken = self.client.taken().add(lock.paths.clone(), self.mode, self.at);
-                let deadline = self.ttl.map(|ttl| sent + ttl);
-                Ok(FileLock {
-                    client: self.client,
-                    lane: body.lane,
-                    lock,
-                    deadline,
-                    released: false,
-                    _taken: taken,
-                })
-            }
-            outcome => Err(self.refusal(&body.paths, outcome)),
-        }
+        let sent_at = Instant::now();
+        let reply = connection.acquire(self.client.actor(), request.clone());
+        let grant = match self.warn_about_own_locks(&request.paths, reply).await? {
+            Acquire::Granted(grant) => grant,
+            outcome => return Err(self.to_error(&request.paths, outcome)),
+        };
+
+        let taken = self.client.taken().add(grant.paths.clone(), self.mode, self.caller);
+        Ok(FileLock {
+            client: self.client,
+            lane: request.lane,
+            grant,
+            deadline: self.ttl.map(|ttl| sent_at + ttl),
+            is_released: false,
+            _taken: taken,
+        })
     }
 
     /// Waits for a reply. If that takes a while and this session holds one of the paths, logs where that lock was
     /// acquired. A task that waits for its own lock will wait forever, but we can't tell that apart from two tasks
     /// taking turns.
-    async fn warn_of_own_locks<T>(&self, paths: &[LockPath], answer: impl Future<Output = T>) -> T {
-        tokio::pin!(answer);
+    async fn warn_about_own_locks<T>(&self, paths: &[LockPath], reply: impl Future<Output = T>) -> T {
+        tokio::pin!(reply);
         tokio::select! {
-            answer = &mut answer => return answer,
+            reply = &mut reply => return reply,
             () = tokio::time::sleep(SAFETY) => {}
         }
+
         if let Some((path, at)) = self.client.taken().blocking(paths, self.mode) {
             tracing::warn!(
                 "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \
                  the second through the first, with lock.lock_file(..)",
-                self.at
+                self.caller
             );
         }
-        answer.await
+        reply.await
     }
 
-    fn refusal(&self, paths: &[LockPath], outcome: Acquire) -> Error {
-        let first = paths.first().map(ToString::to_string).unwrap_or_default();
-        match outcome {
-            Acquire::Contended { conflicts } => {
-                let conflict = conflicts.first();
-                let id = conflict.map_or(first, |conflict| conflict.path.to_string());
-                Error::Held {
-                    noun: Noun::Lock,
-                    id,
-                    holder: conflict.map(|conflict| conflict.name.clone()),
-                }
-            }
-            Acquire::Deadlock { cycle } => Error::Deadlock { cycle },
-            _ if self.client.is_lost() => self.client.lost_session(),
+    /// Builds the error for a request that wasn't granted.
+    fn to_error(&self, paths: &[LockPath], outcome: Acquire) -> Error {
+        let blocker = match outcome {
+            Acquire::Contended { conflicts } => conflicts
+                .first()
+                .map(|conflict| (conflict.path.to_string(), conflict.name.clone())),
+            Acquire::Deadlock { cycle } => return Error::Deadlock { cycle },
+            _ if self.client.is_lost() => return self.client.lost_session(),
             // The wait has timed out.
             _ => {
-                let own = self.client.taken().blocking(paths, self.mode);
-                Error::Held {
-                    noun: Noun::Lock,
-                    holder: own
-                        .as_ref()
-                        .map(|_| format!("{} (your own session)", self.client.name())),
-                    id: own.map_or(first, |(path, _)| path.to_string()),
-                }
+                let own_lock = self.client.taken().blocking(paths, self.mode);
+                own_lock.map(|(path, _)| (path.to_string(), format!("{} (your own session)", self.client.name())))
             }
+        };
+
+        let (path, holder) = blocker.unzip();
+        let first_path = paths.first().map(ToString::to_string);
+        Error::Held {
+            noun: Noun::Lock,
+            id: path.or(first_path).unwrap_or_default(),
+            holder,
         }
     }
 }
@@ -290,13 +293,14 @@ impl LockBuilder {
 /// Returns the lane of the Tokio task that's running, or of the thread if it's in `block_on`. If tasks shared a lane,
 /// one that waits for a lock would seem to hold the locks of all the others.
 fn current_lane() -> Result<Lane> {
-    static THREADS: AtomicU64 = AtomicU64::new(1);
-    thread_local!(static THREAD: u64 = THREADS.fetch_add(1, Ordering::Relaxed));
+    static NEXT_THREAD_ID: AtomicU64 = AtomicU64::new(1);
+    thread_local!(static THREAD_ID: u64 = NEXT_THREAD_ID.fetch_add(1, Ordering::Relaxed));
 
-    Lane::named(&match tokio::task::try_id() {
+    let name = match tokio::task::try_id() {
         Some(task) => format!("tokio-task-{task}"),
-        None => THREAD.with(|thread| format!("tokio-thread-{thread}")),
-    })
+        None => THREAD_ID.with(|thread| format!("tokio-thread-{thread}")),
+    };
+    Lane::named(&name)
 }
 
 impl IntoFuture for LockBuilder {
@@ -304,7 +308,7 @@ impl IntoFuture for LockBuilder {
     type IntoFuture = Pending<'static, FileLock>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.take())
+        Box::pin(self.acquire())
     }
 }
 
@@ -314,9 +318,9 @@ impl IntoFuture for LockBuilder {
 pub struct FileLock {
     client: CoordinationClient,
     lane: Lane,
-    lock: Grant,
+    grant: Grant,
     deadline: Option<Instant>,
-    released: bool,
+    is_released: bool,
     _taken: TakenHere,
 }
 
@@ -349,27 +353,27 @@ impl FileLock {
 
     /// Makes the caller responsible for releasing the lock.
     pub(crate) fn into_grant(mut self) -> Grant {
-        self.released = true;
-        self.lock.clone()
+        self.is_released = true;
+        self.grant.clone()
     }
 
     /// Returns the number that identifies this lock.
     #[must_use]
     pub fn number(&self) -> Token {
-        self.lock.number
+        self.grant.number
     }
 
     /// Returns the fencing token. Pass it to the resource you're protecting, so that the resource can reject a holder
     /// that was paused for too long and lost the lock.
     #[must_use]
     pub fn token(&self) -> Token {
-        self.lock.token
+        self.grant.token
     }
 
     /// Returns the locked paths in canonical form, relative to the worktree root.
     #[must_use]
     pub fn paths(&self) -> &[LockPath] {
-        &self.lock.paths
+        &self.grant.paths
     }
 
     /// Returns when the lock expires, or `None` if it lasts as long as the session.
@@ -391,7 +395,7 @@ impl FileLock {
             }
         };
         tokio::select! {
-            _ = self.client.standing_of(&self.lock, Standing::Live) => {}
+            _ = self.client.standing_of(&self.grant, Standing::Live) => {}
             () = deadline => {}
         }
     }
@@ -405,12 +409,9 @@ impl FileLock {
     ///
     /// # Cancel safety
     /// The same as [`CoordinationClient::run`].
-    pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
-        self.client
-            .connection()
-            .under(self.lock.number)
-            .run(self.client.actor(), body)
-            .await
+    pub async fn run<V: Verb>(&self, request: V) -> Result<V::Reply> {
+        let connection = self.client.connection().under(self.grant.number);
+        connection.run(self.client.actor(), request).await
     }
 
     /// Renews the lock, so that it expires `ttl` from now.
@@ -418,13 +419,14 @@ impl FileLock {
     /// # Errors
     /// `Stale` if the lock is no longer held.
     pub async fn renew(&mut self, ttl: Duration) -> Result<()> {
-        let sent = Instant::now();
-        let body = RenewLock {
-            number: self.lock.number,
+        let sent_at = Instant::now();
+        let request = RenewLock {
+            number: self.grant.number,
             ttl: Some(millis(ttl)),
         };
-        self.client.run(body).await?;
-        self.deadline = Some(sent + ttl);
+
+        self.client.run(request).await?;
+        self.deadline = Some(sent_at + ttl);
         Ok(())
     }
 
@@ -436,24 +438,23 @@ impl FileLock {
     /// # Cancel safety
     /// If you drop the future, the lock is released in the background.
     pub async fn release(mut self) -> Result<()> {
-        let body = ReleaseLock {
-            number: self.lock.number,
+        let request = ReleaseLock {
+            number: self.grant.number,
             paths: Vec::new(),
         };
-        let outcome = self.client.run(body).await;
+        let outcome = self.client.run(request).await;
+
         // If there was no reply, leave it to `Drop` to release the lock in the background.
-        self.released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
+        self.is_released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
         outcome.map(drop)
     }
 }
 
 impl Drop for FileLock {
     fn drop(&mut self) {
-        if !self.released {
-            let actor = self.client.actor().clone();
-            self.client
-                .connection()
-                .cancel_later(Cancellation::Release(actor, self.lock.number));
+        if !self.is_released {
+            let release = Cancellation::Release(self.client.actor().clone(), self.grant.number);
+            self.client.connection().cancel_later(release);
         }
     }
 }

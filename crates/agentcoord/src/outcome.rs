@@ -15,9 +15,9 @@ use serde_json::Value;
 
 use crate::connection::Connection;
 
-/// The most items that are kept of a list, such as the conflicted files.
+/// The maximum number of items to keep of a list, such as the conflicted files.
 pub const MAX_ITEMS: usize = 12;
-/// The most characters that are kept of a text.
+/// The maximum number of characters to keep of a string.
 const MAX_CHARS: usize = 300;
 
 /// An outcome, and who it happened to.

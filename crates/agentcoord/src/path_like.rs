@@ -35,10 +35,10 @@ impl PathLike<PathBuf> for &Path {
 }
 
 /// Converts paths to text. A lossy conversion could give two files the same name, so that's an error.
-pub(crate) fn as_text(paths: &[PathBuf]) -> Result<Vec<String>> {
-    let text = |path: &PathBuf| {
+pub(crate) fn paths_to_strings(paths: &[PathBuf]) -> Result<Vec<String>> {
+    let to_string = |path: &PathBuf| {
         let invalid = || Error::invalid("path", path.to_string_lossy(), "a path that is valid UTF-8");
         path.to_str().map(str::to_owned).ok_or_else(invalid)
     };
-    paths.iter().map(text).collect()
+    paths.iter().map(to_string).collect()
 }

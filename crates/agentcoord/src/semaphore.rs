@@ -51,7 +51,7 @@ pub struct Semaphore {
 }
 
 impl Semaphore {
-    /// Requests a permit. Await the builder to wait in line until one is free.
+    /// Requests a permit. Await the builder to wait until one is free.
     ///
     /// Deadlocks over permits aren't detected, so avoid waiting for anything else while you hold one.
     pub fn acquire(&self) -> PermitBuilder {
@@ -72,11 +72,8 @@ impl Semaphore {
         let mut holders = Vec::new();
 
         for (path, state) in self.client.store().await?.locks().list().await? {
-            if let Some(slot) = path
-                .as_str()
-                .strip_prefix(&prefix)
-                .and_then(|slot| slot.parse::<usize>().ok())
-            {
+            let suffix = path.as_str().strip_prefix(&prefix);
+            if let Some(slot) = suffix.and_then(|slot| slot.parse::<usize>().ok()) {
                 holders.extend(state.holders.into_iter().map(|lock| (slot, lock)));
             }
         }
@@ -85,18 +82,13 @@ impl Semaphore {
 
     fn validate(&self) -> Result<()> {
         if !(1..=MAX_PERMITS).contains(&self.permits) {
-            return Err(Error::invalid(
-                "permits",
-                self.permits.to_string(),
-                format!("1 to {MAX_PERMITS}"),
-            ));
+            let allowed = format!("1 to {MAX_PERMITS}");
+            return Err(Error::invalid("permits", self.permits.to_string(), allowed));
         }
+
         if self.name.ends_with('/') || LockPath::parse(&format!("@{}", self.name)).is_err() {
-            return Err(Error::invalid(
-                "name",
-                &self.name,
-                "a name such as `ollama` or `tenant/42`",
-            ));
+            let allowed = "a name such as `ollama` or `tenant/42`";
+            return Err(Error::invalid("name", &self.name, allowed));
         }
         Ok(())
     }
@@ -108,7 +100,7 @@ impl Semaphore {
 ///
 /// # Cancel safety
 /// Dropping the future withdraws the request, and releases any permit that was granted in the meantime. You lose your
-/// place in line.
+/// place in the wait queue.
 #[derive(Clone, Debug)]
 #[must_use = "a permit is acquired when the request is awaited"]
 pub struct PermitBuilder {
@@ -146,12 +138,12 @@ impl PermitBuilder {
         let deadline = Instant::now().checked_add(self.wait);
 
         if !self.wait.is_zero()
-            && let Some(permit) = self.wait_in_line(&lane, deadline).await?
+            && let Some(permit) = self.wait_for_permit(&lane, deadline).await?
         {
             return Ok(permit);
         }
 
-        // This can't jump the line: a permit that someone is waiting for is handed over as it's released.
+        // This can't jump the queue: a permit that someone is waiting for is handed over as it's released.
         let id = format!("@{}", self.semaphore.name);
         self.take_free_permit(&lane).await?.ok_or(Error::Held {
             noun: Noun::Lock,
@@ -160,13 +152,13 @@ impl PermitBuilder {
         })
     }
 
-    async fn wait_in_line(&self, lane: &str, deadline: Option<Instant>) -> Result<Option<Permit>> {
+    async fn wait_for_permit(&self, lane: &str, deadline: Option<Instant>) -> Result<Option<Permit>> {
         let time_left = || deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
 
         let gate = self
             .request(format!("@{}", self.semaphore.name), lane)
             .wait(time_left());
-        let Some(_gate) = unless_held(gate.await)? else {
+        let Some(_gate) = none_if_held(gate.await)? else {
             return Ok(None);
         };
 
@@ -181,7 +173,7 @@ impl PermitBuilder {
             // Dropping the other requests withdraws them, and releases any permit they were granted in the meantime.
             let requests = (1..=self.semaphore.permits).map(|slot| self.request_slot(slot, lane).wait(time_left()));
             let (first, index, _) = select_all(requests.map(IntoFuture::into_future)).await;
-            if let Some(lock) = unless_held(first)? {
+            if let Some(lock) = none_if_held(first)? {
                 return Ok(Some(Permit { lock, slot: index + 1 }));
             }
         }
@@ -192,7 +184,7 @@ impl PermitBuilder {
         slots.sort_by_key(|slot| Some(*slot) != self.preferred);
 
         for slot in slots {
-            if let Some(lock) = unless_held(self.request_slot(slot, lane).await)? {
+            if let Some(lock) = none_if_held(self.request_slot(slot, lane).await)? {
                 return Ok(Some(Permit { lock, slot }));
             }
         }
@@ -212,7 +204,7 @@ impl PermitBuilder {
     }
 }
 
-fn unless_held(outcome: Result<FileLock>) -> Result<Option<FileLock>> {
+fn none_if_held(outcome: Result<FileLock>) -> Result<Option<FileLock>> {
     match outcome {
         Err(Error::Held { .. }) => Ok(None),
         outcome => outcome.map(Some),

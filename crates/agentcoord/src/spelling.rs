@@ -103,11 +103,16 @@ impl Spelling {
     }
 
     fn is_equivalent(&self, one: &str, other: &str) -> bool {
-        match (self.ignores_case, one.is_ascii() && other.is_ascii()) {
-            (true, true) => one.eq_ignore_ascii_case(other),
-            (true, false) => fold_case(one).eq(fold_case(other)),
-            (false, true) => one == other,
-            (false, false) => one.nfd().eq(other.nfd()),
+        let is_ascii = one.is_ascii() && other.is_ascii();
+
+        if self.ignores_case && is_ascii {
+            one.eq_ignore_ascii_case(other)
+        } else if self.ignores_case {
+            fold_case(one).eq(fold_case(other))
+        } else if is_ascii {
+            one == other
+        } else {
+            one.nfd().eq(other.nfd())
         }
     }
 }
@@ -191,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_keeps_its_spelling_when_the_file_is_created_with_another() {
+    fn lock_keeps_its_spelling_when_the_file_is_created_with_another() {
         let dir = tempfile::tempdir().expect("a directory");
         for name in ["README.md", DECOMPOSED] {
             std::fs::write(dir.path().join(name), "").expect("a writable directory");

@@ -7,14 +7,14 @@ use agentcoord_fs::file_owner::{foreign_owner, is_safe};
 use agentcoord_fs::{StateDir, relocation};
 use agentcoord_system::files::real;
 
-use crate::checkout::{named_by, text};
+use crate::checkout::{follow_gitfile, read_small_file};
 use crate::real_path::resolve_parents;
 
 /// The name of the state directory, inside git's common directory or the user's state home.
-const STATE: &str = "agentcoord";
+const STATE_DIR_NAME: &str = "agentcoord";
 
 /// The name of the metadata directory in every jj workspace.
-const JJ: &str = ".jj";
+const JJ_DIR_NAME: &str = ".jj";
 
 /// A directory in which agents work together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,33 +42,34 @@ impl Workspace {
     /// - `Refused` if another user owns the worktree or its git directory, unless it's listed in git's
     ///   `safe.directory`.
     pub fn discover(dir: &Path, state_home: Option<&Path>) -> Result<Self> {
-        let start = real(dir).map_err(|e| {
-            Error::invalid(
-                "dir",
-                dir.display().to_string(),
-                format!("a directory that exists ({e})"),
-            )
+        let start = real(dir).map_err(|error| {
+            let allowed = format!("a directory that exists ({error})");
+            Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
+
         let mut found: Option<(&Path, PathBuf)> = None;
         for root in start.ancestors() {
             // A submodule's repository is stored inside its superproject's, and belongs to the same workspace.
-            let is_around = |git: &PathBuf| found.as_ref().is_none_or(|(_, inner)| inner.starts_with(git));
+            let encloses_found = |git: &PathBuf| found.as_ref().is_none_or(|(_, inner)| inner.starts_with(git));
             let dot_git = root.join(".git");
-            if let Some(git) = git_common_dir(&dot_git).filter(is_around) {
+
+            if let Some(git) = git_common_dir(&dot_git).filter(encloses_found) {
                 check_owner(root, [root, &dot_git, &git])?;
+
                 let may_be_submodule = git.components().any(|part| part.as_os_str() == "modules");
                 found = Some((root, git));
                 if !may_be_submodule {
                     break;
                 }
             } else if found.is_none()
-                && let Some(first) = first_workspace(root)
+                && let Some(first) = first_jj_workspace(root)
             {
                 let git = git_common_dir(&first.join(".git"));
-                check_owner(root, [root, &root.join(JJ), git.as_deref().unwrap_or(&first)])?;
+                check_owner(root, [root, &root.join(JJ_DIR_NAME), git.as_deref().unwrap_or(&first)])?;
                 return Self::new(root, git, &first, state_home);
             }
         }
+
         match found {
             Some((root, git)) => Self::new(root, Some(git), root, state_home),
             None => Self::new(&start, None, &start, state_home),
@@ -79,18 +80,19 @@ impl Workspace {
     fn new(root: &Path, git_dir: Option<PathBuf>, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
         let state_dir = match (&git_dir, state_home) {
             (Some(git), home) => match home.filter(|home| home.is_absolute()) {
-                Some(home) => relocation::place(&git.join(STATE), &home.join(STATE)),
-                None => git.join(STATE),
+                Some(home) => relocation::place(&git.join(STATE_DIR_NAME), &home.join(STATE_DIR_NAME)),
+                None => git.join(STATE_DIR_NAME),
             },
             (None, Some(home)) => {
                 let hash = agentcoord_core::op::sha256(directory.as_os_str().as_encoded_bytes());
-                home.join(STATE).join(&hash[..16])
+                home.join(STATE_DIR_NAME).join(&hash[..16])
             }
             (None, None) => {
                 let allowed = "a directory, because this is not a git worktree";
                 return Err(Error::missing("state-dir", allowed));
             }
         };
+
         Ok(Self {
             root: root.to_owned(),
             git_dir,
@@ -108,47 +110,66 @@ impl Workspace {
     /// the worktree and its git directory.
     #[must_use]
     pub fn within(&self, path: &Path) -> Option<PathBuf> {
-        let real = real(path).ok().or_else(|| resolve_parents(path))?;
-        let is_inside = real.starts_with(&self.root) || self.git_dir.as_ref().is_some_and(|git| real.starts_with(git));
-        is_inside.then_some(real)
+        let resolved = real(path).ok().or_else(|| resolve_parents(path))?;
+        let is_in_git_dir = self.git_dir.as_ref().is_some_and(|git| resolved.starts_with(git));
+
+        (resolved.starts_with(&self.root) || is_in_git_dir).then_some(resolved)
     }
 }
 
 /// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it. Returns its
 /// path, along with the path that it would normally have in the git directory.
+// RENAME: create_relocated_state_dir
 pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
-    let git = || git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_workspace(root)?.join(".git")));
-    let home = state_dir
-        .parent()
-        .filter(|home| home.file_name().is_some_and(|name| name == STATE));
-    let Some((home, git)) = home.and_then(|home| Some((home, git()?))) else {
+    let Some(home) = state_dir.parent().filter(|home| home.ends_with(STATE_DIR_NAME)) else {
         return Ok(None);
     };
-    let beside = git.join(STATE);
-    if relocation::place(&beside, home) != state_dir {
+    let Some(git_dir) = find_git_dir(root) else {
+        return Ok(None);
+    };
+
+    let default_dir = git_dir.join(STATE_DIR_NAME);
+    if relocation::place(&default_dir, home) != state_dir {
         return Ok(None);
     }
-    Ok(Some((relocation::settle(&beside, home)?, beside)))
+
+    let relocated_dir = relocation::settle(&default_dir, home)?;
+    Ok(Some((relocated_dir, default_dir)))
+}
+
+/// Returns the common git directory of the git worktree or jj workspace at `root`.
+fn find_git_dir(root: &Path) -> Option<PathBuf> {
+    git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_jj_workspace(root)?.join(".git")))
 }
 
 /// Given the root of any workspace in a jj repository, returns the root of the first one. The other workspaces have a
 /// file that points to the repository.
-fn first_workspace(root: &Path) -> Option<PathBuf> {
-    let jj = root.join(JJ);
-    let repository = real(&jj.join(text(&jj.join("repo")).as_deref().map_or("repo", str::trim))).ok()?;
-    let is_repository = repository.join("store").is_dir() && repository.parent()?.file_name()? == JJ;
-    is_repository.then(|| repository.ancestors().nth(2).map(ToOwned::to_owned))?
+fn first_jj_workspace(root: &Path) -> Option<PathBuf> {
+    let jj_dir = root.join(JJ_DIR_NAME);
+    let link = read_small_file(&jj_dir.join("repo"));
+    let repository = real(&jj_dir.join(link.as_deref().map_or("repo", str::trim))).ok()?;
+
+    let first_jj_dir = repository.parent()?;
+    if !repository.join("store").is_dir() || first_jj_dir.file_name()? != JJ_DIR_NAME {
+        return None;
+    }
+    first_jj_dir.parent().map(Path::to_owned)
 }
 
 /// Returns the common directory of the repository that a `.git` entry belongs to, or `None` if it doesn't lead to one.
 fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
-    // A linked worktree's private directory points to the common one.
     let private = if dot_git.is_dir() {
         dot_git.to_owned()
     } else {
-        named_by(dot_git)?
+        follow_gitfile(dot_git)?
     };
-    let common = text(&private.join("commondir")).map_or(private.clone(), |common| private.join(common.trim()));
+
+    // A linked worktree's private directory points to the common one.
+    let common = match read_small_file(&private.join("commondir")) {
+        Some(link) => private.join(link.trim()),
+        None => private.clone(),
+    };
+
     // Git checks for the same entries. HEAD can be a symlink to a branch that doesn't exist yet.
     let is_repository = private.join("HEAD").symlink_metadata().is_ok()
         && common.join("objects").is_dir()
@@ -160,13 +181,11 @@ fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
 /// (CVE-2022-24765).
 fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
     for part in parts {
-        let owner = foreign_owner(part).map_err(|e| {
-            Error::invalid(
-                "dir",
-                part.display().to_string(),
-                format!("a readable repository ({e})"),
-            )
+        let owner = foreign_owner(part).map_err(|error| {
+            let allowed = format!("a readable repository ({error})");
+            Error::invalid("dir", part.display().to_string(), allowed)
         })?;
+
         if let Some(uid) = owner.filter(|_| !is_safe(root)) {
             let reason = format!(
                 "{} belongs to another user (uid {uid}); to trust this repository, run: git config --global --add \
@@ -204,20 +223,24 @@ mod tests {
         std::fs::write(main.join(".git/worktrees/linked/commondir"), "../..\n").unwrap();
         let gitdir = format!("gitdir: {}\n", main.join(".git/worktrees/linked").display());
         std::fs::write(linked.join(".git"), gitdir).unwrap();
+
         let one = Workspace::discover(&main, None).unwrap();
         let two = Workspace::discover(&linked.join("src"), None).unwrap();
+
         assert_eq!(one.state_dir, two.state_dir);
         assert_eq!(two.root, linked.canonicalize().unwrap());
     }
 
     #[test]
     fn workspaces_of_one_jj_repository_share_their_state() {
-        let (dir, home) = (tempfile::tempdir().unwrap(), Path::new("/home"));
+        let dir = tempfile::tempdir().unwrap();
+        let home = Path::new("/home");
         let [first, second] = ["first", "second"].map(|name| dir.path().canonicalize().unwrap().join(name));
         std::fs::create_dir_all(first.join(".jj/repo/store")).unwrap();
         std::fs::create_dir_all(second.join(".jj")).unwrap();
         std::fs::create_dir_all(second.join("src")).unwrap();
         std::fs::write(second.join(".jj/repo"), "../../first/.jj/repo").unwrap();
+
         let find = |dir: &Path| Workspace::discover(dir, Some(home)).unwrap();
         for is_in_git in [false, true] {
             if is_in_git {
@@ -225,13 +248,16 @@ mod tests {
                 std::fs::create_dir_all(first.join(".git/refs")).unwrap();
                 std::fs::write(first.join(".git/HEAD"), "ref: refs/heads/main\n").unwrap();
             }
-            let (one, two) = (find(&first), find(&second.join("src")));
+
+            let one = find(&first);
+            let two = find(&second.join("src"));
             assert_eq!((&one.state_dir, &one.git_dir), (&two.state_dir, &two.git_dir));
             assert_eq!(
                 (one.state_dir.starts_with(&first), one.root, two.root),
                 (is_in_git, first.clone(), second.clone())
             );
         }
+
         let state = first.join(".git/agentcoord");
         assert_ne!(
             crate::checkout(&first, &state).unwrap(),
