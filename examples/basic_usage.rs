@@ -68,8 +68,8 @@ async fn main() -> Result<()> {
     let approval = coord
         .request_approval("deployment", "Deploy backend v2.0 to production")
         .await?;
-    let asked = approval.look().await?;
-    let vote = coord.connection().vote("ada", &asked, Ballot::approve());
+    let request = approval.look().await?;
+    let vote = coord.connection().vote("ada", &request, Ballot::approve());
     let (decision, voted) = tokio::join!(approval.decision(), vote);
     voted?;
     println!("approved: {}", decision? == Decision::Approved);

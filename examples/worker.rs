@@ -9,7 +9,8 @@ async fn main() -> agentcoord::Result<()> {
     session
         .create_task(NewTask::titled("resize logo.png").tag("images"))
         .await?;
-    let worked = session
+
+    let summary = session
         .worker("images")
         .concurrency(4)
         .until_empty()
@@ -18,6 +19,7 @@ async fn main() -> agentcoord::Result<()> {
             Ok(task.title().len())
         })
         .await?;
-    println!("{} done, {} failed", worked.completed, worked.failed);
+
+    println!("{} done, {} failed", summary.completed, summary.failed);
     session.close().await
 }

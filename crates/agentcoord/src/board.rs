@@ -15,14 +15,14 @@ use crate::session::{Closing, CoordinationClient, Pending};
 use crate::updates::Updates;
 
 /// The number of messages that a stream fetches at a time.
-const PAGE: usize = 32;
+const PAGE_SIZE: usize = 32;
 
 impl CoordinationClient {
     /// Starts a thread with its first message. Await the builder to post it.
     pub fn post_thread(&self, title: impl Into<String>, message: impl Into<String>) -> ThreadBuilder<'_> {
         ThreadBuilder {
             client: self,
-            body: OpenThread::new(title, Some(message.into())),
+            request: OpenThread::new(title, Some(message.into())),
         }
     }
 
@@ -30,7 +30,7 @@ impl CoordinationClient {
     pub fn reply(&self, thread: impl Into<String>, message: impl Into<String>) -> ReplyBuilder<'_> {
         ReplyBuilder {
             client: self,
-            body: PostMessage::new(thread, message),
+            request: PostMessage::new(thread, message),
         }
     }
 
@@ -62,9 +62,9 @@ impl CoordinationClient {
             client: self.patient(),
             reader: self.principal(),
             ready: VecDeque::new(),
-            given: None,
+            last_delivered: None,
         };
-        Updates::of(mailbox, |mut mailbox| async move { (mailbox.next().await, mailbox) })
+        Updates::new(mailbox, |mut mailbox| async move { (mailbox.next().await, mailbox) })
     }
 
     /// Returns a stream of a thread's messages, starting after message number `after`. Pass 0 to start from the
@@ -75,6 +75,7 @@ impl CoordinationClient {
     pub async fn follow_thread(&self, thread: &str, after: u64) -> Result<Updates<Message>> {
         let id = IdPrefix::parse("thread", thread)?;
         let thread = Board::find(&self.store().await?, &id).await?;
+
         let feed = ThreadFeed {
             connection: self.connection().clone(),
             closing: self.closing(),
@@ -82,7 +83,8 @@ impl CoordinationClient {
             after,
             ready: VecDeque::new(),
         };
-        Ok(Updates::of(feed, |mut feed| async move { (feed.next().await, feed) }))
+
+        Ok(Updates::new(feed, |mut feed| async move { (feed.next().await, feed) }))
     }
 
     fn principal(&self) -> String {
@@ -95,7 +97,7 @@ impl CoordinationClient {
 #[must_use = "a thread is posted when it is awaited"]
 pub struct ThreadBuilder<'a> {
     client: &'a CoordinationClient,
-    body: OpenThread,
+    request: OpenThread,
 }
 
 impl ThreadBuilder<'_> {
@@ -103,32 +105,32 @@ impl ThreadBuilder<'_> {
     ///
     /// `ada` and `@ada` both refer to the agent with that name, or to a role if there's no such agent. `human:eve`
     /// refers to a person, and `@human` to any person.
-    pub fn to(mut self, addressee: &str) -> Self {
-        self.body.to.push(address::plain(addressee));
+    pub fn to(mut self, recipient: &str) -> Self {
+        self.request.to.push(address::plain(recipient));
         self
     }
 
     /// Sets the priority.
     pub fn priority(mut self, priority: ThreadPriority) -> Self {
-        self.body.priority = priority;
+        self.request.priority = priority;
         self
     }
 
     /// Adds a tag. Call it once for each.
     pub fn tag(mut self, tag: impl Into<String>) -> Self {
-        self.body.tags.push(tag.into());
+        self.request.tags.push(tag.into());
         self
     }
 
     /// Links the thread to the path or task that it's about.
     pub fn link(mut self, link: impl Into<String>) -> Self {
-        self.body.link = Some(link.into());
+        self.request.link = Some(link.into());
         self
     }
 
     /// Sets an idempotency key. Posting again with the same key within a day doesn't create a second thread.
     pub fn key(mut self, key: impl Into<String>) -> Self {
-        self.body.key = Some(key.into());
+        self.request.key = Some(key.into());
         self
     }
 }
@@ -138,7 +140,7 @@ impl<'a> IntoFuture for ThreadBuilder<'a> {
     type IntoFuture = Pending<'a, Posted>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.client.run(self.body.seal()))
+        Box::pin(self.client.run(self.request.seal()))
     }
 }
 
@@ -148,25 +150,25 @@ impl<'a> IntoFuture for ThreadBuilder<'a> {
 #[must_use = "a message is posted when it is awaited"]
 pub struct ReplyBuilder<'a> {
     client: &'a CoordinationClient,
-    body: PostMessage,
+    request: PostMessage,
 }
 
 impl ReplyBuilder<'_> {
     /// Adds a recipient in addition to the thread's participants. See [`ThreadBuilder::to`] for the format.
-    pub fn to(mut self, addressee: &str) -> Self {
-        self.body.to.push(address::plain(addressee));
+    pub fn to(mut self, recipient: &str) -> Self {
+        self.request.to.push(address::plain(recipient));
         self
     }
 
     /// Changes the thread's status in the same step.
     pub fn status(mut self, status: ThreadStatus) -> Self {
-        self.body.status = Some(status);
+        self.request.status = Some(status);
         self
     }
 
     /// Sets an idempotency key. Posting again with the same key within a day doesn't create a second message.
     pub fn key(mut self, key: impl Into<String>) -> Self {
-        self.body.key = Some(key.into());
+        self.request.key = Some(key.into());
         self
     }
 }
@@ -176,7 +178,7 @@ impl<'a> IntoFuture for ReplyBuilder<'a> {
     type IntoFuture = Pending<'a, Posted>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.client.run(self.body.seal()))
+        Box::pin(self.client.run(self.request.seal()))
     }
 }
 
@@ -186,28 +188,29 @@ struct Mailbox {
     reader: String,
     ready: VecDeque<Mail>,
     /// The sequence number of the last message delivered, until it's marked as read.
-    given: Option<u64>,
+    last_delivered: Option<u64>,
 }
 
 impl Mailbox {
     async fn next(&mut self) -> Result<Mail> {
         // We only know that the caller received a message once it asks for the next one.
-        if let Some(up_to) = self.given {
+        if let Some(up_to) = self.last_delivered {
             self.client.run(ReadInbox { up_to }).await?;
-            self.given = None;
+            self.last_delivered = None;
         }
+
         if self.ready.is_empty() {
             let mut closing = self.client.closing();
-            let page = closing
-                .or(self.client.connection().inbox(&self.reader, PAGE, None))
-                .await;
-            self.ready.extend(page.ok_or_else(|| closing.error())??.items);
+            let read = self.client.connection().inbox(&self.reader, PAGE_SIZE, None);
+            let page = closing.or(read).await.ok_or_else(|| closing.error())??;
+            self.ready.extend(page.items);
         }
+
         let mail = self
             .ready
             .pop_front()
             .ok_or_else(|| Error::unavailable("the inbox was read by another process"))?;
-        self.given = Some(mail.message.seq);
+        self.last_delivered = Some(mail.message.seq);
         Ok(mail)
     }
 }
@@ -228,11 +231,17 @@ impl ThreadFeed {
                 self.after = message.number;
                 return Ok(message);
             }
-            let read = |waits| self.connection.messages_after(&self.key, self.after, PAGE, waits);
+
+            // A closed session can't wait, but it can still read.
+            let read = |should_wait| {
+                self.connection
+                    .messages_after(&self.key, self.after, PAGE_SIZE, should_wait)
+            };
             let messages = match self.closing.or(read(true)).await {
                 Some(messages) => messages?,
                 None => read(false).await?,
             };
+
             if messages.is_empty() {
                 return Err(self.closing.error());
             }

@@ -16,14 +16,14 @@ use crate::session::{Closing, CoordinationClient};
 use crate::updates::Updates;
 
 /// The number of events to read at a time.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 /// The number of delivered events to remember, so that we can tell if the backend loses any.
-const REMEMBERED: usize = 4_096;
+const MAX_REMEMBERED_EVENTS: usize = 4_096;
 
 /// An item in an event stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Live {
-    /// An event. Event numbers are consecutive, except across a [`Live::Gap`] or a [`Live::Lost`].
+pub enum StreamItem {
+    /// An event. Event numbers are consecutive, except across a [`StreamItem::Gap`] or a [`StreamItem::Lost`].
     Event(Box<Event>),
     /// The stream skipped these events, because they're no longer in the log. Their effects are still part of the
     /// workspace's state.
@@ -51,14 +51,19 @@ pub enum Live {
     },
 }
 
+/// The old name of [`StreamItem`].
+#[deprecated(note = "renamed to `StreamItem`")]
+pub type Live = StreamItem;
+
 /// A stream of a workspace's events.
 pub struct EventStream {
     connection: Connection,
     /// The last event that was delivered or skipped, or `None` to start with new events.
     after: Option<Csn>,
-    ready: VecDeque<Live>,
+    ready: VecDeque<StreamItem>,
     /// The client and request number of each recently delivered event.
-    given: BTreeMap<Csn, (Id, RequestNo)>,
+    delivered: BTreeMap<Csn, (Id, RequestNo)>,
+    /// The follower, and the serial number of the backend that it was opened on.
     follower: Option<(u64, Box<dyn Follower>)>,
 }
 
@@ -75,13 +80,15 @@ impl CoordinationClient {
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
-    pub async fn events(&self, since: Option<Csn>) -> Result<Updates<Live>> {
+    pub async fn events(&self, since: Option<Csn>) -> Result<Updates<StreamItem>> {
         let mut events = self.connection().events(since);
         events.begin().await?;
-        Ok(Updates::of(
-            (events, self.closing()),
-            |(mut events, mut closing)| async move { (events.next_until(&mut closing).await, (events, closing)) },
-        ))
+
+        let next = |(mut events, mut closing): (EventStream, Closing)| async move {
+            let item = events.next_until_closed(&mut closing).await;
+            (item, (events, closing))
+        };
+        Ok(Updates::new((events, self.closing()), next))
     }
 }
 
@@ -95,7 +102,7 @@ impl Connection {
             connection: self.clone(),
             after: since,
             ready: VecDeque::new(),
-            given: BTreeMap::new(),
+            delivered: BTreeMap::new(),
             follower: None,
         }
     }
@@ -119,20 +126,21 @@ impl EventStream {
     ///
     /// # Cancel safety
     /// This method is cancel safe. No items are lost if you drop the future.
-    pub async fn next(&mut self) -> Result<Live> {
+    pub async fn next(&mut self) -> Result<StreamItem> {
         loop {
-            if let Some(live) = self.ready.pop_front() {
-                return Ok(live);
+            if let Some(item) = self.ready.pop_front() {
+                return Ok(item);
             }
             self.advance(true).await?;
         }
     }
 
     /// Like [`EventStream::next`], but once the session is closed, it only returns what's already in the log.
-    async fn next_until(&mut self, closing: &mut Closing) -> Result<Live> {
+    async fn next_until_closed(&mut self, closing: &mut Closing) -> Result<StreamItem> {
         if let Some(next) = closing.or(self.next()).await {
             return next;
         }
+
         let last = self.connection.store().await?.state().await?.csn;
         if self.ready.is_empty() && self.after >= Some(last) {
             return Err(closing.error());
@@ -141,7 +149,7 @@ impl EventStream {
     }
 
     /// Returns the next item if it has already been received, without waiting.
-    pub fn ready(&mut self) -> Option<Live> {
+    pub fn ready(&mut self) -> Option<StreamItem> {
         self.ready.pop_front()
     }
 
@@ -149,7 +157,7 @@ impl EventStream {
     #[boxed]
     async fn advance(&mut self, wait: bool) -> Result<()> {
         let mut retries = self.connection.retry_limit();
-        while let Err(error) = self.attempt(wait).await {
+        while let Err(error) = self.try_advance(wait).await {
             // The next backend may be missing events that we've delivered, so we have to find our position again.
             self.follower = None;
             retries.wait_or_fail(error).await?;
@@ -158,14 +166,16 @@ impl EventStream {
     }
 
     #[boxed]
-    async fn attempt(&mut self, wait: bool) -> Result<()> {
+    async fn try_advance(&mut self, wait: bool) -> Result<()> {
         // A backend that has been replaced may simply go quiet, so its follower can't be relied on to notice.
         let mut switches = self.connection.engine().switches();
         let opened = self.connection.opened().await?;
+
         let outcome = tokio::select! {
-            outcome = self.follow_on(&opened, wait) => outcome,
+            outcome = self.follow_backend(&opened, wait) => outcome,
             Ok(()) = switches.changed(), if wait => Ok(()),
         };
+
         if let Err(error) = &outcome {
             // Measure the outage from now, since time spent waiting for events says nothing about the backend's health.
             self.connection.has_failed(&opened, error, Instant::now()).await;
@@ -173,34 +183,33 @@ impl EventStream {
         outcome
     }
 
-    async fn follow_on(&mut self, opened: &Opened, wait: bool) -> Result<()> {
-        if self
-            .follower
-            .as_ref()
-            .is_none_or(|(serial, _)| *serial != opened.serial)
-        {
+    async fn follow_backend(&mut self, opened: &Opened, wait: bool) -> Result<()> {
+        let is_following = matches!(&self.follower, Some((serial, _)) if *serial == opened.serial);
+        if !is_following {
             let follower = opened.feed.follow().await?;
             self.find_position(opened).await?;
             self.follower = Some((opened.serial, follower));
         }
+
         if wait && self.ready.is_empty() {
-            self.fill(opened).await
-        } else {
-            Ok(())
+            self.fetch_page(opened).await?;
         }
+        Ok(())
     }
 
-    async fn fill(&mut self, opened: &Opened) -> Result<()> {
+    async fn fetch_page(&mut self, opened: &Opened) -> Result<()> {
         let (Some((_, follower)), Some(after)) = (&mut self.follower, self.after) else {
             return Ok(());
         };
-        let events = follower.next(after, PAGE).await?;
+
+        let events = follower.next(after, PAGE_SIZE).await?;
         if events.is_empty() && self.connection.has_moved_on(opened) {
             return Err(Error::Fenced {
                 epoch: opened.epoch,
                 reason: "another backend or epoch is now in use".to_owned(),
             });
         }
+
         for event in events {
             self.deliver(event);
         }
@@ -212,63 +221,77 @@ impl EventStream {
         if event.csn < expected {
             return;
         }
+
         if event.csn > expected {
-            self.ready.push_back(Live::Gap {
+            self.ready.push_back(StreamItem::Gap {
                 from: expected,
                 to: Csn(event.csn.0 - 1),
             });
         }
+
         self.after = Some(event.csn);
-        self.given.insert(event.csn, (event.client.clone(), event.request));
-        if self.given.len() > REMEMBERED {
-            self.given.pop_first();
+        self.delivered.insert(event.csn, (event.client.clone(), event.request));
+        if self.delivered.len() > MAX_REMEMBERED_EVENTS {
+            self.delivered.pop_first();
         }
-        self.ready.push_back(Live::Event(Box::new(event)));
+        self.ready.push_back(StreamItem::Event(Box::new(event)));
     }
 
     /// Finds the stream's position on a newly opened backend.
     async fn find_position(&mut self, opened: &Opened) -> Result<()> {
         let engine = opened.store.engine();
         let last = engine.state().await?.0.csn;
-        let Some(after) = self.after else {
+        let Some(mut after) = self.after else {
             self.after = Some(last);
             return Ok(());
         };
-        if after > last && self.given.is_empty() {
-            self.ready.push_back(Live::Ahead { since: after, last });
+
+        if after > last && self.delivered.is_empty() {
+            self.ready.push_back(StreamItem::Ahead { since: after, last });
             self.after = Some(last);
             return Ok(());
         }
-        // An event is lost if its number is past the end of the log, or now belongs to a different event.
-        let kept = match self.given.first_key_value() {
-            Some((first, _)) => engine.events(Csn(first.0.saturating_sub(1)), REMEMBERED).await?,
-            None => Vec::new(),
-        };
-        let kept: BTreeMap<Csn, (Id, RequestNo)> = kept.into_iter().map(|e| (e.csn, (e.client, e.request))).collect();
-        let is_lost = |csn: &Csn, who: &(Id, RequestNo)| *csn > last || kept.get(csn).is_some_and(|found| found != who);
-        let first_lost = self
-            .given
-            .iter()
-            .find(|(csn, who)| is_lost(csn, who))
-            .map(|(csn, _)| *csn);
-        let first_lost = first_lost.or_else(|| (after > last).then_some(Csn(last.0 + 1)));
-        let after = match first_lost {
-            Some(from) => {
-                self.ready.push_back(Live::Lost { from, to: after });
-                self.given.split_off(&from);
-                Csn(from.0 - 1)
-            }
-            None => after,
-        };
+
+        if let Some(from) = self.find_first_lost(opened, after, last).await? {
+            self.ready.push_back(StreamItem::Lost { from, to: after });
+            self.delivered.split_off(&from);
+            after = Csn(from.0 - 1);
+        }
         self.after = Some(after);
+
         // After a backend switch, the log starts out empty, so there may be no later event to reveal the gap.
         if last > after && engine.events(after, 1).await?.is_empty() {
-            self.ready.push_back(Live::Gap {
+            self.ready.push_back(StreamItem::Gap {
                 from: Csn(after.0 + 1),
                 to: last,
             });
             self.after = Some(last);
         }
         Ok(())
+    }
+
+    /// Finds the first event up to `after` that the backend has lost. An event is lost if its number is past `last`,
+    /// the end of the log, or belongs to a different event.
+    async fn find_first_lost(&mut self, opened: &Opened, after: Csn, last: Csn) -> Result<Option<Csn>> {
+        let engine = opened.store.engine();
+        let events = match self.delivered.first_key_value() {
+            Some((first, _)) => {
+                let before_first = Csn(first.0.saturating_sub(1));
+                engine.events(before_first, MAX_REMEMBERED_EVENTS).await?
+            }
+            None => Vec::new(),
+        };
+        let stored: BTreeMap<Csn, (Id, RequestNo)> = events
+            .into_iter()
+            .map(|event| (event.csn, (event.client, event.request)))
+            .collect();
+
+        for (csn, origin) in &self.delivered {
+            let is_replaced = stored.get(csn).is_some_and(|stored_origin| stored_origin != origin);
+            if *csn > last || is_replaced {
+                return Ok(Some(*csn));
+            }
+        }
+        Ok((after > last).then_some(Csn(last.0 + 1)))
     }
 }

@@ -37,7 +37,8 @@
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let workspace = TempWorkspace::new()?;
-//! let (amber, heron) = (workspace.session("amber").await?, workspace.session("heron").await?);
+//! let amber = workspace.session("amber").await?;
+//! let heron = workspace.session("heron").await?;
 //!
 //! let lock = amber.lock_file("src/api.rs").intent("Add /health").await?;
 //! assert!(matches!(heron.lock_file("src/api.rs").await, Err(Error::Held { .. })));
@@ -137,8 +138,8 @@ pub use approver::Approvers;
 pub use board::{ReplyBuilder, ThreadBuilder};
 pub use config::{BackendChoice, Config, Durability};
 pub use connection::{Ballot, Connection};
-pub use engine::Style;
-pub use events::{EventStream, Live};
+pub use engine::ProcessLifetime;
+pub use events::{EventStream, StreamItem};
 pub use lock::{FileLock, LockBuilder};
 pub use path_like::PathLike;
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
@@ -153,7 +154,12 @@ pub use temporary::TempWorkspace;
 pub use updates::Updates;
 #[doc(hidden)]
 pub use worker::{ClaimOver, Handled};
-pub use worker::{Worked, Worker};
+pub use worker::{Worker, WorkerSummary};
+
+// Old names, which have to keep compiling.
+#[allow(deprecated)]
+#[rustfmt::skip]
+pub use {engine::Style, events::Live, worker::Worked};
 
 // The components, and the values that they take and return.
 #[doc(no_inline)]

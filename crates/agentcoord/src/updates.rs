@@ -21,7 +21,7 @@ impl<T> fmt::Debug for Updates<T> {
 
 impl<T: Send + 'static> Updates<T> {
     /// Creates a stream from a source and a function that fetches the source's next item.
-    pub(crate) fn of<S, F>(source: S, next: impl Fn(S) -> F + Send + 'static) -> Self
+    pub(crate) fn new<S, F>(source: S, next: impl Fn(S) -> F + Send + 'static) -> Self
     where
         S: Send + 'static,
         F: Future<Output = (Result<T>, S)> + Send + 'static,

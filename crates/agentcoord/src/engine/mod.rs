@@ -39,12 +39,16 @@ pub(crate) use switch::{ensure_no_live_sessions, switch_backend};
 
 /// How long this process is expected to live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Style {
+pub enum ProcessLifetime {
     /// A single command, which only starts threads in order to wait.
     OneShot,
     /// An agent, or another long-running process.
     LongRunning,
 }
+
+/// The old name of [`ProcessLifetime`].
+#[deprecated(note = "renamed to `ProcessLifetime`")]
+pub type Style = ProcessLifetime;
 
 /// The workspace's active backend, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]

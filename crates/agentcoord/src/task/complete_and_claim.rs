@@ -9,7 +9,7 @@ use agentcoord_core::time::millis;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::{Failure, Outcome, Tags, Task, as_json};
+use super::{Failure, Outcome, Tags, Task, encode_result};
 use crate::session::{Pending, waits};
 
 /// Builds a request that finishes a task and claims the next one. Await it to send the request.
@@ -22,11 +22,11 @@ pub struct CompleteAndClaimBuilder<'a> {
     claim: ClaimTask,
 }
 
-/// How an outcome is recorded.
-pub(crate) enum Ending<'a> {
-    /// As part of a batch request, which can also claim the next task.
-    InTurn(EndTask),
-    /// With a separate request, through [`Task::put_back`].
+/// The request that records an outcome.
+pub(crate) enum EndRequest<'a> {
+    /// An entry in a batch, which can also claim the next task.
+    Batched(EndTask),
+    /// A separate request, through [`Task::put_back`].
     PutBack(&'a Failure),
 }
 
@@ -47,7 +47,7 @@ impl Task {
     /// This method is cancel safe. If you drop the future once the request is in flight, this task is still completed
     /// and nothing is claimed.
     pub fn complete_and_claim(&self, result: impl Serialize, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
-        self.next(as_json(&result).map(Ok), tags)
+        self.end_and_claim(encode_result(&result).map(Ok), tags)
     }
 
     /// Like [`Task::complete_and_claim`], but fails this task instead of completing it.
@@ -59,21 +59,22 @@ impl Task {
     /// This method is cancel safe. If you drop the future once the request is in flight, the failure is still recorded
     /// and nothing is claimed.
     pub fn fail_and_claim(&self, failure: impl Into<Failure>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
-        self.next(Ok(Err(failure.into())), tags)
+        self.end_and_claim(Ok(Err(failure.into())), tags)
     }
 
     /// Works out how to record an outcome.
-    pub(crate) fn ending<'a>(&self, outcome: &'a Outcome) -> Result<Ending<'a>> {
-        Ok(match outcome {
-            Ok(result) => Ending::InTurn(EndTask::Complete(self.completion(result.clone()))),
-            Err(failure) => match self.failure(failure)? {
-                Some(body) => Ending::InTurn(EndTask::Fail(body)),
-                None => Ending::PutBack(failure),
+    pub(crate) fn end_request<'a>(&self, outcome: &'a Outcome) -> Result<EndRequest<'a>> {
+        let end = match outcome {
+            Ok(result) => EndTask::Complete(self.complete_request(result.clone())),
+            Err(failure) => match self.fail_request(failure)? {
+                Some(request) => EndTask::Fail(request),
+                None => return Ok(EndRequest::PutBack(failure)),
             },
-        })
+        };
+        Ok(EndRequest::Batched(end))
     }
 
-    fn next(&self, outcome: Result<Outcome>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
+    fn end_and_claim(&self, outcome: Result<Outcome>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
         let claim = ClaimTask {
             wait: Some(0),
             ..ClaimTask::new(tags.into_list())
@@ -103,22 +104,28 @@ impl CompleteAndClaimBuilder<'_> {
     async fn send(self) -> Result<Option<Task>> {
         let Self { task, outcome, claim } = self;
         let client = &task.client;
-        match task.ending(&outcome?)? {
-            Ending::PutBack(failure) => task.put_back(failure).await.map(drop)?,
-            Ending::InTurn(end) => {
+
+        match task.end_request(&outcome?)? {
+            EndRequest::PutBack(failure) => task.put_back(failure).await.map(drop)?,
+            EndRequest::Batched(end) => {
                 let next = NextTasks {
                     lease: claim.lease,
                     ..NextTasks::new(claim.tags.clone(), 1)
                 };
                 let deadline = claim.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
                 let connection = client.connection().waiting_until(deadline);
-                let turn = TurnTasks {
+
+                let batch = TurnTasks {
                     ends: vec![end],
                     claim: Some(next),
                 };
-                let (ends, mut claims) = connection.turn(client.actor(), turn).await?;
+
+                let (replies, mut claims) = connection.turn(client.actor(), batch).await?;
                 // If the batch's only outcome was refused, it won't have claimed anything.
-                ends.into_iter().collect::<Result<Vec<_>, _>>()?;
+                for reply in replies {
+                    reply?;
+                }
+
                 match claims.pop() {
                     Some(claimed) => return Task::read(client.clone(), claimed).await.map(Some),
                     None if claim.wait == Some(0) => return Ok(None),
@@ -126,6 +133,7 @@ impl CompleteAndClaimBuilder<'_> {
                 }
             }
         }
+
         super::claim(client, claim).await
     }
 }
@@ -138,11 +146,11 @@ impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
         Box::pin(async move {
             let releases_on_drop = self.task.releases_on_drop;
             let next = self.send().await?;
-            Ok(if releases_on_drop {
-                next.map(Task::release_on_drop)
-            } else {
-                next
-            })
+
+            if releases_on_drop {
+                return Ok(next.map(Task::release_on_drop));
+            }
+            Ok(next)
         })
     }
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 pub(crate) type Outcome = Result<Option<String>, Failure>;
 
 /// Ends a result or a reason that was too long to store.
-const TRUNCATED: &str = " [truncated]";
+const TRUNCATION_MARKER: &str = " [truncated]";
 
 /// What happens to a task after an unsuccessful attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
         // The alternate form is how `anyhow` and its relatives include their causes.
         Self {
-            reason: line(&format!("{reason:#}")),
+            reason: sanitize_reason(&format!("{reason:#}")),
             policy,
         }
     }
@@ -72,6 +72,7 @@ impl Failure {
     fn with_causes(error: &dyn Error) -> Self {
         let mut reason = error.to_string();
         let mut source = error.source();
+
         while let Some(cause) = source {
             let text = cause.to_string();
             // Many errors repeat their cause in their own text.
@@ -80,15 +81,16 @@ impl Failure {
             }
             source = cause.source();
         }
+
         Self::retry(reason)
     }
 
-    pub(crate) fn panicked(panic: &(dyn Any + Send)) -> Self {
-        let said = panic
+    pub(crate) fn from_panic(panic: &(dyn Any + Send)) -> Self {
+        let message = panic
             .downcast_ref::<&str>()
             .copied()
             .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-        Self::retry(format!("panicked: {}", said.unwrap_or("no message")))
+        Self::retry(format!("panicked: {}", message.unwrap_or("no message")))
     }
 
     pub(crate) fn policy(&self) -> RetryPolicy {
@@ -137,34 +139,36 @@ impl<E: Into<Box<dyn Error + Send + Sync>>> IntoFailure for E {
 ///
 /// # Errors
 /// `Invalid` if the value can't be represented as JSON.
-pub(crate) fn as_json(value: &impl Serialize) -> Result<Option<String>> {
+pub(crate) fn encode_result(value: &impl Serialize) -> Result<Option<String>> {
     let text = json::encode("result", value)?;
     Ok((text != "null").then_some(text))
 }
 
 /// Makes a JSON result fit in a task. One that's too long becomes a string with as much of its start as fits.
-pub(crate) fn fit_result(json: String) -> String {
+pub(crate) fn truncate_result(json: String) -> String {
     if json.len() <= limits::BLOB_BYTES {
         return json;
     }
     let text: String = serde_json::from_str(&json).unwrap_or(json);
 
     // The limit includes the quotes and escapes.
-    let mut room = limits::BLOB_BYTES - TRUNCATED.len() - 2;
+    let max_bytes = limits::BLOB_BYTES - TRUNCATION_MARKER.len() - 2;
+    let mut bytes = 0;
     let fits = |character: &char| {
-        let size = match character {
+        bytes += match character {
             '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
             ..' ' => 6,
             _ => character.len_utf8(),
         };
-        room.checked_sub(size).map(|left| room = left).is_some()
+        bytes <= max_bytes
     };
+
     let start: String = text.chars().take_while(fits).collect();
-    serde_json::Value::String(start + TRUNCATED).to_string()
+    serde_json::Value::String(start + TRUNCATION_MARKER).to_string()
 }
 
 /// Turns text into a valid failure reason, which can't be empty or too long.
-fn line(text: &str) -> String {
+fn sanitize_reason(text: &str) -> String {
     let clean = text.replace('\0', " ");
     let clean = clean.trim();
     if clean.is_empty() {
@@ -174,8 +178,8 @@ fn line(text: &str) -> String {
         return clean.to_owned();
     }
 
-    let end = (0..=limits::NOTE_BYTES - TRUNCATED.len()).rfind(|at| clean.is_char_boundary(*at));
-    format!("{}{TRUNCATED}", &clean[..end.unwrap_or(0)])
+    let end = (0..=limits::NOTE_BYTES - TRUNCATION_MARKER.len()).rfind(|at| clean.is_char_boundary(*at));
+    format!("{}{TRUNCATION_MARKER}", &clean[..end.unwrap_or(0)])
 }
 
 #[cfg(test)]
@@ -183,27 +187,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_text_becomes_a_reason_that_a_record_accepts() {
+    fn any_text_becomes_a_valid_reason() {
         assert_eq!(Failure::retry(" \0 ").reason(), "no reason was given");
         assert_eq!(Failure::fatal("a\0b\n").reason(), "a b");
+
         let long = "é".repeat(limits::NOTE_BYTES);
         let reason = Failure::retry(&long).reason().len();
         assert!(reason <= limits::NOTE_BYTES && reason > limits::NOTE_BYTES - 2);
     }
 
     #[test]
-    fn result_that_is_too_long_keeps_as_much_as_fits_with_its_escapes() {
+    fn long_result_is_truncated_to_fit_including_escapes() {
         for unit in ["x", "é", "\"", "\n", "\0", "\u{7f}", "😀"] {
             let json = serde_json::Value::String(unit.repeat(limits::BLOB_BYTES)).to_string();
-            let fitted = fit_result(json);
+            let truncated = truncate_result(json);
 
-            assert!((limits::BLOB_BYTES - 5..=limits::BLOB_BYTES).contains(&fitted.len()));
-            let text: String = serde_json::from_str(&fitted).expect("a JSON string");
-            assert_eq!(text.trim_start_matches(unit), TRUNCATED);
+            assert!((limits::BLOB_BYTES - 5..=limits::BLOB_BYTES).contains(&truncated.len()));
+            let text: String = serde_json::from_str(&truncated).expect("a JSON string");
+            assert_eq!(text.trim_start_matches(unit), TRUNCATION_MARKER);
         }
 
         let list = format!("[{}1]", "1,".repeat(limits::BLOB_BYTES));
-        assert!(fit_result(list).starts_with("\"[1,1,"));
+        assert!(truncate_result(list).starts_with("\"[1,1,"));
     }
 
     #[test]
@@ -211,6 +216,7 @@ mod tests {
         let cause = std::io::Error::other("disk on fire");
         let error = agentcoord_core::Error::backend("the file", cause);
         let failure = Failure::from(error);
+
         assert!(failure.reason().ends_with("disk on fire"), "{}", failure.reason());
         assert_eq!(failure.policy, RetryPolicy::Retry);
     }

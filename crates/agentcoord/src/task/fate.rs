@@ -28,7 +28,7 @@ const HOLDER_VERBS: [&str; 5] = [
 ];
 
 /// How many events are read at once while looking for the end of a claim.
-const EVENT_PAGE: u64 = 100;
+const EVENT_PAGE_SIZE: u64 = 100;
 
 /// What became of a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,8 +63,8 @@ impl Fate {
     }
 }
 
-/// Whether a claim still stands.
-pub(crate) enum Standing {
+/// Whether a claim is still valid, and who holds it.
+pub(crate) enum ClaimStatus {
     /// This session holds it, and has this much time left.
     Held(Duration),
     Delegated,
@@ -78,75 +78,77 @@ impl Task {
     /// # Cancel safety
     /// This method is cancel safe.
     pub async fn lost(&self) {
-        self.over(None).await;
+        self.wait_until_over(None).await;
     }
 
     /// Waits until a brand-new claim is over, and returns what became of it. The first check isn't immediate, so a
     /// short task costs no reads.
-    pub(crate) async fn fate(&self) -> Fate {
-        match self.over(Some(self.lease())).await {
+    pub(crate) async fn wait_for_fate(&self) -> Fate {
+        match self.wait_until_over(Some(self.lease_duration())).await {
             Some(record) => self.read_fate(record).await,
             None => Fate::lost("the session ended"),
         }
     }
 
     /// Returns the length of the claim's lease, as of when the task was fetched.
-    fn lease(&self) -> Duration {
+    fn lease_duration(&self) -> Duration {
         let task = &self.detail.task;
-        let bounds = task.claimed_at.zip(task.deadline_at);
-        bounds.map_or(Duration::MAX, |(from, to)| {
-            Duration::from_millis(to.saturating_sub(from))
-        })
+        match (task.claimed_at, task.deadline_at) {
+            (Some(claimed_at), Some(deadline)) => Duration::from_millis(deadline.saturating_sub(claimed_at)),
+            _ => Duration::MAX,
+        }
     }
 
     /// Waits until the claim is over and returns the task's record, or `None` if the session has ended. If the caller
-    /// knows how much time is left, passing it as `known` saves a query.
+    /// knows how much time is left, passing it as `time_left` saves a query.
     #[boxed]
-    async fn over(&self, known: Option<Duration>) -> Option<TaskRecord> {
-        let taken = async {
+    async fn wait_until_over(&self, time_left: Option<Duration>) -> Option<TaskRecord> {
+        let ended = async {
             let mut news = News::about(self.detail.task.ticket.as_ref(), self.client.connection());
-            if let Some(left) = known {
+            if let Some(left) = time_left {
                 news.next(left.min(SAFETY)).await;
             }
 
             loop {
-                let pause = match self.standing().await {
-                    Ok((Standing::Over, record)) => return record,
-                    Ok((Standing::Held(left), _)) => left.min(SAFETY),
+                let pause = match self.check_claim().await {
+                    Ok((ClaimStatus::Over, record)) => return record,
+                    Ok((ClaimStatus::Held(left), _)) => left.min(SAFETY),
                     // A failed check says nothing about the claim. If the session ends, we hear about that separately.
-                    Ok((Standing::Delegated, _)) | Err(_) => SAFETY,
+                    Ok((ClaimStatus::Delegated, _)) | Err(_) => SAFETY,
                 };
                 news.next(pause).await;
             }
         };
+
         tokio::select! {
             () = self.client.lost() => None,
-            record = taken => Some(record),
+            record = ended => Some(record),
         }
     }
 
     /// Checks on the claim, and returns the task's current record too.
     #[boxed]
-    pub(crate) async fn standing(&self) -> Result<(Standing, TaskRecord)> {
+    pub(crate) async fn check_claim(&self) -> Result<(ClaimStatus, TaskRecord)> {
         let connection = self.client.connection();
         // Subscribe before checking, so that we don't miss a change.
         connection.subscribe_to_tickets().await?;
         let store = connection.store().await?;
+
         let state = store.state().await?;
         let record = store.tasks().find(&IdPrefix::parse("id", self.id())?).await?.record;
         if record.token != Some(self.token()) {
-            return Ok((Standing::Over, record));
+            return Ok((ClaimStatus::Over, record));
         }
-        self.stood_at.fetch_max(state.csn.0, Ordering::Relaxed);
+        self.last_valid_csn.fetch_max(state.csn.0, Ordering::Relaxed);
 
-        let standing = match record.deadline.map(|at| at.saturating_sub(state.clock.now)) {
-            Some(0) => Standing::Over,
-            _ if record.session.as_ref() != Some(self.client.session_id()) => Standing::Delegated,
+        let status = match record.deadline.map(|at| at.saturating_sub(state.clock.now)) {
+            Some(0) => ClaimStatus::Over,
+            _ if record.session.as_ref() != Some(self.client.session_id()) => ClaimStatus::Delegated,
             // The lease clock counts whole milliseconds.
-            Some(left) => Standing::Held(Duration::from_millis(left + 1)),
-            None => Standing::Held(Duration::MAX),
+            Some(left) => ClaimStatus::Held(Duration::from_millis(left + 1)),
+            None => ClaimStatus::Held(Duration::MAX),
         };
-        Ok((standing, record))
+        Ok((status, record))
     }
 
     /// Returns what becomes of the claim once `outcome` has been recorded.
@@ -161,14 +163,14 @@ impl Task {
             RetryPolicy::Snooze(delay) => Fate::Released(delay),
             RetryPolicy::Fatal => Fate::Failed(reason),
             RetryPolicy::Retry if self.attempt() < self.detail.task.max_attempts => {
-                Fate::Retried(reason, self.longest_pause())
+                Fate::Retried(reason, self.max_retry_delay())
             }
             RetryPolicy::Retry => Fate::Dead(reason),
         }
     }
 
     /// Returns the longest possible retry delay if this attempt fails.
-    fn longest_pause(&self) -> Duration {
+    fn max_retry_delay(&self) -> Duration {
         let backoff = self.detail.task.backoff.unwrap_or_default();
         Duration::from_millis(backoff.longest_pause(self.attempt()))
     }
@@ -181,16 +183,18 @@ impl Task {
             reason: "its lease expired".to_owned(),
             is_dead,
         };
-        // The backend hasn't got around to the expired lease yet.
+
+        // The backend hasn't noticed the expired lease yet.
         if current.token == Some(self.token()) {
             return expired(current.crashes + 1 >= limits::MAX_CRASHES);
         }
 
-        let (is_by_holder, record) = match self.find_ending().await {
+        let (is_by_holder, record) = match self.find_end_event().await {
             Ok(Some((verb, record))) => (HOLDER_VERBS.contains(&verb.as_str()), record),
             // Without the log, as after a backend switch, only a finished task says whose claim finished it.
             Ok(None) | Err(_) => (current.status.is_final() && current.agent == claimed.agent, current),
         };
+
         let reason = record.error.clone().unwrap_or_default();
 
         match record.status {
@@ -201,7 +205,7 @@ impl Task {
             TaskStatus::Completed => Fate::Completed,
             TaskStatus::Failed => Fate::Failed(reason),
             TaskStatus::Dead => Fate::Dead(reason),
-            _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.longest_pause()),
+            _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.max_retry_delay()),
             _ => Fate::Released(self.time_until(record.retry_at).await),
         }
     }
@@ -217,22 +221,22 @@ impl Task {
 
     /// Searches the log backwards for the event that ended the claim. Returns its verb and the task as it left it, or
     /// `None` if the log doesn't go back far enough.
-    async fn find_ending(&self) -> Result<Option<(String, TaskRecord)>> {
+    async fn find_end_event(&self) -> Result<Option<(String, TaskRecord)>> {
         let store = self.client.store().await?;
-        let stood_at = self.stood_at.load(Ordering::Relaxed);
+        let last_valid_csn = self.last_valid_csn.load(Ordering::Relaxed);
         let mut last = store.state().await?.csn.0;
-        let mut ending = None;
+        let mut end_event = None;
 
-        while last > stood_at {
-            let after = last.saturating_sub(EVENT_PAGE).max(stood_at);
+        while last > last_valid_csn {
+            let after = last.saturating_sub(EVENT_PAGE_SIZE).max(last_valid_csn);
             let mut events = store.events(Csn(after), (last - after) as usize).await?;
             let is_complete = events.first().is_some_and(|event| event.csn.0 == after + 1);
             events.retain(|event| event.csn.0 <= last);
 
             for event in events.into_iter().rev() {
-                match self.image_in(&event) {
-                    Some(record) if record.token == Some(self.token()) => return Ok(ending),
-                    Some(record) => ending = Some((event.verb, record)),
+                match self.record_after(&event) {
+                    Some(record) if record.token == Some(self.token()) => return Ok(end_event),
+                    Some(record) => end_event = Some((event.verb, record)),
                     None => {}
                 }
             }
@@ -241,11 +245,11 @@ impl Task {
             }
             last = after;
         }
-        Ok(ending)
+        Ok(end_event)
     }
 
     /// Returns this task's record after an event, if the event changed it.
-    fn image_in(&self, event: &Event) -> Option<TaskRecord> {
+    fn record_after(&self, event: &Event) -> Option<TaskRecord> {
         let mut images = event.images.iter();
         let image = images.find(|image| image.table == Table::Task && image.key == self.id())?;
         // A deleted task's image is empty.

@@ -1,4 +1,4 @@
-//! Waits until the work on the queue has come to a halt.
+//! Waits until the task queue is idle.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
@@ -32,12 +32,12 @@ impl Connection {
 
     async fn read_counts_if_idle(&self, except: Option<&Id>) -> Result<Option<Counts>> {
         let store = self.store().await?;
-        let own = match except {
+        let own_tasks = match except {
             Some(session) => store.tasks().of_session(session).await?,
             None => Vec::new(),
         };
         // A task that has only been offered to the session is about to end its wait.
-        let ignored = own.iter().filter(|task| task.offer.is_none()).count();
+        let ignored = own_tasks.iter().filter(|task| task.offer.is_none()).count();
 
         let counts = store.state().await?.counts;
         let claimed = usize::try_from(counts.claimed + counts.in_progress).unwrap_or(0);

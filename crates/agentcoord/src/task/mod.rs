@@ -25,11 +25,11 @@ use agentcoord_core::task::{
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 pub use complete_and_claim::CompleteAndClaimBuilder;
-pub(crate) use complete_and_claim::Ending;
+pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, IntoFailure};
-pub(crate) use failure::{Outcome, RetryPolicy, as_json, fit_result};
+pub(crate) use failure::{Outcome, RetryPolicy, encode_result, truncate_result};
+pub(crate) use fate::ClaimStatus;
 pub use fate::Fate;
-pub(crate) use fate::Standing;
 pub use outcome::{OutcomeKind, TaskOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -52,10 +52,7 @@ impl CoordinationClient {
     /// - `Refused` if its idempotency key has already been used for a different task.
     pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
         let created = self.create_tasks(vec![task.into()]).await?;
-        created
-            .into_iter()
-            .next()
-            .ok_or_else(|| Error::unavailable("the backend did not return a task"))
+        created.into_iter().next().ok_or_else(no_task_returned)
     }
 
     /// Creates any number of tasks, in order.
@@ -67,16 +64,17 @@ impl CoordinationClient {
     /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
     /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
     pub async fn create_tasks(&self, mut tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
+        let root = &self.connection().config().root;
         for task in &mut tasks {
-            let root = &self.connection().config().root;
             let paths = lock_paths(root, self.cwd(), &task.touches)?;
             task.touches = paths.iter().map(ToString::to_string).collect();
         }
+
         let mut created = Vec::with_capacity(tasks.len());
         while !tasks.is_empty() {
-            let later = tasks.split_off(CreateTasks::chunk(tasks.iter()));
-            let chunk = std::mem::replace(&mut tasks, later);
-            created.extend(self.run(CreateTasks::new(chunk)).await?.items);
+            let rest = tasks.split_off(CreateTasks::chunk(tasks.iter()));
+            let batch = std::mem::replace(&mut tasks, rest);
+            created.extend(self.run(CreateTasks::new(batch)).await?.items);
         }
         Ok(created)
     }
@@ -101,7 +99,8 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `Invalid` for a bad value, in which case nothing is changed.
     pub async fn edit_task(&self, id: &str, edit: impl FnOnce(EditTask) -> EditTask + Send) -> Result<()> {
-        let task = self.store().await?.tasks().find(&IdPrefix::parse("id", id)?).await?;
+        let id = IdPrefix::parse("id", id)?;
+        let task = self.store().await?.tasks().find(&id).await?;
         self.run(edit(EditTask::new(task.record.id))).await.map(drop)
     }
 
@@ -110,12 +109,11 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if it has already finished.
     pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
-        self.run(CancelTask {
+        let request = CancelTask {
             key: id.to_owned(),
             reason,
-        })
-        .await
-        .map(drop)
+        };
+        self.run(request).await.map(drop)
     }
 
     /// Marks a task that no agent has started as completed, because the work was done elsewhere.
@@ -123,12 +121,11 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if an agent has started it or it has already finished.
     pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
-        self.run(SettleTask {
+        let request = SettleTask {
             key: id.to_owned(),
             note,
-        })
-        .await
-        .map(drop)
+        };
+        self.run(request).await.map(drop)
     }
 
     /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
@@ -146,11 +143,11 @@ impl CoordinationClient {
     /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
     /// [`wait`](ClaimBuilder::wait).
     pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
-        let body = ClaimTask {
+        let request = ClaimTask {
             wait: Some(0),
             ..ClaimTask::new(tags.into_list())
         };
-        ClaimBuilder { client: self, body }
+        ClaimBuilder { client: self, request }
     }
 
     /// Claims a specific task, without waiting.
@@ -167,14 +164,18 @@ impl CoordinationClient {
     /// # Cancel safety
     /// The same as [`ClaimBuilder`].
     pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
-        let body = ClaimTask {
+        let request = ClaimTask {
             id: Some(id.to_owned()),
             wait: Some(0),
             ..ClaimTask::new(Vec::new())
         };
-        let claimed = claim(self, body).await?;
-        claimed.ok_or_else(|| Error::unavailable("the backend did not return a task"))
+
+        claim(self, request).await?.ok_or_else(no_task_returned)
     }
+}
+
+fn no_task_returned() -> Error {
+    Error::unavailable("the backend did not return a task")
 }
 
 /// Builds a claim request. Await it to claim a task.
@@ -186,20 +187,20 @@ impl CoordinationClient {
 #[must_use = "a task is claimed when it is awaited"]
 pub struct ClaimBuilder<'a> {
     client: &'a CoordinationClient,
-    body: ClaimTask,
+    request: ClaimTask,
 }
 
 impl ClaimBuilder<'_> {
     /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
-        self.body.wait = waits(wait);
+        self.request.wait = waits(wait);
         self
     }
 
     /// Sets the claim's lease. Defaults to the task's own lease. If it has none, the claim lasts as long as the
     /// session.
     pub fn lease(mut self, lease: Duration) -> Self {
-        self.body.lease = Some(millis(lease));
+        self.request.lease = Some(millis(lease));
         self
     }
 }
@@ -209,13 +210,13 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
     type IntoFuture = Pending<'a, Option<Task>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { claim(self.client, self.body).await })
+        Box::pin(async move { claim(self.client, self.request).await })
     }
 }
 
 #[boxed]
-pub(crate) async fn claim(client: &CoordinationClient, body: ClaimTask) -> Result<Option<Task>> {
-    match client.connection().claim(client.actor(), body).await? {
+pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
+    match client.connection().claim(client.actor(), request).await? {
         Claim::Claimed(claim) => {
             let claimed = Claimed::new(client.connection().clone(), client.actor().clone(), claim);
             Task::read(client.clone(), claimed).await.map(Some)
@@ -234,8 +235,8 @@ pub struct Task {
     client: CoordinationClient,
     claim: ClaimRef,
     detail: TaskDetail,
-    /// The last event after which the claim is known to have stood.
-    stood_at: AtomicU64,
+    /// The last event after which the claim is known to have been valid.
+    last_valid_csn: AtomicU64,
     is_completed: AtomicBool,
     releases_on_drop: bool,
 }
@@ -263,6 +264,7 @@ impl Task {
     /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
     pub(crate) async fn read(client: CoordinationClient, claimed: Claimed) -> Result<Self> {
         let detail = claimed.read().await?;
+
         Ok(Self {
             claim: ClaimRef {
                 claimed_task: None,
@@ -270,7 +272,7 @@ impl Task {
             },
             client,
             detail,
-            stood_at: AtomicU64::new(0),
+            last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,
         })
@@ -371,8 +373,9 @@ impl Task {
         self.client.connection().unclaim_later(self.client.actor(), &self.claim);
     }
 
-    async fn change<V: Verb<Reply = TaskChanged>>(&self, body: V) -> Result<TaskStatus> {
-        Ok(self.client.run(body).await?.status)
+    /// Sends a request that changes this task, and returns its new status.
+    async fn update<V: Verb<Reply = TaskChanged>>(&self, request: V) -> Result<TaskStatus> {
+        Ok(self.client.run(request).await?.status)
     }
 
     fn key(&self) -> String {
@@ -384,12 +387,11 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over, for example because another agent now has the task.
     pub async fn start(&self) -> Result<()> {
-        self.change(StartTask {
+        let request = StartTask {
             key: self.key(),
             token: self.token(),
-        })
-        .await
-        .map(drop)
+        };
+        self.update(request).await.map(drop)
     }
 
     /// Reports progress, so that the agent isn't flagged as stuck.
@@ -397,13 +399,13 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
-        let body = ProgressTask {
+        let request = ProgressTask {
             key: self.key(),
             token: self.token(),
             note: Some(note.into()),
             percent,
         };
-        self.change(body).await.map(drop)
+        self.update(request).await.map(drop)
     }
 
     /// Renews the claim, so that it expires `lease` from now.
@@ -411,13 +413,12 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over.
     pub async fn extend(&self, lease: Duration) -> Result<()> {
-        self.change(ExtendTask {
+        let request = ExtendTask {
             key: self.key(),
             token: self.token(),
             lease: millis(lease),
-        })
-        .await
-        .map(drop)
+        };
+        self.update(request).await.map(drop)
     }
 
     /// Completes the task with a result. Pass `()` if there isn't one.
@@ -426,13 +427,13 @@ impl Task {
     /// - `Stale` if the claim is over. Nothing is written.
     /// - `Invalid` if the result is too large or can't be encoded as JSON. The task stays claimed.
     pub async fn complete(&self, result: impl Serialize + Send) -> Result<()> {
-        self.complete_raw(as_json(&result)?).await
+        self.complete_raw(encode_result(&result)?).await
     }
 
     /// Like [`Task::complete`], for a result that's already JSON text.
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
-        self.change(self.completion(result)).await?;
+        self.update(self.complete_request(result)).await?;
         self.is_completed.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -442,7 +443,7 @@ impl Task {
         self.is_completed.load(Ordering::Relaxed)
     }
 
-    fn completion(&self, result: Option<String>) -> CompleteTask {
+    fn complete_request(&self, result: Option<String>) -> CompleteTask {
         CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result)
     }
 
@@ -453,8 +454,8 @@ impl Task {
     /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn fail(&self, failure: impl Into<Failure> + Send) -> Result<TaskStatus> {
         let failure = failure.into();
-        match self.failure(&failure)? {
-            Some(body) => self.change(body).await,
+        match self.fail_request(&failure)? {
+            Some(request) => self.update(request).await,
             None => self.put_back(&failure).await,
         }
     }
@@ -465,32 +466,29 @@ impl Task {
             return self.release().await.map(|()| TaskStatus::Pending);
         };
 
-        self.change(SnoozeTask {
+        let request = SnoozeTask {
             key: self.key(),
             token: self.token(),
             delay: millis(delay),
             reason: Some(failure.reason().to_owned()),
-        })
-        .await
+        };
+        self.update(request).await
     }
 
     /// Builds the request that records a failure. Returns `None` if the task should just go back in the queue.
-    fn failure(&self, failure: &Failure) -> Result<Option<FailTask>> {
+    fn fail_request(&self, failure: &Failure) -> Result<Option<FailTask>> {
         let retry = match failure.policy() {
             RetryPolicy::Retry => true,
             RetryPolicy::Fatal => false,
             RetryPolicy::PutBack | RetryPolicy::Snooze(_) => return Ok(None),
         };
+
         let task = &self.detail.task;
         let agent = task.name.as_deref().unwrap_or_default();
         let audit = Entry::dead_letter(agent, &task.key, &task.title, failure.reason()).encode()?;
-        Ok(Some(FailTask::new(
-            self.key(),
-            self.token(),
-            failure.reason().to_owned(),
-            retry,
-            audit,
-        )))
+
+        let reason = failure.reason().to_owned();
+        Ok(Some(FailTask::new(self.key(), self.token(), reason, retry, audit)))
     }
 
     /// Returns the task to the queue after `delay`, without counting the attempt. A worker's handler can also return
@@ -510,11 +508,10 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn release(&self) -> Result<()> {
-        self.change(ReleaseTask {
+        let request = ReleaseTask {
             key: self.key(),
             token: self.token(),
-        })
-        .await
-        .map(drop)
+        };
+        self.update(request).await.map(drop)
     }
 }

@@ -93,7 +93,7 @@ impl TaskOutcome {
     /// # Errors
     /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`.
     pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
-        let json = self.json()?;
+        let json = self.result_json()?;
         serde_json::from_str(json).map_err(|error| {
             let expected = format!("JSON that decodes as `{}`", std::any::type_name::<T>());
             Error::Invalid {
@@ -104,7 +104,7 @@ impl TaskOutcome {
         })
     }
 
-    fn json(&self) -> Result<&str> {
+    fn result_json(&self) -> Result<&str> {
         match &self.kind {
             OutcomeKind::Completed { result } => Ok(result.as_deref().unwrap_or("null")),
             other => Err(Error::NoResult {
@@ -134,12 +134,16 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
     pub async fn dependency_results(&self, task: &TaskDetail) -> Result<Vec<TaskOutcome>> {
-        let keys = task.depends_on.iter().map(|one| one.key.clone()).collect();
-        self.outcomes_by_age(keys).await
+        let keys = task
+            .depends_on
+            .iter()
+            .map(|dependency| dependency.key.clone())
+            .collect();
+        self.read_outcomes_in_creation_order(keys).await
     }
 
     #[boxed]
-    async fn outcomes_by_age(&self, keys: Vec<String>) -> Result<Vec<TaskOutcome>> {
+    async fn read_outcomes_in_creation_order(&self, keys: Vec<String>) -> Result<Vec<TaskOutcome>> {
         let store = self.store().await?;
         let mut states = read_states(&store, keys).await?;
         states.sort_by_key(|(_, state)| match state {
@@ -160,32 +164,28 @@ pub(super) async fn read_states(store: &Store, keys: Vec<String>) -> Result<Vec<
 /// Turns states into outcomes, reading the results of the completed tasks.
 #[boxed]
 pub(super) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)>) -> Result<Vec<TaskOutcome>> {
-    let with_results = states.iter().filter_map(|(_, state)| match state {
-        TaskState::Stored(record) if record.has_result == Some(true) => Some(record.id.clone()),
-        _ => None,
-    });
-    let with_results: Vec<_> = with_results.collect();
-    let mut results = store.task_results(&with_results).await?.into_iter();
+    let ids_with_results: Vec<_> = states
+        .iter()
+        .filter_map(|(_, state)| match state {
+            TaskState::Stored(record) if record.has_result == Some(true) => Some(record.id.clone()),
+            _ => None,
+        })
+        .collect();
+    let mut results = store.task_results(&ids_with_results).await?.into_iter();
 
     let to_outcome = |(id, state)| {
         let (title, kind) = match state {
             TaskState::Pruned => (None, OutcomeKind::Pruned),
             TaskState::Unreachable(dependency) => (None, OutcomeKind::Unreachable { dependency }),
             TaskState::Stored(record) => {
-                let reason = || record.error.clone().unwrap_or_default();
-                let kind = match record.status {
-                    _ if record.has_result == Some(true) => match results.next().flatten() {
+                let kind = if record.has_result == Some(true) {
+                    match results.next().flatten() {
                         Some(result) => OutcomeKind::Completed { result: Some(result) },
                         // It was pruned between the two reads.
                         None => OutcomeKind::Pruned,
-                    },
-                    TaskStatus::Completed => OutcomeKind::Completed { result: None },
-                    TaskStatus::Cancelled => OutcomeKind::Cancelled { reason: reason() },
-                    status if status.is_final() => OutcomeKind::Failed {
-                        status,
-                        reason: reason(),
-                    },
-                    status => OutcomeKind::Unfinished { status },
+                    }
+                } else {
+                    kind_without_result(record.status, record.error.clone().unwrap_or_default())
                 };
                 (Some(record.title.clone()), kind)
             }
@@ -193,4 +193,13 @@ pub(super) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
         TaskOutcome { id, title, kind }
     };
     Ok(states.into_iter().map(to_outcome).collect())
+}
+
+fn kind_without_result(status: TaskStatus, reason: String) -> OutcomeKind {
+    match status {
+        TaskStatus::Completed => OutcomeKind::Completed { result: None },
+        TaskStatus::Cancelled => OutcomeKind::Cancelled { reason },
+        status if status.is_final() => OutcomeKind::Failed { status, reason },
+        status => OutcomeKind::Unfinished { status },
+    }
 }

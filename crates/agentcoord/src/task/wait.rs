@@ -13,8 +13,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
-use crate::engine::Style;
-use crate::events::Live;
+use crate::engine::ProcessLifetime;
+use crate::events::StreamItem;
 use crate::leader;
 use crate::session::{Closing, CoordinationClient, Pending};
 
@@ -103,6 +103,7 @@ impl WaitTasksBuilder {
         let Some(mut closing) = self.closing.take() else {
             return self.wait(self.timeout).await;
         };
+
         if let Some(outcomes) = closing.or(self.wait(self.timeout)).await {
             return outcomes;
         }
@@ -133,10 +134,12 @@ impl WaitTasksBuilder {
         progress.reread(&store).await?;
 
         // There may be no leader yet, and a command may not wait long enough to become one.
-        let is_command = self.connection.engine().style() == Style::OneShot;
-        if is_command && progress.has_claimed_tasks() && self.connection.evict_dead(&Blockers::Workers(None)).await > 0
-        {
-            progress.reread(&store).await?;
+        let is_one_shot = self.connection.engine().style() == ProcessLifetime::OneShot;
+        if is_one_shot && progress.has_claimed_tasks() {
+            let evicted = self.connection.evict_dead(&Blockers::Workers(None)).await;
+            if evicted > 0 {
+                progress.reread(&store).await?;
+            }
         }
 
         if !timeout.is_zero() && !progress.is_done(self.any) {
@@ -144,6 +147,7 @@ impl WaitTasksBuilder {
             let _candidacy = leader::join(&self.connection);
             let follower = self.connection.task_follower();
             let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
+
             while !progress.is_done(self.any) {
                 let states = match deadline {
                     Some(deadline) => timeout_at(deadline, watch.next()).await,
@@ -174,7 +178,7 @@ impl IntoFuture for WaitTasksBuilder {
 }
 
 fn open_log(connection: &Connection) -> OpenLog {
-    // Each wait has its own timeout, so the follower that they share sits out any outage.
+    // Each wait has its own timeout, so the follower that they share waits out any outage.
     let connection = connection.waiting_until(None);
 
     Box::pin(async move {
@@ -184,9 +188,9 @@ fn open_log(connection: &Connection) -> OpenLog {
         let store = connection.store().await?;
 
         let changes = stream::unfold(events, |mut events| async move {
-            let change = events.next().await.map(|live| match live {
-                Live::Event(event) => Change::Records(event.images),
-                Live::Gap { .. } | Live::Lost { .. } | Live::Ahead { .. } => Change::Unknown,
+            let change = events.next().await.map(|item| match item {
+                StreamItem::Event(event) => Change::Records(event.images),
+                StreamItem::Gap { .. } | StreamItem::Lost { .. } | StreamItem::Ahead { .. } => Change::Unknown,
             });
             Some((change, events))
         });
@@ -259,6 +263,7 @@ impl Progress {
             if outcome.is_finished() {
                 self.unfinished.remove(&outcome.id);
             }
+
             if let Some(earlier) = self.outcomes.remove(&outcome.id) {
                 outcome.title = outcome.title.or(earlier.title);
             }

@@ -15,44 +15,44 @@ use crate::duration::format_short;
 const MIN_FAILED_TASKS: usize = 5;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a worker is prepared to pause.
+/// Limits on how long a worker pauses.
 #[derive(Clone, Copy)]
-pub(super) struct Patience {
-    longest_pause: Duration,
+pub(super) struct PauseLimits {
+    max_pause: Duration,
     pub(super) total: Duration,
 }
 
-impl Patience {
-    /// For a worker that stops by itself. Someone is waiting for that.
+impl PauseLimits {
+    /// For a worker that stops by itself, which someone is probably waiting for.
     pub(super) const BATCH: Self = Self {
-        longest_pause: Duration::from_secs(15),
+        max_pause: Duration::from_secs(15),
         total: Duration::from_secs(75),
     };
 
     /// For a worker that runs until it's told to stop.
     pub(super) const SERVICE: Self = Self {
-        longest_pause: Duration::from_secs(60),
+        max_pause: Duration::from_secs(60),
         total: Duration::from_secs(15 * 60),
     };
 }
 
 /// The failures since a worker's last success.
 pub(super) struct Backoff {
-    patience: Patience,
+    limits: PauseLimits,
     /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
     failed: BTreeSet<String>,
     /// The sum of all pauses.
-    paused: Duration,
+    total_paused: Duration,
     pause: Duration,
     resume_at: Option<Instant>,
 }
 
 impl Backoff {
-    pub(super) fn new(patience: Patience) -> Self {
+    pub(super) fn new(limits: PauseLimits) -> Self {
         Self {
-            patience,
+            limits,
             failed: BTreeSet::new(),
-            paused: Duration::ZERO,
+            total_paused: Duration::ZERO,
             pause: Duration::ZERO,
             resume_at: None,
         }
@@ -63,21 +63,21 @@ impl Backoff {
         self.resume_at
     }
 
-    /// Notes that a task has started. The next one may follow after a pause, in case this one takes long.
-    pub(super) fn start(&mut self, now: Instant) {
+    /// Records that a task has started. The next one may follow after a pause, in case this one is slow.
+    pub(super) fn record_start(&mut self, now: Instant) {
         self.resume_at = self.resume_at.map(|_| now + self.pause);
     }
 
-    pub(super) fn succeed(&mut self) {
+    pub(super) fn record_success(&mut self) {
         if self.resume_at.is_some() {
             tracing::info!("a task has succeeded, so the worker is back to full speed");
         }
-        *self = Self::new(self.patience);
+        *self = Self::new(self.limits);
     }
 
-    /// Notes a failed attempt, and returns whether it starts a pause. `is_recent` is false for a task that was claimed
-    /// before the last pause, and so says nothing about whether the pause helped.
-    pub(super) fn fail(&mut self, task: &str, is_recent: bool, now: Instant) -> bool {
+    /// Records a failed attempt, and returns whether it starts a pause. `is_recent` is false for a task that was
+    /// claimed before the last pause, and so says nothing about whether the pause helped.
+    pub(super) fn record_failure(&mut self, task: &str, is_recent: bool, now: Instant) -> bool {
         if self.failed.len() < MIN_FAILED_TASKS {
             self.failed.insert(task.to_owned());
         }
@@ -85,15 +85,15 @@ impl Backoff {
             return false;
         }
 
-        if self.paused >= self.patience.total {
+        if self.total_paused >= self.limits.total {
             if self.resume_at.take().is_some() {
                 tracing::warn!("backing off hasn't helped, so the worker is returning to full speed");
             }
             return false;
         }
 
-        self.pause = (self.paused + FIRST_PAUSE).min(self.patience.longest_pause);
-        self.paused += self.pause;
+        self.pause = (self.total_paused + FIRST_PAUSE).min(self.limits.max_pause);
+        self.total_paused += self.pause;
         self.resume_at = Some(now + self.pause);
         tracing::warn!(
             "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an outage",
@@ -108,10 +108,10 @@ mod tests {
     use super::*;
 
     /// Fails tasks, and returns the pauses that follow, in seconds.
-    fn pauses(backoff: &mut Backoff, tasks: impl IntoIterator<Item = u32>) -> Vec<u64> {
+    fn collect_pauses(backoff: &mut Backoff, tasks: impl IntoIterator<Item = u32>) -> Vec<u64> {
         let now = Instant::now();
         let fail = |task: u32| {
-            backoff.fail(&task.to_string(), true, now);
+            backoff.record_failure(&task.to_string(), true, now);
             Some((backoff.resume_at()? - now).as_secs())
         };
         tasks.into_iter().filter_map(fail).collect()
@@ -119,25 +119,25 @@ mod tests {
 
     #[test]
     fn pauses_grow_and_then_stop_so_that_a_queue_of_bad_tasks_drains() {
-        let mut backoff = Backoff::new(Patience::BATCH);
-        assert_eq!(pauses(&mut backoff, 0..1_000), [1, 2, 4, 8, 15, 15, 15, 15]);
+        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        assert_eq!(collect_pauses(&mut backoff, 0..1_000), [1, 2, 4, 8, 15, 15, 15, 15]);
 
-        backoff.succeed();
-        assert_eq!(pauses(&mut backoff, 0..6), [1, 2]);
+        backoff.record_success();
+        assert_eq!(collect_pauses(&mut backoff, 0..6), [1, 2]);
     }
 
     #[test]
-    fn a_few_bad_tasks_cause_no_pause_however_often_they_fail() {
-        let mut backoff = Backoff::new(Patience::BATCH);
-        assert!(pauses(&mut backoff, (0..100).map(|n| n % 4)).is_empty());
+    fn repeated_failures_of_a_few_tasks_cause_no_pause() {
+        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        assert!(collect_pauses(&mut backoff, (0..100).map(|n| n % 4)).is_empty());
     }
 
     #[test]
     fn tasks_that_were_already_running_do_not_lengthen_a_pause() {
-        let mut backoff = Backoff::new(Patience::BATCH);
-        assert_eq!(pauses(&mut backoff, 0..5), [1]);
+        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        assert_eq!(collect_pauses(&mut backoff, 0..5), [1]);
 
-        assert!(!backoff.fail("5", false, Instant::now()));
-        assert_eq!(pauses(&mut backoff, [6]), [2]);
+        assert!(!backoff.record_failure("5", false, Instant::now()));
+        assert_eq!(collect_pauses(&mut backoff, [6]), [2]);
     }
 }

@@ -1,6 +1,6 @@
-//! Batches the outcomes from a worker's slots into shared requests, called turns. While few requests are in flight, an
-//! outcome is sent immediately, along with any others that are ready. Otherwise it waits for a request to return, and
-//! is then sent with the outcomes that arrived in the meantime.
+//! Batches the outcomes from a worker's slots into shared requests. While few requests are in flight, an outcome is
+//! sent immediately, along with any others that are ready. Otherwise it waits for a request to return, and is then sent
+//! with the outcomes that arrived in the meantime.
 //!
 //! The slot that finishes first sends the batch, and passes the replies on to the others.
 
@@ -12,33 +12,33 @@ use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::claim_guard::Held;
+use super::claim_guard::ClaimGuard;
 use crate::connection::{Claimed, Ended};
 use crate::session::CoordinationClient;
 
 /// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.
-const CALLS: usize = 2;
+const MAX_IN_FLIGHT: usize = 2;
 
 /// One slot's contribution to a batch.
-pub(super) struct Part {
+pub(super) struct Entry {
     pub(super) end: EndTask,
     /// Whether the slot wants another task, if there is one.
     pub(super) takes_next: bool,
     /// Releases the task if both the slot and the batch are dropped before the outcome is recorded.
-    pub(super) held: Arc<Held>,
+    pub(super) guard: Arc<ClaimGuard>,
 }
 
 /// The reply to an outcome, and the next task if the slot wanted one.
-type Answer = (Ended, Option<Claimed>);
+type Reply = (Ended, Option<Claimed>);
 
 /// A message to a waiting slot.
-enum Word {
-    Answer(Result<Answer>),
+enum Message {
+    Reply(Result<Reply>),
     /// This slot should send the next batch.
-    Lead(Turn),
+    Send(Batch),
 }
 
-pub(super) struct Turns {
+pub(super) struct Batcher {
     client: CoordinationClient,
     tags: Vec<String>,
     lease: Option<u64>,
@@ -48,12 +48,12 @@ pub(super) struct Turns {
 
 #[derive(Default)]
 struct Queue {
-    calls: usize,
+    in_flight: usize,
     /// This is empty unless the maximum number of batches is in flight.
-    waiting: VecDeque<(Part, oneshot::Sender<Word>)>,
+    waiting: VecDeque<(Entry, oneshot::Sender<Message>)>,
 }
 
-impl Turns {
+impl Batcher {
     pub(super) fn new(client: CoordinationClient, tags: Vec<String>, lease: Option<u64>) -> Self {
         Self {
             client,
@@ -67,34 +67,35 @@ impl Turns {
     ///
     /// # Errors
     /// Fails only if the whole batch fails. If just this outcome is refused, the reply says so.
-    pub(super) async fn end(self: &Arc<Self>, part: Part) -> Result<Answer> {
-        let turn = match self.begin(part) {
-            Ok(turn) => turn,
-            Err(word) => match word.await {
-                Ok(Word::Answer(answer)) => return answer,
-                Ok(Word::Lead(turn)) => turn,
+    pub(super) async fn submit(self: &Arc<Self>, entry: Entry) -> Result<Reply> {
+        let batch = match self.start_or_enqueue(entry) {
+            Ok(batch) => batch,
+            Err(receiver) => match receiver.await {
+                Ok(Message::Reply(reply)) => return reply,
+                Ok(Message::Send(batch)) => batch,
                 Err(_) => return Err(Error::unavailable("the worker has stopped")),
             },
         };
-        turn.send().await
+        batch.send().await
     }
 
     /// Starts a batch with this outcome. If too many are in flight, queues it instead and returns a channel to wait on.
-    fn begin(self: &Arc<Self>, part: Part) -> Result<Turn, oneshot::Receiver<Word>> {
+    fn start_or_enqueue(self: &Arc<Self>, entry: Entry) -> Result<Batch, oneshot::Receiver<Message>> {
         let mut queue = self.queue.lock();
-        if queue.calls < CALLS {
-            queue.calls += 1;
-            return Ok(self.turn(part, true));
+        if queue.in_flight < MAX_IN_FLIGHT {
+            queue.in_flight += 1;
+            return Ok(self.new_batch(entry, true));
         }
-        let (sender, word) = oneshot::channel();
-        queue.waiting.push_back((part, sender));
-        Err(word)
+
+        let (sender, receiver) = oneshot::channel();
+        queue.waiting.push_back((entry, sender));
+        Err(receiver)
     }
 
-    fn turn(self: &Arc<Self>, part: Part, takes_others: bool) -> Turn {
-        Turn {
-            turns: Arc::clone(self),
-            parts: vec![part],
+    fn new_batch(self: &Arc<Self>, entry: Entry, takes_others: bool) -> Batch {
+        Batch {
+            batcher: Arc::clone(self),
+            entries: vec![entry],
             others: Vec::new(),
             takes_others,
         }
@@ -102,105 +103,125 @@ impl Turns {
 }
 
 /// One batch. When it finishes or is dropped, the next one starts.
-struct Turn {
-    turns: Arc<Turns>,
-    /// The first part belongs to the slot that sends the batch.
-    parts: Vec<Part>,
-    /// The slots that the other parts belong to.
-    others: Vec<oneshot::Sender<Word>>,
+struct Batch {
+    batcher: Arc<Batcher>,
+    /// The first entry belongs to the slot that sends the batch.
+    entries: Vec<Entry>,
+    /// The slots that the other entries belong to.
+    others: Vec<oneshot::Sender<Message>>,
     takes_others: bool,
 }
 
-impl Turn {
+impl Batch {
     /// Adds as many waiting outcomes as fit, given the limits on batch length and total result size.
     fn take_others(&mut self) {
-        let mut bytes: usize = self.parts.iter().map(|part| part.end.result_bytes()).sum();
-        let mut queue = self.turns.queue.lock();
-        let fit = queue
-            .waiting
-            .iter()
-            .take(limits::TURN - self.parts.len())
-            .take_while(|(part, _)| {
-                bytes += part.end.result_bytes();
+        let mut bytes: usize = self.entries.iter().map(|entry| entry.end.result_bytes()).sum();
+        let mut queue = self.batcher.queue.lock();
+
+        let candidates = queue.waiting.iter().take(limits::TURN - self.entries.len());
+        let count = candidates
+            .take_while(|(entry, _)| {
+                bytes += entry.end.result_bytes();
                 bytes <= limits::BLOB_BYTES
-            });
-        let fit = fit.count();
-        for (part, slot) in queue.waiting.drain(..fit) {
-            self.parts.push(part);
+            })
+            .count();
+
+        for (entry, slot) in queue.waiting.drain(..count) {
+            self.entries.push(entry);
             self.others.push(slot);
         }
     }
 
-    /// Sends the batch, and returns the reply to its first part.
-    async fn send(mut self) -> Result<Answer> {
+    /// Sends the batch, and returns the reply to its first entry.
+    async fn send(mut self) -> Result<Reply> {
         if self.takes_others {
             // Slots that received their tasks together often finish together, so give them a chance to join.
             tokio::task::yield_now().await;
             self.take_others();
         }
-        let Turns {
-            client, tags, lease, ..
-        } = &*self.turns;
-        let ends = self.parts.iter().map(|part| part.end.clone()).collect();
-        let most = self.parts.iter().filter(|part| part.takes_next).count();
-        let claim = (most > 0).then(|| NextTasks {
-            lease: *lease,
-            ..NextTasks::new(tags.clone(), most)
-        });
-        let turned = client
-            .connection()
-            .turn(client.actor(), TurnTasks { ends, claim })
-            .await;
-        let (parts, others) = (std::mem::take(&mut self.parts), std::mem::take(&mut self.others));
-        let (ends, claims) = match turned {
-            Ok(turned) => turned,
+
+        let client = &self.batcher.client;
+        let result = client.connection().turn(client.actor(), self.to_request()).await;
+
+        let entries = std::mem::take(&mut self.entries);
+        let others = std::mem::take(&mut self.others);
+        let (ends, claims) = match result {
+            Ok(replies) => replies,
             Err(error) => {
-                for (part, slot) in parts.into_iter().skip(1).zip(others) {
-                    if let Error::OutcomeUnknown { request, .. } = error {
-                        // The connection will resolve this batch in the background.
-                        slot.send(Word::Answer(Err(Error::OutcomeUnknown { request, source: None })))
-                            .ok();
-                    } else {
-                        // A single outcome may have caused the error, so resend each of the others separately.
-                        self.turns.queue.lock().calls += 1;
-                        slot.send(Word::Lead(self.turns.turn(part, false))).ok();
-                    }
+                for (entry, slot) in entries.into_iter().skip(1).zip(others) {
+                    self.retry_or_fail(entry, slot, &error);
                 }
                 return Err(error);
             }
         };
+
         // Drop this batch now, so that the next one starts before we hand out the replies.
         drop(self);
+
         let mut claims = claims.into_iter();
-        let mut answers = parts.into_iter().zip(ends).map(|(part, ended)| {
-            part.held.settle();
-            (ended, if part.takes_next { claims.next() } else { None })
+        let mut replies = entries.into_iter().zip(ends).map(|(entry, ended)| {
+            entry.guard.settle();
+            let next_task = if entry.takes_next { claims.next() } else { None };
+            (ended, next_task)
         });
-        let own = answers
-            .next()
-            .ok_or_else(|| Error::unavailable("the backend did not confirm the task's outcome"));
-        for (other, answer) in others.into_iter().zip(answers) {
-            other.send(Word::Answer(Ok(answer))).ok();
+
+        let own_reply = replies.next();
+        for (slot, reply) in others.into_iter().zip(replies) {
+            // If the slot is gone, dropping the reply releases the task that was claimed for it.
+            slot.send(Message::Reply(Ok(reply))).ok();
         }
-        own
+        own_reply.ok_or_else(|| Error::unavailable("the backend did not confirm the task's outcome"))
+    }
+
+    fn to_request(&self) -> TurnTasks {
+        let ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
+
+        let wanted = self.entries.iter().filter(|entry| entry.takes_next).count();
+        if wanted == 0 {
+            return TurnTasks { ends, claim: None };
+        }
+
+        let claim = NextTasks {
+            lease: self.batcher.lease,
+            ..NextTasks::new(self.batcher.tags.clone(), wanted)
+        };
+        TurnTasks {
+            ends,
+            claim: Some(claim),
+        }
+    }
+
+    /// Tells another slot what to do about its entry, after the whole batch has failed with `error`.
+    fn retry_or_fail(&self, entry: Entry, slot: oneshot::Sender<Message>, error: &Error) {
+        let message = if let Error::OutcomeUnknown { request, .. } = *error {
+            // The connection will resolve this batch in the background.
+            Message::Reply(Err(Error::OutcomeUnknown { request, source: None }))
+        } else {
+            // A single outcome may have caused the error, so resend each of the others separately.
+            self.batcher.queue.lock().in_flight += 1;
+            Message::Send(self.batcher.new_batch(entry, false))
+        };
+
+        // A slot that's gone doesn't need a reply.
+        slot.send(message).ok();
     }
 }
 
-impl Drop for Turn {
+impl Drop for Batch {
     fn drop(&mut self) {
-        let (part, slot) = {
-            let mut queue = self.turns.queue.lock();
-            queue.calls -= 1;
-            let next = if queue.calls < CALLS {
-                queue.waiting.pop_front()
-            } else {
-                None
-            };
-            let Some(next) = next else { return };
-            queue.calls += 1;
-            next
+        let mut queue = self.batcher.queue.lock();
+        queue.in_flight -= 1;
+        if queue.in_flight >= MAX_IN_FLIGHT {
+            return;
+        }
+
+        let Some((entry, slot)) = queue.waiting.pop_front() else {
+            return;
         };
+        queue.in_flight += 1;
+        drop(queue);
+
         // If the slot is gone, the new batch is dropped too, which starts the one after it.
-        slot.send(Word::Lead(self.turns.turn(part, true))).ok();
+        slot.send(Message::Send(self.batcher.new_batch(entry, true))).ok();
     }
 }

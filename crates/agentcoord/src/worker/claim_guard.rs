@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::task::Task;
 
 /// A claim that's released on drop, unless its result has been recorded.
-pub(super) struct Held {
+pub(super) struct ClaimGuard {
     pub(super) task: Arc<Task>,
     is_settled: AtomicBool,
 }
 
-impl Held {
+impl ClaimGuard {
     pub(super) fn new(task: Task) -> Self {
         Self {
             task: Arc::new(task),
@@ -24,7 +24,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for ClaimGuard {
     fn drop(&mut self) {
         if !*self.is_settled.get_mut() {
             self.task.release_later();

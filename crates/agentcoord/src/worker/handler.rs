@@ -12,54 +12,58 @@ use super::phase::{Phase, Phases};
 use crate::task::{Failure, Fate, Task};
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
-const DROP_PATIENCE: Duration = Duration::from_secs(1);
+const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A handler with its types erased, so that the worker is compiled here rather than in the user's crate.
 pub(super) type RawHandler = Arc<dyn Fn(Arc<Task>, ClaimOver) -> BoxFuture<'static, Handled> + Send + Sync>;
 
 /// Resolves when a running handler's claim is lost, but not if the handler has settled the task itself. The handler
 /// keeps its slot until it returns.
+// RENAME: ClaimLost
 pub type ClaimOver = oneshot::Receiver<()>;
 
 /// What a handler returns. A result is JSON text. It's ignored if the claim is already over.
+// RENAME: HandlerResult
 pub type Handled = Result<Option<String>, Failure>;
 
 pub(super) struct Handler {
     pub(super) start: RawHandler,
-    /// Whether it returns by itself after [`ClaimOver`]. If not, it's dropped then.
+    /// Whether it returns by itself when its claim is lost. If not, it's dropped at that point.
     pub(super) stops_itself: bool,
 }
 
 /// How a handler's run ended.
-pub(super) enum Ran {
+pub(super) enum HandlerExit {
     /// It left this outcome for the worker to record.
     Returned(Handled),
-    /// The claim was over first.
-    Over(Fate),
+    /// The claim ended before the handler returned.
+    ClaimEnded(Fate),
 }
 
 impl Handler {
-    pub(super) async fn run(&self, task: &Arc<Task>, phases: &Phases) -> Ran {
+    pub(super) async fn run(&self, task: &Arc<Task>, phases: &Phases) -> HandlerExit {
+        let start = Arc::clone(&self.start);
+        let handler_task = Arc::clone(task);
+        let (notify_lost, claim_lost) = oneshot::channel();
+
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
-        let (start, its) = (Arc::clone(&self.start), Arc::clone(task));
-        let (notify_lost, claim_over) = oneshot::channel();
-        running.spawn(async move { start(its, claim_over).await }.in_current_span());
+        running.spawn(async move { start(handler_task, claim_lost).await }.in_current_span());
 
         let mut notify_lost = Some(notify_lost);
         let mut fate = None;
-        let handled = loop {
+        let result = loop {
             tokio::select! {
                 ended = running.join_next() => break match ended {
-                    Some(Ok(handled)) => handled,
-                    Some(Err(error)) if error.is_panic() => Err(Failure::panicked(&*error.into_panic())),
+                    Some(Ok(result)) => result,
+                    Some(Err(error)) if error.is_panic() => Err(Failure::from_panic(&*error.into_panic())),
                     // The runtime is shutting down.
                     _ => Err(Failure::put_back("the handler was cancelled")),
                 },
-                found = task.fate(), if fate.is_none() => match found {
+                found = task.wait_for_fate(), if fate.is_none() => match found {
                     Fate::Lost { .. } if !self.stops_itself => {
                         abort(running, task).await;
-                        return Ran::Over(found);
+                        return HandlerExit::ClaimEnded(found);
                     }
                     Fate::Lost { .. } => {
                         // Dropping the sender is what tells the handler.
@@ -68,7 +72,7 @@ impl Handler {
                     }
                     _ => fate = Some(found),
                 },
-                () = phases.reach(Phase::Releasing) => {
+                () = phases.wait_for(Phase::Releasing) => {
                     abort(running, task).await;
                     break Err(Failure::put_back("the worker is shutting down"));
                 }
@@ -76,15 +80,15 @@ impl Handler {
         };
 
         match fate {
-            Some(fate) => Ran::Over(fate),
-            None if task.is_completed() => Ran::Over(Fate::Completed),
-            None => Ran::Returned(handled),
+            Some(fate) => HandlerExit::ClaimEnded(fate),
+            None if task.is_completed() => HandlerExit::ClaimEnded(Fate::Completed),
+            None => HandlerExit::Returned(result),
         }
     }
 }
 
 async fn abort(mut running: JoinSet<Handled>, task: &Task) {
-    if tokio::time::timeout(DROP_PATIENCE, running.shutdown()).await.is_err() {
+    if tokio::time::timeout(ABORT_TIMEOUT, running.shutdown()).await.is_err() {
         tracing::warn!(
             task = task.id(),
             "a handler can't be stopped, because it's blocking its thread; continuing without it"

@@ -24,13 +24,15 @@ pub use handler::{ClaimOver, Handled};
 use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
 use serde::Serialize;
-use slot::{Orders, Slots, Until};
+use slot::{SlotConfig, Slots, Until};
+#[allow(deprecated)]
 pub use summary::Worked;
+pub use summary::WorkerSummary;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::session::CoordinationClient;
-use crate::task::{Failure, Fate, IntoFailure, Tags, Task, as_json};
+use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -40,7 +42,7 @@ impl CoordinationClient {
     pub fn worker(&self, tags: impl Tags) -> Worker {
         Worker {
             client: self.patient(),
-            orders: Orders {
+            config: SlotConfig {
                 claim: ClaimTask::new(tags.into_list()),
                 limit: u64::MAX,
                 until: Until::Stopped,
@@ -81,7 +83,7 @@ impl CoordinationClient {
 /// use agentcoord::{CoordinationClient, Failure};
 ///
 /// let session = CoordinationClient::session("resizer").await?;
-/// let worked = session
+/// let summary = session
 ///     .worker("images")
 ///     .concurrency(4)
 ///     .until(async { drop(tokio::signal::ctrl_c().await) })
@@ -93,14 +95,14 @@ impl CoordinationClient {
 ///         Ok(width)
 ///     })
 ///     .await?;
-/// println!("{} done, {} failed", worked.completed, worked.failed);
+/// println!("{} done, {} failed", summary.completed, summary.failed);
 /// session.close().await
 /// # }
 /// ```
 #[must_use = "a worker does nothing until it runs"]
 pub struct Worker {
     client: CoordinationClient,
-    orders: Orders,
+    config: SlotConfig,
     concurrency: usize,
     until: Signal,
     release: Signal,
@@ -109,9 +111,9 @@ pub struct Worker {
 impl fmt::Debug for Worker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Worker")
-            .field("claim", &self.orders.claim)
+            .field("claim", &self.config.claim)
             .field("concurrency", &self.concurrency)
-            .field("limit", &self.orders.limit)
+            .field("limit", &self.config.limit)
             .finish_non_exhaustive()
     }
 }
@@ -126,13 +128,13 @@ impl Worker {
     /// Sets the lease for each claim, which the handler can extend. Defaults to the task's own lease. If it has none,
     /// the claim lasts as long as the session.
     pub fn lease(mut self, lease: Duration) -> Self {
-        self.orders.claim.lease = Some(millis(lease));
+        self.config.claim.lease = Some(millis(lease));
         self
     }
 
     /// Sets the maximum number of tasks to claim. By default, there's no limit.
     pub fn limit(mut self, tasks: u64) -> Self {
-        self.orders.limit = tasks;
+        self.config.limit = tasks;
         self
     }
 
@@ -140,7 +142,7 @@ impl Worker {
     /// snoozed is still due to return to the queue. It doesn't wait for other workers' tasks, unlike
     /// [`Worker::until_done`].
     pub fn until_empty(mut self) -> Self {
-        self.orders.until = self.orders.until.max(Until::Empty);
+        self.config.until = self.config.until.max(Until::Empty);
         self
     }
 
@@ -150,17 +152,17 @@ impl Worker {
     /// start, such as those that depend on a dead task. If pending tasks may unblock some, it gives other workers 3
     /// seconds to take them, or 78 seconds while another process has a session.
     pub fn until_done(mut self) -> Self {
-        self.orders.until = Until::Done;
+        self.config.until = Until::Done;
         self
     }
 
     /// Sets a callback to run after each failed attempt is recorded. It receives the task, the reason and the longest
     /// possible delay before the next attempt, which is `None` if the task won't be retried.
-    pub fn on_failure(self, tell: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
+    pub fn on_failure(self, callback: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
         self.on_fate(move |task, fate| match fate {
-            Fate::Retried(reason, delay) => tell(task, reason, Some(*delay)),
+            Fate::Retried(reason, delay) => callback(task, reason, Some(*delay)),
             Fate::Dead(reason) | Fate::Failed(reason) | Fate::Lost { reason, is_dead: true } => {
-                tell(task, reason, None);
+                callback(task, reason, None);
             }
             _ => {}
         })
@@ -168,8 +170,8 @@ impl Worker {
 
     /// Like [`Worker::on_failure`], which it replaces, but for every claim.
     #[doc(hidden)]
-    pub fn on_fate(mut self, tell: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
-        self.orders.on_fate = Box::new(tell);
+    pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
+        self.config.on_fate = Box::new(callback);
         self
     }
 
@@ -206,7 +208,7 @@ impl Worker {
     ///
     /// # Cancel safety
     /// Dropping the future drops all running handlers and returns their tasks to the queue.
-    pub async fn run<H, F, T>(self, handler: H) -> Result<Worked>
+    pub async fn run<H, F, T>(self, handler: H) -> Result<WorkerSummary>
     where
         H: Fn(Arc<Task>) -> F + Send + Sync + 'static,
         F: Future<Output = Result<T, Failure>> + Send + 'static,
@@ -214,7 +216,7 @@ impl Worker {
     {
         let start: RawHandler = Arc::new(move |task, _| {
             let running = handler(task);
-            Box::pin(async move { as_json(&running.await?).map_err(Failure::fatal) })
+            Box::pin(async move { encode_result(&running.await?).map_err(Failure::fatal) })
         });
         self.run_traced(start).await
     }
@@ -238,7 +240,7 @@ impl Worker {
     ///
     /// # Cancel safety
     /// The same as [`Worker::run`].
-    pub async fn serve<H, F, T, E>(self, handler: H) -> Result<Worked>
+    pub async fn serve<H, F, T, E>(self, handler: H) -> Result<WorkerSummary>
     where
         H: FnOnce(Arc<Task>) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<T, E>> + Send + 'static,
@@ -254,82 +256,97 @@ impl Worker {
 
     /// Runs a Rust handler. The callers of `run_raw` report outcomes in their own way.
     #[boxed]
-    async fn run_traced(mut self, start: RawHandler) -> Result<Worked> {
-        let tell = self.orders.on_fate;
-        self.orders.on_fate = Box::new(move |task, fate| {
-            trace::outcome(fate);
-            tell(task, fate);
+    async fn run_traced(mut self, start: RawHandler) -> Result<WorkerSummary> {
+        let callback = self.config.on_fate;
+        self.config.on_fate = Box::new(move |task, fate| {
+            trace::report_fate(fate);
+            callback(task, fate);
         });
-        let stops_itself = false;
-        self.run_slots(Handler { start, stops_itself }).await
+
+        let handler = Handler {
+            start,
+            stops_itself: false,
+        };
+        self.run_slots(handler).await
     }
 
     /// Like [`Worker::run`], for handlers that need time to stop, such as Python's and those that run commands. They're
     /// only dropped when the worker releases its tasks.
     #[doc(hidden)]
-    pub async fn run_raw(self, start: RawHandler) -> Result<Worked> {
-        let stops_itself = true;
-        self.run_slots(Handler { start, stops_itself }).await
+    pub async fn run_raw(self, start: RawHandler) -> Result<WorkerSummary> {
+        let handler = Handler {
+            start,
+            stops_itself: true,
+        };
+        self.run_slots(handler).await
     }
 
     #[boxed]
-    async fn run_slots(self, handler: Handler) -> Result<Worked> {
+    async fn run_slots(self, handler: Handler) -> Result<WorkerSummary> {
         let Self {
             client,
-            orders,
+            config,
             concurrency,
             until,
             release,
         } = self;
+
         let phases = Phases::new();
-        let slots = Arc::new(Slots::new(client.clone(), orders, phases.clone(), handler));
+        let slots = Arc::new(Slots::new(client.clone(), config, phases.clone(), handler));
         let mut working = JoinSet::new();
         for _ in 0..concurrency {
             working.spawn(Arc::clone(&slots).work().in_current_span());
         }
 
-        let conduct = conduct(&client, &phases, until, release);
-        tokio::pin!(conduct);
+        let shutdown = drive_shutdown(&client, &phases, until, release);
+        tokio::pin!(shutdown);
+
         let mut failure = None;
         loop {
             tokio::select! {
                 ended = working.join_next() => {
                     let Some(ended) = ended else { break };
-                    let ended = ended.unwrap_or_else(|e| Err(Error::backend("a worker slot stopped unexpectedly", e)));
-                    if let Err(error) = ended {
+                    let result = ended.map_err(|error| Error::backend("a worker slot stopped unexpectedly", error));
+                    if let Ok(Err(error)) | Err(error) = result {
                         phases.advance(Phase::Releasing);
                         failure.get_or_insert(error);
                     }
                 }
-                () = &mut conduct => {}
+                () = &mut shutdown => {}
             }
         }
+
         // When the session ends, the slots may stop without an error, which would look like a clean shutdown.
         if client.is_lost() {
             return Err(client.lost_session());
         }
 
-        let worked = slots.worked();
-        if worked.released > 0 || failure.is_some() {
+        let summary = slots.summary();
+        if summary.released > 0 || failure.is_some() {
             // A slot that failed releases its task in the background, and a released task may have been handed to an
             // idle slot whose claim is still being withdrawn.
             slots.wait_for_withdrawals().await;
         }
-        failure.map_or(Ok(worked), Err)
+
+        match failure {
+            Some(error) => Err(error),
+            None => Ok(summary),
+        }
     }
 }
 
 /// Advances the worker through its phases. This never returns.
-async fn conduct(client: &CoordinationClient, phases: &Phases, until: Signal, release: Signal) {
-    let orders = async {
+async fn drive_shutdown(client: &CoordinationClient, phases: &Phases, until: Signal, release: Signal) {
+    let signals = async {
         until.await;
         phases.advance(Phase::Finishing);
         release.await;
     };
     tokio::select! {
         () = client.lost() => {}
-        () = orders => {}
+        () = signals => {}
     }
+
     phases.advance(Phase::Releasing);
     std::future::pending::<()>().await;
 }

@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::backoff::{Backoff, Patience};
-use super::isolation::{Company, Isolation, Outlived};
+use super::backoff::{Backoff, PauseLimits};
+use super::isolation::{Isolation, LostClaims, OtherSlots};
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -17,7 +17,7 @@ pub(super) struct Pace {
     state: Mutex<State>,
     /// Wakes the slots that are waiting for the state to change.
     changes: watch::Sender<()>,
-    /// Tells the slots that are claiming to give up their seats.
+    /// Tells the slots that are claiming to give up their permits.
     interruptions: watch::Sender<()>,
 }
 
@@ -25,18 +25,18 @@ struct State {
     /// How many tasks the worker may start in all.
     limit: u64,
     started: u64,
-    /// The seats that are making a claim, which counts against the limit in advance.
+    /// The slots that are making a claim, which counts against the limit in advance.
     claiming: u64,
-    seats: u64,
-    /// The seats that have a task.
+    permits: u64,
+    /// The slots that have a task.
     running: u64,
-    /// The claims that the worker is following without a seat.
+    /// The claims that the worker is following without a permit.
     delegated: u64,
     /// The time by which every task that this worker failed or snoozed will be back in the queue.
     returned_by: Instant,
     backoff: Backoff,
     isolation: Isolation,
-    outlived: Outlived,
+    lost_claims: LostClaims,
 }
 
 /// Whether a slot may claim a task.
@@ -48,8 +48,8 @@ enum Gate {
 }
 
 impl State {
-    /// `own` is 1 if the slot already has a seat and a task, and 0 if it has neither.
-    fn gate(&self, own: u64, now: Instant) -> Gate {
+    /// `own_permits` is 1 if the slot already has a permit and a task, and 0 if it has neither.
+    fn gate(&self, own_permits: u64, now: Instant) -> Gate {
         if self.started + self.claiming >= self.limit {
             return Gate::LimitReached;
         }
@@ -57,7 +57,7 @@ impl State {
         match (self.backoff.resume_at(), self.isolation.until(now)) {
             (Some(at), _) if at > now => Gate::Closed(Some(at)),
             (Some(_), _) if self.claiming > 0 => Gate::Closed(None),
-            (_, Some(until)) if self.seats > own => Gate::Closed(Some(until)),
+            (_, Some(until)) if self.permits > own_permits => Gate::Closed(Some(until)),
             _ => Gate::Open,
         }
     }
@@ -66,25 +66,25 @@ impl State {
         self.backoff.resume_at().is_some() || self.isolation.until(now).is_some()
     }
 
-    /// Whether one seat is all that's left of the worker's activity.
+    /// Whether one permit is all that's left of the worker's activity.
     fn is_idle(&self) -> bool {
-        self.seats == 1 && self.delegated == 0
+        self.permits == 1 && self.delegated == 0
     }
 }
 
 impl Pace {
-    pub(super) fn new(limit: u64, patience: Patience) -> Self {
+    pub(super) fn new(limit: u64, pause_limits: PauseLimits) -> Self {
         let state = State {
             limit,
             started: 0,
             claiming: 0,
-            seats: 0,
+            permits: 0,
             running: 0,
             delegated: 0,
             returned_by: Instant::now(),
-            backoff: Backoff::new(patience),
+            backoff: Backoff::new(pause_limits),
             isolation: Isolation::default(),
-            outlived: Outlived::default(),
+            lost_claims: LostClaims::default(),
         };
         Self {
             state: Mutex::new(state),
@@ -94,13 +94,13 @@ impl Pace {
     }
 
     /// Waits until a slot may claim a task. Returns `None` once the worker has reached its limit.
-    pub(super) async fn take_seat(&self) -> Option<Seat<'_>> {
+    pub(super) async fn acquire_permit(&self) -> Option<ClaimPermit<'_>> {
         let mut changes = self.changes.subscribe();
         loop {
             let reopens_at = {
                 let mut state = self.state.lock();
                 match state.gate(0, Instant::now()) {
-                    Gate::Open => return Some(Seat::new(self, &mut state)),
+                    Gate::Open => return Some(ClaimPermit::new(self, &mut state)),
                     Gate::Closed(until) => until,
                     Gate::LimitReached => return None,
                 }
@@ -109,7 +109,7 @@ impl Pace {
         }
     }
 
-    /// Waits until the caller has the only seat, and none of the worker's tasks is still to return to the queue.
+    /// Waits until the caller has the only permit, and none of the worker's tasks is still to return to the queue.
     /// Returns the number of tasks that have been started, for [`Pace::stop_if_still_idle`].
     pub(super) async fn wait_until_idle(&self) -> u64 {
         let mut changes = self.changes.subscribe();
@@ -139,7 +139,7 @@ impl Pace {
         Delegation(Arc::clone(self))
     }
 
-    fn note_fate(&self, state: &mut State, task: &Task, fate: &Fate, is_recent: bool) {
+    fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, is_recent: bool) {
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
 
@@ -150,10 +150,10 @@ impl Pace {
             state.returned_by = state.returned_by.max(now + *delay + Duration::from_millis(1));
         }
         match fate {
-            Fate::Completed => state.backoff.succeed(),
-            Fate::Lost { .. } => state.outlived.add(task),
+            Fate::Completed => state.backoff.record_success(),
+            Fate::Lost { .. } => state.lost_claims.add(task),
             // A fatal failure is the task's own fault, so it's no sign of an outage.
-            Fate::Retried(..) | Fate::Dead(_) if state.backoff.fail(task.id(), is_recent, now) => {
+            Fate::Retried(..) | Fate::Dead(_) if state.backoff.record_failure(task.id(), is_recent, now) => {
                 self.interruptions.send_replace(());
             }
             _ => {}
@@ -174,16 +174,16 @@ async fn wait_for_change(changes: &mut watch::Receiver<()>, deadline: Option<Ins
 }
 
 /// A slot's permission to claim a task and run it.
-pub(super) struct Seat<'a> {
+pub(super) struct ClaimPermit<'a> {
     pace: &'a Pace,
     interruptions: watch::Receiver<()>,
     is_claiming: bool,
     is_running: bool,
 }
 
-impl<'a> Seat<'a> {
+impl<'a> ClaimPermit<'a> {
     fn new(pace: &'a Pace, state: &mut State) -> Self {
-        state.seats += 1;
+        state.permits += 1;
         state.claiming += 1;
         Self {
             pace,
@@ -193,7 +193,7 @@ impl<'a> Seat<'a> {
         }
     }
 
-    /// Resolves when the slot should withdraw its claim and give up the seat.
+    /// Resolves when the slot should withdraw its claim and give up the permit.
     pub(super) async fn interrupted(&mut self) {
         // This can only fail if the sender is dropped, and `self.pace` owns the sender.
         drop(self.interruptions.changed().await);
@@ -205,23 +205,24 @@ impl<'a> Seat<'a> {
         let mut state = self.pace.state.lock();
         let was_throttled = state.is_throttled(now);
 
-        let company = match (state.seats, state.running) {
-            (1, _) => Company::None,
-            (_, 0) => Company::Claiming,
-            _ => Company::Running,
+        let other_slots = match (state.permits, state.running) {
+            (1, _) => OtherSlots::Idle,
+            (_, 0) => OtherSlots::Claiming,
+            _ => OtherSlots::Running,
         };
-        let time_alone = state.outlived.time_alone(task);
-        if !state.isolation.admit(time_alone, company, now) {
+        let isolation_time = state.lost_claims.isolation_time(task);
+        if !state.isolation.admit(isolation_time, other_slots, now) {
             self.pace.interruptions.send_replace(());
             return false;
         }
 
-        state.backoff.start(now);
+        state.backoff.record_start(now);
         state.claiming -= 1;
         state.started += 1;
         state.running += 1;
         self.is_claiming = false;
         self.is_running = true;
+
         if was_throttled {
             self.pace.changes.send_replace(());
         }
@@ -238,21 +239,21 @@ impl<'a> Seat<'a> {
         self.is_claiming
     }
 
-    /// Notes what became of the slot's task.
+    /// Records what became of the slot's task.
     pub(super) fn finish(&mut self, task: &Task, fate: &Fate) {
         let mut state = self.pace.state.lock();
         state.running -= 1;
         self.is_running = false;
 
         let was_interrupted = self.interruptions.borrow_and_update().has_changed();
-        self.pace.note_fate(&mut state, task, fate, !was_interrupted);
+        self.pace.record_fate(&mut state, task, fate, !was_interrupted);
     }
 }
 
-impl Drop for Seat<'_> {
+impl Drop for ClaimPermit<'_> {
     fn drop(&mut self) {
         let mut state = self.pace.state.lock();
-        state.seats -= 1;
+        state.permits -= 1;
         state.claiming -= u64::from(self.is_claiming);
         state.running -= u64::from(self.is_running);
         self.pace.changes.send_replace(());
@@ -263,9 +264,9 @@ impl Drop for Seat<'_> {
 pub(super) struct Delegation(Arc<Pace>);
 
 impl Delegation {
-    /// Notes what became of the task.
+    /// Records what became of the task.
     pub(super) fn finish(self, task: &Task, fate: &Fate) {
-        self.0.note_fate(&mut self.0.state.lock(), task, fate, false);
+        self.0.record_fate(&mut self.0.state.lock(), task, fate, false);
     }
 }
 

@@ -1,4 +1,4 @@
-//! How far a worker has got with shutting down.
+//! The stages of a worker's shutdown.
 
 use tokio::sync::watch;
 
@@ -25,13 +25,13 @@ impl Phases {
         *self.0.borrow() == Phase::Claiming
     }
 
-    pub(super) fn advance(&self, to: Phase) {
-        self.0.send_modify(|now| *now = to.max(*now));
+    pub(super) fn advance(&self, phase: Phase) {
+        self.0.send_modify(|current| *current = phase.max(*current));
     }
 
     /// Waits until the worker has reached `phase` or a later one.
-    pub(super) async fn reach(&self, phase: Phase) {
+    pub(super) async fn wait_for(&self, phase: Phase) {
         // This can only fail if the sender is dropped, and `self` owns a sender.
-        drop(self.0.subscribe().wait_for(|now| *now >= phase).await);
+        drop(self.0.subscribe().wait_for(|current| *current >= phase).await);
     }
 }

@@ -7,26 +7,26 @@ use agentcoord_core::error::Refusal;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Result, boxed};
 
-use super::batch::{Part, Turns};
-use super::claim_guard::Held;
-use super::pace::Seat;
+use super::batch::{Batcher, Entry};
+use super::claim_guard::ClaimGuard;
+use super::pace::ClaimPermit;
 use super::phase::{Phase, Phases};
 use crate::session::CoordinationClient;
-use crate::task::{Ending, Failure, Fate, Outcome, RetryPolicy, Standing, Task, fit_result};
+use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, Task, truncate_result};
 
 /// How often a delegated claim is checked. Nothing wakes the worker when it ends or comes back.
-const DELEGATION_CHECKS_APART: Duration = Duration::from_millis(500);
+const DELEGATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct Recorder {
     client: CoordinationClient,
-    turns: Arc<Turns>,
+    batcher: Arc<Batcher>,
     phases: Phases,
 }
 
 impl Recorder {
     pub(super) fn new(client: CoordinationClient, claim: &ClaimTask, phases: Phases) -> Self {
         Self {
-            turns: Arc::new(Turns::new(client.clone(), claim.tags.clone(), claim.lease)),
+            batcher: Arc::new(Batcher::new(client.clone(), claim.tags.clone(), claim.lease)),
             client,
             phases,
         }
@@ -36,43 +36,49 @@ impl Recorder {
     #[boxed]
     pub(super) async fn record(
         &self,
-        held: &Arc<Held>,
+        guard: &Arc<ClaimGuard>,
         outcome: Outcome,
-        seat: &mut Seat<'_>,
-    ) -> Result<(Fate, Option<Held>)> {
-        let mut outcome = outcome.map(|result| result.map(fit_result));
-        let mut ended = self.end(held, &outcome, seat).await;
+        permit: &mut ClaimPermit<'_>,
+    ) -> Result<(Fate, Option<ClaimGuard>)> {
+        let mut outcome = outcome.map(|result| result.map(truncate_result));
+        let mut ended = self.send_outcome(guard, &outcome, permit).await;
+
         // The backend won't accept this outcome, and retrying wouldn't help.
         if let Err(error @ Error::Invalid { .. }) = ended {
             outcome = Err(Failure::fatal(error));
-            ended = self.end(held, &outcome, seat).await;
+            ended = self.send_outcome(guard, &outcome, permit).await;
         }
 
         let next = match ended {
-            Ok((true, next)) => return Ok((held.task.fate_after(&outcome), next)),
+            Ok((true, next)) => return Ok((guard.task.fate_after(&outcome), next)),
             Ok((false, next)) => next,
             Err(Error::Stale { .. } | Error::NotFound { .. }) => None,
             Err(error) => return Err(error),
         };
 
-        let fate = match held.task.standing().await {
-            Ok((Standing::Over, record)) => held.task.read_fate(record).await,
-            Ok((Standing::Held(_) | Standing::Delegated, _)) => Fate::Delegated,
+        let fate = match guard.task.check_claim().await {
+            Ok((ClaimStatus::Over, record)) => guard.task.read_fate(record).await,
+            Ok((ClaimStatus::Held(_) | ClaimStatus::Delegated, _)) => Fate::Delegated,
             Err(error) => Fate::lost(error.to_string()),
         };
         Ok((fate, next))
     }
 
     /// Sends a task's outcome. In the same round trip, this claims the next task if one is ready and the slot may take
-    /// it. Returns whether the claim still stood, along with the next task.
-    async fn end(&self, held: &Arc<Held>, outcome: &Outcome, seat: &mut Seat<'_>) -> Result<(bool, Option<Held>)> {
-        let end = match held.task.ending(outcome)? {
-            Ending::InTurn(end) => end,
-            Ending::PutBack(failure) => {
-                held.task.put_back(failure).await?;
+    /// it. Returns whether the claim was still valid, along with the next task.
+    async fn send_outcome(
+        &self,
+        guard: &Arc<ClaimGuard>,
+        outcome: &Outcome,
+        permit: &mut ClaimPermit<'_>,
+    ) -> Result<(bool, Option<ClaimGuard>)> {
+        let end = match guard.task.end_request(outcome)? {
+            EndRequest::Batched(end) => end,
+            EndRequest::PutBack(failure) => {
+                guard.task.put_back(failure).await?;
                 // The reason isn't stored with the task, so log it instead.
                 let reason = failure.reason();
-                tracing::info!(task = held.task.id(), reason, "returned a task to the queue");
+                tracing::info!(task = guard.task.id(), reason, "returned a task to the queue");
                 return Ok((true, None));
             }
         };
@@ -80,12 +86,13 @@ impl Recorder {
         end.validate()?;
 
         let may_back_off = matches!(outcome, Err(failure) if failure.policy() == RetryPolicy::Retry);
-        let part = Part {
+        let entry = Entry {
             end,
-            takes_next: !may_back_off && self.phases.is_claiming() && seat.claim_next(),
-            held: Arc::clone(held),
+            takes_next: !may_back_off && self.phases.is_claiming() && permit.claim_next(),
+            guard: Arc::clone(guard),
         };
-        let (ended, claimed) = self.turns.end(part).await?;
+        let (ended, claimed) = self.batcher.submit(entry).await?;
+
         let is_recorded = match ended {
             Ok(_) => true,
             // A finished task may have been pruned already.
@@ -99,7 +106,7 @@ impl Recorder {
         let next = Task::read(self.client.clone(), claimed).await.inspect_err(|error| {
             tracing::warn!(%error, "could not read the next task; returning it to the queue");
         });
-        Ok((is_recorded, next.ok().map(Held::new)))
+        Ok((is_recorded, next.ok().map(ClaimGuard::new)))
     }
 
     /// Follows a claim that its handler has delegated, until it's over or the worker stops.
@@ -107,10 +114,10 @@ impl Recorder {
     pub(super) async fn follow(&self, task: &Task) -> Fate {
         let over = async {
             loop {
-                match task.standing().await {
-                    Ok((Standing::Over, record)) => return task.read_fate(record).await,
+                match task.check_claim().await {
+                    Ok((ClaimStatus::Over, record)) => return task.read_fate(record).await,
                     // It has come back unfinished, with a note that says why, and the handler is no longer there.
-                    Ok((Standing::Held(_), record)) => {
+                    Ok((ClaimStatus::Held(_), record)) => {
                         let failure = Failure::retry(record.note.unwrap_or_default());
                         return match task.fail(failure.clone()).await {
                             Ok(_) => task.fate_after(&Err(failure)),
@@ -119,13 +126,13 @@ impl Recorder {
                     }
                     Err(error @ Error::NotFound { .. }) => return Fate::lost(error.to_string()),
                     // A failed check says nothing about the claim.
-                    Ok((Standing::Delegated, _)) | Err(_) => tokio::time::sleep(DELEGATION_CHECKS_APART).await,
+                    Ok((ClaimStatus::Delegated, _)) | Err(_) => tokio::time::sleep(DELEGATION_POLL_INTERVAL).await,
                 }
             }
         };
         tokio::select! {
             fate = over => fate,
-            () = self.phases.reach(Phase::Finishing) => Fate::Delegated,
+            () = self.phases.wait_for(Phase::Finishing) => Fate::Delegated,
         }
     }
 }

@@ -12,23 +12,23 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::backoff::Patience;
-use super::claim_guard::Held;
-use super::handler::{Handler, Ran};
-use super::pace::{Pace, Seat};
+use super::backoff::PauseLimits;
+use super::claim_guard::ClaimGuard;
+use super::handler::{Handler, HandlerExit};
+use super::pace::{ClaimPermit, Pace};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
-use super::summary::Worked;
+use super::summary::WorkerSummary;
 use super::trace;
 use crate::session::CoordinationClient;
 use crate::task::{self, Fate, Task};
 
 /// How long [`Until::Done`] gives other workers to claim the pending tasks that blocked ones may be waiting for.
 /// Workers that are started together don't all connect at the same moment.
-const TIME_TO_SHOW_UP: Duration = Duration::from_secs(3);
+const WORKER_STARTUP_GRACE: Duration = Duration::from_secs(3);
 
 /// How long a task waits for its earlier run to end. There has to be a limit, because that run may be waiting for it.
-const TIME_TO_WIND_DOWN: Duration = Duration::from_secs(10);
+const EARLIER_RUN_TIMEOUT: Duration = Duration::from_secs(10);
 
 type OnFate = Box<dyn Fn(&Task, &Fate) + Send + Sync>;
 
@@ -43,8 +43,8 @@ pub(super) enum Until {
     Done,
 }
 
-/// What a worker's slots are to do.
-pub(super) struct Orders {
+/// What a worker's slots claim, and when they stop.
+pub(super) struct SlotConfig {
     pub(super) claim: ClaimTask,
     pub(super) limit: u64,
     pub(super) until: Until,
@@ -54,40 +54,40 @@ pub(super) struct Orders {
 /// State shared by all slots of a worker.
 pub(super) struct Slots {
     client: CoordinationClient,
-    orders: Orders,
+    config: SlotConfig,
     phases: Phases,
     handler: Handler,
     pace: Arc<Pace>,
     recorder: Recorder,
     /// In a worker that stops by itself, only the idle slot that holds this waits for a task. The backend could offer
     /// a task to a second one just as the first decides that there's no work left.
-    lookout: tokio::sync::Mutex<()>,
+    idle_waiter: tokio::sync::Mutex<()>,
     /// The tasks whose handlers are running. A handler can outlast its claim.
     running: watch::Sender<HashSet<String>>,
-    worked: Mutex<Worked>,
+    summary: Mutex<WorkerSummary>,
 }
 
 impl Slots {
-    pub(super) fn new(client: CoordinationClient, orders: Orders, phases: Phases, handler: Handler) -> Self {
-        let patience = match (orders.until, orders.limit) {
-            (Until::Stopped, u64::MAX) => Patience::SERVICE,
-            _ => Patience::BATCH,
+    pub(super) fn new(client: CoordinationClient, config: SlotConfig, phases: Phases, handler: Handler) -> Self {
+        let pause_limits = match (config.until, config.limit) {
+            (Until::Stopped, u64::MAX) => PauseLimits::SERVICE,
+            _ => PauseLimits::BATCH,
         };
         Self {
-            pace: Arc::new(Pace::new(orders.limit, patience)),
-            recorder: Recorder::new(client.clone(), &orders.claim, phases.clone()),
+            pace: Arc::new(Pace::new(config.limit, pause_limits)),
+            recorder: Recorder::new(client.clone(), &config.claim, phases.clone()),
             client,
-            orders,
+            config,
             phases,
             handler,
-            lookout: tokio::sync::Mutex::default(),
+            idle_waiter: tokio::sync::Mutex::default(),
             running: watch::Sender::default(),
-            worked: Mutex::default(),
+            summary: Mutex::default(),
         }
     }
 
-    pub(super) fn worked(&self) -> Worked {
-        *self.worked.lock()
+    pub(super) fn summary(&self) -> WorkerSummary {
+        *self.summary.lock()
     }
 
     /// Claims and runs tasks in one slot, until there is nothing more to do.
@@ -95,12 +95,12 @@ impl Slots {
     pub(super) async fn work(self: Arc<Self>) -> Result<()> {
         let mut delegated = JoinSet::new();
 
-        while let Some((mut seat, first)) = self.next().await? {
+        while let Some((mut permit, first)) = self.next_task().await? {
             let mut next = Some(first);
-            while let Some(held) = next {
-                let span = trace::span(&held.task);
-                let performed = self.perform(Arc::new(held), &mut seat, &mut delegated);
-                next = match performed.instrument(span).await {
+            while let Some(guard) = next {
+                let span = trace::task_span(&guard.task);
+                let running = self.run_task(Arc::new(guard), &mut permit, &mut delegated);
+                next = match running.instrument(span).await {
                     Ok(next) => next,
                     // The request will finish in the background once the backend is back.
                     Err(Error::Unavailable { .. }) => None,
@@ -115,39 +115,40 @@ impl Slots {
     }
 
     /// Returns the next task, or `None` if this slot is done.
-    async fn next(&self) -> Result<Option<(Seat<'_>, Held)>> {
+    async fn next_task(&self) -> Result<Option<(ClaimPermit<'_>, ClaimGuard)>> {
         tokio::select! {
             // If a task arrives while the worker is stopping, it goes back in the queue.
             biased;
-            () = self.phases.reach(Phase::Finishing) => Ok(None),
+            () = self.phases.wait_for(Phase::Finishing) => Ok(None),
             next = self.find_task() => next,
         }
     }
 
-    async fn find_task(&self) -> Result<Option<(Seat<'_>, Held)>> {
-        let mut lookout = None;
+    async fn find_task(&self) -> Result<Option<(ClaimPermit<'_>, ClaimGuard)>> {
+        let mut idle_waiter = None;
 
-        while let Some(mut seat) = self.pace.take_seat().await {
+        while let Some(mut permit) = self.pace.acquire_permit().await {
             let claim = async {
-                match (self.orders.until, &lookout) {
+                match (self.config.until, &idle_waiter) {
                     (Until::Stopped, _) => self.claim(None).await,
                     (_, None) => self.claim(Some(0)).await,
                     (_, Some(_)) => self.claim_unless_finished().await,
                 }
             };
+
             let claimed = tokio::select! {
                 biased;
-                () = seat.interrupted() => None,
+                () = permit.interrupted() => None,
                 claimed = claim => Some(claimed?),
             };
 
             match claimed {
-                Some(Some(held)) => return Ok(Some((seat, held))),
+                Some(Some(guard)) => return Ok(Some((permit, guard))),
                 // The session's waits were cancelled.
-                Some(None) if self.orders.until == Until::Stopped => break,
-                Some(None) if lookout.is_none() => {
-                    drop(seat);
-                    lookout = Some(self.lookout.lock().await);
+                Some(None) if self.config.until == Until::Stopped => break,
+                Some(None) if idle_waiter.is_none() => {
+                    drop(permit);
+                    idle_waiter = Some(self.idle_waiter.lock().await);
                 }
                 Some(None) => {}
                 None => self.wait_for_withdrawals().await,
@@ -158,21 +159,21 @@ impl Slots {
 
     /// Claims a task, waiting for up to `wait` milliseconds.
     #[boxed]
-    async fn claim(&self, wait: Option<u64>) -> Result<Option<Held>> {
+    async fn claim(&self, wait: Option<u64>) -> Result<Option<ClaimGuard>> {
         // A claim only subscribes if it has to wait, but the slot needs to hear at once when any claim is lost. If this
         // fails, the claim deals with the outage, and the slot still checks on its task periodically.
         drop(self.client.connection().subscribe_to_tickets().await);
 
         let request = ClaimTask {
             wait,
-            ..self.orders.claim.clone()
+            ..self.config.claim.clone()
         };
-        Ok(task::claim(&self.client, request).await?.map(Held::new))
+        Ok(task::claim(&self.client, request).await?.map(ClaimGuard::new))
     }
 
     /// Waits for a task for as long as one may still come, and then stops the worker.
     #[boxed]
-    async fn claim_unless_finished(&self) -> Result<Option<Held>> {
+    async fn claim_unless_finished(&self) -> Result<Option<ClaimGuard>> {
         let started = tokio::select! {
             biased;
             started = self.wait_until_finished() => started?,
@@ -191,11 +192,11 @@ impl Slots {
     /// Waits until there's no task left that the worker waits for. Returns the number of tasks that it has started.
     async fn wait_until_finished(&self) -> Result<u64> {
         let started = self.pace.wait_until_idle().await;
-        if self.orders.until != Until::Done {
+        if self.config.until != Until::Done {
             return Ok(started);
         }
 
-        let mut before = None;
+        let mut previous = None;
         let mut unchanged_since = Instant::now();
         loop {
             let counts = self.client.connection().wait_for_idle_queue(None).await?;
@@ -203,14 +204,14 @@ impl Slots {
                 return Ok(started);
             }
 
-            let now = Some((counts.pending, counts.blocked, counts.completed));
-            if now != before {
-                before = now;
+            let current = Some((counts.pending, counts.blocked, counts.completed));
+            if current != previous {
+                previous = current;
                 unchanged_since = Instant::now();
             } else if unchanged_since.elapsed() >= self.time_for_other_workers().await {
                 return Ok(started);
             }
-            tokio::time::sleep(TIME_TO_SHOW_UP).await;
+            tokio::time::sleep(WORKER_STARTUP_GRACE).await;
         }
     }
 
@@ -218,9 +219,9 @@ impl Slots {
     async fn time_for_other_workers(&self) -> Duration {
         let sessions = async { self.client.store().await?.bound_sessions().await };
         match sessions.await {
-            Ok(sessions) if sessions.iter().all(|(id, _)| id == self.client.session_id()) => TIME_TO_SHOW_UP,
+            Ok(sessions) if sessions.iter().all(|(id, _)| id == self.client.session_id()) => WORKER_STARTUP_GRACE,
             // Another worker may be backing off.
-            _ => Patience::BATCH.total + TIME_TO_SHOW_UP,
+            _ => PauseLimits::BATCH.total + WORKER_STARTUP_GRACE,
         }
     }
 
@@ -228,41 +229,44 @@ impl Slots {
     pub(super) async fn wait_for_withdrawals(&self) {
         let connection = self.client.connection();
         let withdrawn = connection.cancellations().all_over();
-        tokio::time::timeout(connection.config().patience, withdrawn)
-            .await
-            .unwrap_or(());
+
+        // A timeout is fine, since the withdrawals don't depend on this call.
+        drop(tokio::time::timeout(connection.config().patience, withdrawn).await);
     }
 
     /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
-    async fn perform(
+    async fn run_task(
         self: &Arc<Self>,
-        held: Arc<Held>,
-        seat: &mut Seat<'_>,
+        guard: Arc<ClaimGuard>,
+        permit: &mut ClaimPermit<'_>,
         delegated: &mut JoinSet<()>,
-    ) -> Result<Option<Held>> {
-        let task = &held.task;
-        if self.wait_for_earlier_run(task).await || !seat.start(task) {
-            drop(held);
+    ) -> Result<Option<ClaimGuard>> {
+        let task = &guard.task;
+        if self.wait_for_earlier_run(task).await || !permit.start(task) {
+            drop(guard);
             self.wait_for_withdrawals().await;
             return Ok(None);
         }
-        let _running = Running::new(&self.running, task);
+
+        let _running = RunningGuard::new(&self.running, task);
 
         let (fate, next) = match self.handler.run(task, &self.phases).await {
-            Ran::Over(fate) => (fate, None),
-            Ran::Returned(outcome) => tokio::select! {
-                recorded = self.recorder.record(&held, outcome, seat) => recorded?,
-                () = self.gives_up() => return Err(Error::unavailable("the worker stopped during an outage")),
+            HandlerExit::ClaimEnded(fate) => (fate, None),
+            HandlerExit::Returned(outcome) => tokio::select! {
+                recorded = self.recorder.record(&guard, outcome, permit) => recorded?,
+                () = self.shutdown_timeout() => {
+                    return Err(Error::unavailable("the worker stopped during an outage"));
+                }
             },
         };
-        held.settle();
+        guard.settle();
 
         if fate == Fate::Delegated {
             delegated.spawn(self.follow(Arc::clone(task)).in_current_span());
         } else {
             self.report(task, &fate);
         }
-        seat.finish(task, &fate);
+        permit.finish(task, &fate);
         Ok(next)
     }
 
@@ -276,8 +280,8 @@ impl Slots {
         let mut running = self.running.subscribe();
         tokio::select! {
             _ = running.wait_for(|tasks| !tasks.contains(task.id())) => {}
-            () = self.phases.reach(Phase::Finishing) => {}
-            () = tokio::time::sleep(TIME_TO_WIND_DOWN) => return false,
+            () = self.phases.wait_for(Phase::Finishing) => {}
+            () = tokio::time::sleep(EARLIER_RUN_TIMEOUT) => return false,
         }
         true
     }
@@ -295,31 +299,31 @@ impl Slots {
     }
 
     fn report(&self, task: &Task, fate: &Fate) {
-        self.worked.lock().count(fate);
-        (self.orders.on_fate)(task, fate);
+        self.summary.lock().record(fate);
+        (self.config.on_fate)(task, fate);
     }
 
     /// Resolves once a worker that's releasing its tasks has waited long enough for an unresponsive backend.
-    async fn gives_up(&self) {
-        self.phases.reach(Phase::Releasing).await;
+    async fn shutdown_timeout(&self) {
+        self.phases.wait_for(Phase::Releasing).await;
         tokio::time::sleep(self.client.connection().config().patience).await;
     }
 }
 
 /// Lists a task as running until it's dropped.
-struct Running<'a> {
+struct RunningGuard<'a> {
     tasks: &'a watch::Sender<HashSet<String>>,
     task: &'a Task,
 }
 
-impl<'a> Running<'a> {
+impl<'a> RunningGuard<'a> {
     fn new(tasks: &'a watch::Sender<HashSet<String>>, task: &'a Task) -> Self {
         tasks.send_if_modified(|tasks| tasks.insert(task.id().to_owned()));
         Self { tasks, task }
     }
 }
 
-impl Drop for Running<'_> {
+impl Drop for RunningGuard<'_> {
     fn drop(&mut self) {
         self.tasks.send_if_modified(|tasks| tasks.remove(self.task.id()));
     }

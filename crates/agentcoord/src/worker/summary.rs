@@ -6,7 +6,7 @@ use crate::task::Fate;
 
 /// A summary of a worker's results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Worked {
+pub struct WorkerSummary {
     /// Completed tasks.
     pub completed: u64,
     /// Failed attempts that left the task to be retried.
@@ -20,8 +20,12 @@ pub struct Worked {
     pub lost: u64,
 }
 
-impl Worked {
-    pub(super) fn count(&mut self, fate: &Fate) {
+/// The old name of [`WorkerSummary`].
+#[deprecated(note = "renamed to `WorkerSummary`")]
+pub type Worked = WorkerSummary;
+
+impl WorkerSummary {
+    pub(super) fn record(&mut self, fate: &Fate) {
         match fate {
             Fate::Completed => self.completed += 1,
             Fate::Retried(..) => self.retried += 1,

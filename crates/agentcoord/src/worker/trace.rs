@@ -4,12 +4,12 @@ use tracing::{Span, info, info_span, warn};
 
 use crate::task::{Fate, Task};
 
-pub(super) fn span(task: &Task) -> Span {
+pub(super) fn task_span(task: &Task) -> Span {
     info_span!("task", id = task.id(), title = task.title(), attempt = task.attempt())
 }
 
 /// Reports what became of the task whose span is current.
-pub(super) fn outcome(fate: &Fate) {
+pub(super) fn report_fate(fate: &Fate) {
     match fate {
         Fate::Completed => info!("task completed"),
         Fate::Released(delay) => info!(?delay, "task returned to the queue"),

@@ -16,8 +16,8 @@ const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
 const PLAIN_DATA: &str = "Anchor BackendChoice Ballot Decision Disposition Doubt Durability Entry Failure Liveness Live \
-    Missing NewTask Note Noun OutcomeKind Purged RedisNow Report Risk Running Sight Spelling Standing Style Switched \
-    TaskOutcome Worked Workspace";
+    Missing NewTask Note Noun OutcomeKind ProcessLifetime Purged RedisNow Report Risk Running Sight Spelling Standing \
+    StreamItem Style Switched TaskOutcome Worked WorkerSummary Workspace";
 
 #[derive(Default)]
 struct Checked(BTreeSet<&'static str>);
