@@ -37,7 +37,7 @@ const SHARED: [&str; 19] = texts![
     "retries",
     "board",
     "rules",
-    "ends",
+    "completion",
 ];
 /// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]

@@ -7,9 +7,9 @@ use crate::agent::{
 use crate::engine::LEADER;
 use crate::error::{Noun, Policy, Refusal};
 use crate::limits;
-use crate::machine::ends::{close, finish, settle};
 use crate::machine::lock;
 use crate::machine::reap::reap;
+use crate::machine::session::{close, finish, settle};
 use crate::machine::step::{Ruled, Step, stale_session};
 use crate::op::Actor;
 use crate::owner::{Owner, lineage};

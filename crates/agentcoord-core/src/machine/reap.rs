@@ -2,7 +2,7 @@
 
 use crate::limits;
 use crate::machine::step::{Ruled, Step};
-use crate::machine::{approval, ends, lock, task};
+use crate::machine::{approval, lock, session, task};
 use crate::record::{ClientRecord, RingRecord};
 use crate::table::Table;
 
@@ -21,7 +21,7 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
         };
         step.settled += 1;
         match table {
-            Table::Session => ends::recheck(step, key)?,
+            Table::Session => session::recheck(step, key)?,
             Table::Lock => lock::overdue(step, key)?,
             Table::LockTicket => lock::give_up(step, key)?,
             Table::Handover => lock::resume(step, key)?,

@@ -7,18 +7,18 @@
 
 mod blockers;
 mod deadlock;
-mod ends;
 mod grant;
 mod handover;
 mod overlap;
+mod release;
 
 pub(super) use blockers::is_held_by_others;
 use blockers::{Above, Blocker, CONFLICTS, blockers};
-pub(super) use ends::{drop_lock, drop_ticket, end_claim, give_up, notify};
-use ends::{leave, take_away, take_path};
 use grant::{deadline, grant};
 pub(super) use handover::{hand_over, resume};
 use overlap::holders_and_waiters;
+pub(super) use release::{drop_lock, drop_ticket, end_claim, give_up, notify};
+use release::{leave, take_away, take_path};
 
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket, Token};

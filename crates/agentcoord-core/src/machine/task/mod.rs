@@ -1,24 +1,24 @@
 //! The rules for the task queue, covering a task's whole lifecycle. [`dispatch`] matches tasks with claims, [`choice`]
-//! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`ends`] completes or fails them,
+//! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`completion`] completes or fails them,
 //! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others.
 
 mod assign;
 mod choice;
 mod claimed;
+mod completion;
 mod dependency;
 mod dispatch;
 mod edit;
-mod ends;
 mod retry;
 
 pub(super) use assign::assign;
 use claimed::{changed, free, owned, wrong_state};
+pub(super) use completion::{complete, fail, turn};
 use dependency::finish;
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, drop_ticket, give_up, withdraw};
 use dispatch::{enqueue, hand_over, miss, ready, tell};
 pub(super) use edit::{edit, update};
-pub(super) use ends::{complete, fail, turn};
 pub(super) use retry::{crash, redrive};
 
 use crate::error::Noun;
