@@ -28,7 +28,7 @@ pub(crate) use lock::{overlapping, overlapping_holders};
 use reap::reap;
 use rows::Rows;
 pub use step::Stepped;
-use step::{EncodeAnswer, Ruled, Step, Stop};
+use step::{EncodeAnswer, Step, StepError, StepResult};
 
 /// Runs a call as a single step. The caller owns the transaction, and should commit it if this returns `Ok` and roll it
 /// back otherwise.
@@ -47,9 +47,9 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Steppe
 }
 
 /// Decodes the request and applies its rule. This is the only part of a step that's compiled for each verb.
-fn apply<V: Verb>(step: &mut Step<'_>, rule: fn(&mut Step<'_>, V) -> Ruled<V::Reply>) -> Ruled<EncodeAnswer> {
-    let body = decode(&step.call.body, V::NAME)?;
-    let reply = rule(step, body)?;
+fn apply<V: Verb>(step: &mut Step<'_>, rule: fn(&mut Step<'_>, V) -> StepResult<V::Reply>) -> StepResult<EncodeAnswer> {
+    let request = decode(&step.call.body, V::NAME)?;
+    let reply = rule(step, request)?;
     Ok(Box::new(move |csn| encode(&Answer::Done { csn, reply })))
 }
 
@@ -57,62 +57,67 @@ fn run_step(
     rows: &mut dyn Rows,
     call: &Call,
     reading: &Reading,
-    apply_rule: fn(&mut Step<'_>) -> Ruled<EncodeAnswer>,
+    apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
 ) -> Result<Stepped> {
-    let mut framed = || -> Ruled<Stepped> {
-        let mut step = Step::begin(rows, call, reading)?;
-        // A retry gets the original reply even if its session or lock has since expired, so this check comes first.
-        if let Some(answer) = step.replay()? {
-            return Ok(Stepped {
-                answer,
-                wakes: Vec::new(),
-            });
-        }
-        // Backends have no timers, so things only expire during a step. Reap first, so that the rule finds an expired
-        // lock's paths free.
-        reap(&mut step, limits::REAP_PER_STEP)?;
-        lock::check_fence(&mut step)?;
-        let answer = apply_rule(&mut step)?;
-        // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump
-        // the queue.
-        lock::hand_over(&mut step)?;
-        step.commit(answer)
+    let refusal = match try_step(rows, call, reading, apply_rule) {
+        Ok(output) => return Ok(output),
+        Err(StepError::Failed(error)) => return Err(error),
+        Err(StepError::Refused(refusal)) => refusal,
     };
-    match framed() {
-        Ok(stepped) => Ok(stepped),
-        Err(Stop::Refused(refusal)) => {
-            // These refusals are about the replay slot itself. Storing one would overwrite the reply that's in the
-            // slot.
-            let of_replay = matches!(refusal, Refusal::TooOld { .. } | Refusal::Reused { .. });
-            let answer = encode(&Answer::<()>::Refused(refusal))?;
-            // A first attempt's refusal isn't stored, because the same request may succeed later. But if this is a
-            // retry, an earlier copy may still arrive, and it must not succeed after the caller has seen a refusal.
-            if call.again && !of_replay {
-                settled(rows, call, reading, answer)
-            } else {
-                Ok(Stepped {
-                    answer,
-                    wakes: Vec::new(),
-                })
-            }
-        }
-        Err(Stop::Failed(error)) => Err(error),
+
+    // These refusals are about the replay slot itself. Storing one would overwrite the reply that's in the slot.
+    let is_replay_error = matches!(refusal, Refusal::TooOld { .. } | Refusal::Reused { .. });
+    let answer = encode(&Answer::<()>::Refused(refusal))?;
+
+    // A first attempt's refusal isn't stored, because the same request may succeed later. But if this is a retry, an
+    // earlier copy may still arrive, and it must not succeed after the caller has seen a refusal.
+    if call.again && !is_replay_error {
+        return store_refusal(rows, call, reading, answer).map_err(|error| match error {
+            StepError::Failed(error) => error,
+            StepError::Refused(refusal) => refusal.into(),
+        });
     }
+    Ok(Stepped {
+        answer,
+        wakes: Vec::new(),
+    })
+}
+
+fn try_step(
+    rows: &mut dyn Rows,
+    call: &Call,
+    reading: &Reading,
+    apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
+) -> StepResult<Stepped> {
+    let mut step = Step::begin(rows, call, reading)?;
+
+    // A retry gets the original reply even if its session or lock has since expired, so this check comes first.
+    if let Some(answer) = step.replay()? {
+        return Ok(Stepped {
+            answer,
+            wakes: Vec::new(),
+        });
+    }
+
+    // Backends have no timers, so things only expire during a step. Reap first, so that the rule finds an expired
+    // lock's paths free.
+    reap(&mut step, limits::REAP_PER_STEP)?;
+    lock::check_fence(&mut step)?;
+    let answer = apply_rule(&mut step)?;
+
+    // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump the
+    // queue.
+    lock::hand_over_paths(&mut step)?;
+    step.commit(answer)
 }
 
 /// Makes a refusal permanent, so that an earlier copy of the request that arrives late is refused too.
-fn settled(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> Result<Stepped> {
-    let refused = || -> Ruled<Stepped> {
-        // The refused step changed records in memory, so it can't be committed.
-        let mut step = Step::begin(rows, call, reading)?;
-        // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
-        // would survive when another worker completed the task, because SQLite never overwrites a blob.
-        step.refused_blobs.extend(0..call.blobs.len());
-        step.commit(Box::new(|_| Ok(answer)))
-    };
-    match refused() {
-        Ok(stepped) => Ok(stepped),
-        Err(Stop::Failed(error)) => Err(error),
-        Err(Stop::Refused(refusal)) => Err(refusal.into()),
-    }
+fn store_refusal(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> StepResult<Stepped> {
+    // The refused step changed records in memory, so it can't be committed.
+    let mut step = Step::begin(rows, call, reading)?;
+
+    // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
+    // would survive when another worker completed the task, because SQLite never overwrites a blob.
+    step.refused_blobs.extend(0..call.blobs.len());
+    step.commit(Box::new(|_| Ok(answer)))
 }

@@ -1,35 +1,37 @@
 //! Processes whatever is due: expired sessions, deadlines, offers and waits.
 
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::machine::{approval, lock, session, task};
-use crate::record::{ClientRecord, RingRecord};
+use crate::record::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 
 /// Processes up to `limit` due items, and hands over the locks that this frees.
-pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
-    for entry in step.due(limit)? {
+pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
+    for entry in step.due_entries(limit)? {
         // Changed records slow down a step's scans, so leave the rest to later steps.
         if step.is_full() {
             break;
         }
+
         let [_, _, table, key] = entry.parts()[..] else {
             continue;
         };
         let Some(table) = Table::parse(table).filter(|_| step.is_indexed(&entry)) else {
             continue;
         };
-        step.settled += 1;
+
+        step.reaped += 1;
         match table {
-            Table::Session => session::recheck(step, key)?,
-            Table::Lock => lock::overdue(step, key)?,
-            Table::LockTicket => lock::give_up(step, key)?,
-            Table::Handover => lock::resume(step, key)?,
-            Table::Task => task::overdue(step, key)?,
-            Table::TaskTicket => task::give_up(step, key)?,
+            Table::Session => session::handle_due(step, key)?,
+            Table::Lock => lock::handle_due(step, key)?,
+            Table::LockTicket => lock::time_out_waiter(step, key)?,
+            Table::Handover => lock::resume_handover(step, key)?,
+            Table::Task => task::handle_due(step, key)?,
+            Table::TaskTicket => task::time_out_waiter(step, key)?,
             Table::Approval => approval::expire(step, key)?,
-            Table::Client => forget(step, key)?,
-            Table::Key => step.delete::<crate::record::KeyRecord>(key)?,
+            Table::Client => delete_client(step, key)?,
+            Table::Key => step.delete::<KeyRecord>(key)?,
             // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
             Table::Dependency => task::update_dependents(step, key)?,
             // These tables have no deadlines. They're listed so that adding a table forces a decision here.
@@ -44,11 +46,12 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> Ruled<()> {
             | Table::Inbox => {}
         }
     }
-    lock::hand_over(step)
+
+    lock::hand_over_paths(step)
 }
 
 /// Deletes an inactive client's replay slots.
-fn forget(step: &mut Step<'_>, client: &str) -> Ruled<()> {
+fn delete_client(step: &mut Step<'_>, client: &str) -> StepResult<()> {
     for slot in 0..limits::REPLAY_WINDOW {
         let key = format!("{client}/{slot}");
         // Deleting a slot that doesn't exist would count as a change and use up the step's budget.

@@ -2,35 +2,29 @@
 
 use crate::error::Policy;
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::op::Actor;
 use crate::record::{ClientRecord, RingRecord};
 use crate::request::{VoidRequest, Voided};
 
-pub(super) fn void(step: &mut Step<'_>, body: VoidRequest) -> Ruled<Voided> {
+pub(super) fn void(step: &mut Step<'_>, request: VoidRequest) -> StepResult<Voided> {
     if step.call.actor != Actor::System {
         return Err(Policy::SystemOnly.into());
     }
-    let key = RingRecord::key(&body.client, body.request);
+
+    let key = RingRecord::key(&request.client, request.request);
     // The slot holds this request's reply or a newer one's, so a late copy will be replayed or refused and do nothing.
-    if step
-        .get::<RingRecord>(&key)?
-        .is_some_and(|slot| slot.request >= body.request)
-    {
+    let slot = step.get::<RingRecord>(&key)?;
+    if slot.is_some_and(|slot| slot.request >= request.request) {
         return Ok(Voided { settled: true });
     }
-    step.put(
-        &key,
-        &RingRecord {
-            request: body.request,
-            digest: String::new(),
-            answer: Vec::new(),
-        },
-    )?;
+
+    step.void_slot(&key, request.request)?;
+
     // This record ensures that the slot is deleted like any other once its client has been inactive for long enough.
-    if step.get::<ClientRecord>(body.client.as_str())?.is_none() {
+    if step.get::<ClientRecord>(request.client.as_str())?.is_none() {
         let expires = step.now + 2 * limits::REPLAY_TTL;
-        step.put(body.client.as_str(), &ClientRecord { expires })?;
+        step.put(request.client.as_str(), &ClientRecord { expires })?;
     }
     Ok(Voided { settled: false })
 }

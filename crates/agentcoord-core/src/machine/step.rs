@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, BTreeSet, btree_map};
 
 pub(crate) use self::commit::EncodeAnswer;
 pub use self::commit::Stepped;
-pub(crate) use self::sessions::{Acting, stale_session};
+pub(crate) use self::sessions::{SessionActor, stale_session};
 use crate::error::{Error, Policy, Refusal, Result};
 use crate::ids::{Id, Token};
 use crate::limits;
 use crate::machine::rows::Rows;
-use crate::machine::work::Work;
+use crate::machine::work::PendingWork;
 use crate::op::{Blob, Call, decode};
 use crate::record::State;
 use crate::table::{Entry, Range, Record, Table};
@@ -27,33 +27,46 @@ use crate::time::{LeaseMs, Reading, WallMs};
 
 /// Why a step stopped: a rule refused the request, or storage failed.
 #[derive(Debug)]
-pub(crate) enum Stop {
+pub(crate) enum StepError {
     Refused(Refusal),
     Failed(Error),
 }
 
-impl From<Error> for Stop {
-    fn from(e: Error) -> Self {
-        Self::Failed(e)
+impl StepError {
+    /// Returns whether a search gave up because it exceeded the step's budget.
+    pub(crate) fn is_too_complex(&self) -> bool {
+        matches!(
+            self,
+            Self::Refused(Refusal::Policy {
+                policy: Policy::TooComplex,
+                ..
+            })
+        )
     }
 }
 
-impl From<Refusal> for Stop {
-    fn from(r: Refusal) -> Self {
-        Self::Refused(r)
+impl From<Error> for StepError {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
     }
 }
 
-impl From<Policy> for Stop {
+impl From<Refusal> for StepError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<Policy> for StepError {
     fn from(policy: Policy) -> Self {
         Self::Refused(Refusal::Policy { policy, about: None })
     }
 }
 
-pub(crate) type Ruled<T> = std::result::Result<T, Stop>;
+pub(crate) type StepResult<T> = std::result::Result<T, StepError>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Touched {
+struct CachedRecord {
     /// Whether it was stored before the step.
     existed: bool,
     /// Its current encoded form.
@@ -62,7 +75,7 @@ struct Touched {
     dirty: bool,
 }
 
-impl Touched {
+impl CachedRecord {
     fn is_changed(&self) -> bool {
         self.dirty && (self.existed || self.bytes.is_some())
     }
@@ -81,17 +94,17 @@ pub(crate) struct Step<'a> {
     pub(crate) now: LeaseMs,
     pub(crate) wall: WallMs,
     pub(crate) call: &'a Call,
-    touched: BTreeMap<(Table, String), Touched>,
+    cache: BTreeMap<(Table, String), CachedRecord>,
     /// Index entries added (+1) and removed (-1).
-    delta: BTreeMap<Entry, i8>,
+    index_delta: BTreeMap<Entry, i8>,
     wakes: Vec<String>,
     /// The blobs of the records that this step deletes.
-    gone: Vec<String>,
+    deleted_blobs: Vec<String>,
     /// How many due items this step has processed.
-    pub(crate) settled: u64,
+    pub(crate) reaped: u64,
     /// How many records were written or deleted.
     changed: usize,
-    pub(crate) work: Work,
+    pub(crate) work: PendingWork,
     /// The tasks that this step assigned to its caller. They're returned with the reply.
     pub(crate) claimed_tasks: Vec<String>,
     /// The positions of the call's blobs that won't be stored, because they belong to parts of it that were refused.
@@ -99,84 +112,88 @@ pub(crate) struct Step<'a> {
 }
 
 impl<'a> Step<'a> {
-    pub(crate) fn begin(rows: &'a mut dyn Rows, call: &'a Call, reading: &'a Reading) -> Ruled<Self> {
+    pub(crate) fn begin(rows: &'a mut dyn Rows, call: &'a Call, reading: &'a Reading) -> StepResult<Self> {
         let mut state = rows.state()?;
         state.advance(reading, call.epoch);
-        let (now, wall) = (state.clock.now, reading.wall);
+
         Ok(Self {
             rows,
+            now: state.clock.now,
             state,
-            now,
-            wall,
+            wall: reading.wall,
             call,
-            touched: BTreeMap::new(),
-            delta: BTreeMap::new(),
+            cache: BTreeMap::new(),
+            index_delta: BTreeMap::new(),
             wakes: Vec::new(),
-            gone: Vec::new(),
-            settled: 0,
+            deleted_blobs: Vec::new(),
+            reaped: 0,
             changed: 0,
-            work: Work::default(),
+            work: PendingWork::default(),
             claimed_tasks: Vec::new(),
             refused_blobs: BTreeSet::new(),
         })
     }
 
     /// Returns a new deadline for an expired offer while clients may still be reconnecting. `None` means that the offer
-    /// should move on.
-    pub(crate) fn prolonged(&self, offer: Option<LeaseMs>) -> Option<LeaseMs> {
+    /// should go to the next waiter.
+    pub(crate) fn extend_offer(&self, offer: Option<LeaseMs>) -> Option<LeaseMs> {
         let until = self.state.clock.reconnect_until;
-        offer.filter(|_| until > self.now).map(|_| until)
+        (offer.is_some() && until > self.now).then_some(until)
     }
 
-    pub(crate) fn get<T: Record>(&mut self, key: &str) -> Ruled<Option<T>> {
-        Ok(touch(&mut self.touched, self.rows, T::TABLE, key)?.decode()?)
+    pub(crate) fn get<T: Record>(&mut self, key: &str) -> StepResult<Option<T>> {
+        Ok(load_record(&mut self.cache, self.rows, T::TABLE, key)?.decode()?)
     }
 
-    pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> Ruled<()> {
-        self.change(key, Some(record))
+    pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> StepResult<()> {
+        self.write_record(key, Some(record))
     }
 
-    pub(crate) fn delete<T: Record>(&mut self, key: &str) -> Ruled<()> {
-        self.change::<T>(key, None)
+    pub(crate) fn delete<T: Record>(&mut self, key: &str) -> StepResult<()> {
+        self.write_record::<T>(key, None)
     }
 
-    fn change<T: Record>(&mut self, key: &str, record: Option<&T>) -> Ruled<()> {
-        let touched = touch(&mut self.touched, self.rows, T::TABLE, key)?;
-        let old = touched.decode::<T>()?;
+    fn write_record<T: Record>(&mut self, key: &str, record: Option<&T>) -> StepResult<()> {
+        let cached = load_record(&mut self.cache, self.rows, T::TABLE, key)?;
+        let old = cached.decode::<T>()?;
+
         for (record, sign) in [(old.as_ref(), -1), (record, 1)] {
             let Some(record) = record else { continue };
             let mut entries = Vec::new();
             record.entries(key, &mut entries);
             for entry in entries {
                 // An entry that the record has both before and after nets out to 0, and isn't written.
-                *self.delta.entry(entry).or_default() += sign;
+                *self.index_delta.entry(entry).or_default() += sign;
             }
             record.count(&mut self.state.counts, sign.into());
         }
-        touched.bytes = record.map(|record| record.stored()).transpose()?;
-        self.changed += usize::from(!touched.dirty);
-        touched.dirty = true;
+
+        cached.bytes = record.map(|record| record.stored()).transpose()?;
+        self.changed += usize::from(!cached.dirty);
+        cached.dirty = true;
         Ok(())
     }
 
     /// Scans the index, including this step's uncommitted changes.
-    pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> Ruled<Vec<Entry>> {
-        let changed: Vec<(Entry, i8)> = self
-            .delta
+    pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> StepResult<Vec<Entry>> {
+        let mut added = Vec::new();
+        let mut removed = Vec::new();
+        for (entry, sign) in self
+            .index_delta
             .range(Entry(range.from.clone())..Entry(range.to.clone()))
-            .filter(|(_, sign)| **sign != 0)
-            .map(|(entry, sign)| (entry.clone(), *sign))
-            .collect();
-        let removed = changed.iter().filter(|(_, sign)| *sign < 0).count();
+        {
+            match sign {
+                1.. => added.push(entry.clone()),
+                ..0 => removed.push(entry),
+                0 => {}
+            }
+        }
+
         // Storage still has the entries that this step removes, and they must not count toward the limit.
-        let mut entries = self.rows.scan(range, limit + removed)?;
-        entries.retain(|e| !changed.iter().any(|(c, sign)| *sign < 0 && c == e));
-        entries.extend(
-            changed
-                .into_iter()
-                .filter(|(_, sign)| *sign > 0)
-                .map(|(entry, _)| entry),
-        );
+        let mut entries = self.rows.scan(range, limit + removed.len())?;
+        entries.retain(|entry| !removed.contains(&entry));
+        entries.extend(added);
+
         entries.sort();
         entries.truncate(limit);
         Ok(entries)
@@ -187,14 +204,14 @@ impl<'a> Step<'a> {
         self.state.seq
     }
 
-    pub(crate) fn next_token(&mut self) -> Ruled<Token> {
+    pub(crate) fn next_token(&mut self) -> StepResult<Token> {
         self.state.token = self.state.token.next(self.call.epoch).ok_or(Policy::Exhausted)?;
         Ok(self.state.token)
     }
 
     /// Deletes a blob when the step commits, after the new ones are stored.
     pub(crate) fn delete_blob(&mut self, noun: &str, id: &Id, field: &str) {
-        self.gone.push(Blob::name(noun, id, field));
+        self.deleted_blobs.push(Blob::name(noun, id, field));
     }
 
     /// Records a topic, such as a ticket or an approval, that waiters should check again.
@@ -214,17 +231,17 @@ impl<'a> Step<'a> {
 
 /// Loads a record on first use. This borrows two fields instead of the whole step, so that the caller can change the
 /// others while it holds the record.
-fn touch<'t>(
-    touched: &'t mut BTreeMap<(Table, String), Touched>,
+fn load_record<'t>(
+    cache: &'t mut BTreeMap<(Table, String), CachedRecord>,
     rows: &mut dyn Rows,
     table: Table,
     key: &str,
-) -> Result<&'t mut Touched> {
-    Ok(match touched.entry((table, key.to_owned())) {
-        btree_map::Entry::Occupied(known) => known.into_mut(),
-        btree_map::Entry::Vacant(new) => {
+) -> Result<&'t mut CachedRecord> {
+    Ok(match cache.entry((table, key.to_owned())) {
+        btree_map::Entry::Occupied(entry) => entry.into_mut(),
+        btree_map::Entry::Vacant(entry) => {
             let bytes = rows.get(table, key)?;
-            new.insert(Touched {
+            entry.insert(CachedRecord {
                 existed: bytes.is_some(),
                 bytes,
                 dirty: false,

@@ -10,12 +10,12 @@ use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;
 use crate::machine::agent::has_mail;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::op::Actor;
 use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
 use crate::table::{Range, Table, index};
 
-pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
+pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pruned> {
     if matches!(step.call.actor, Actor::Session(_)) {
         return Err(Policy::HumansOnly.into());
     }
@@ -23,19 +23,21 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
     let cutoff = Cutoff {
         // This clock advances with the lease clock. With a wall clock, one caller with the wrong time could delete
         // everything.
-        old: step.state.clock.sure.saturating_sub(body.older_than),
-        keep: body.keep,
+        finished_by: step.state.clock.sure.saturating_sub(request.older_than),
+        keep: request.keep,
     };
     let mut pruned = Pruned::default();
 
     for table in [Table::Thread, Table::Approval, Table::Session] {
         // Scan one more than a step can delete, to find out whether anything is left.
         for entry in step.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
-            let [_, _, at, key] = entry.parts()[..] else { continue };
-            if cutoff.spares(at, step.state.counts.finals(table)) {
+            let [_, _, finished_at, key] = entry.parts()[..] else {
+                continue;
+            };
+            if cutoff.keeps(finished_at, step.state.counts.finals(table)) {
                 break;
             }
-            if step.is_full() || !forget(step, table, key, &mut pruned)? {
+            if step.is_full() || !delete_record(step, table, key, &mut pruned)? {
                 pruned.more = true;
                 return Ok(pruned);
             }
@@ -49,27 +51,28 @@ pub(super) fn prune(step: &mut Step<'_>, body: PruneHistory) -> Ruled<Pruned> {
 
 /// Deletes a record. Returns `false`, and keeps the record, if the step fills up before everything that belongs to it
 /// has been deleted.
-fn forget(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> Ruled<bool> {
-    let (is_gone, counter) = match table {
-        Table::Thread => (forget_thread(step, key, &mut pruned.agents)?, &mut pruned.threads),
-        Table::Approval => (forget_approval(step, key)?, &mut pruned.approvals),
-        _ => (forget_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
+fn delete_record(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> StepResult<bool> {
+    let (is_deleted, counter) = match table {
+        Table::Thread => (delete_thread(step, key, &mut pruned.agents)?, &mut pruned.threads),
+        Table::Approval => (delete_approval(step, key)?, &mut pruned.approvals),
+        _ => (delete_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
-    *counter += u64::from(is_gone);
-    Ok(is_gone)
+    *counter += u64::from(is_deleted);
+    Ok(is_deleted)
 }
 
 /// Deletes a thread's messages, newest first, and then the thread. The thread's count tracks how many are left.
-fn forget_thread(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
+fn delete_thread(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> StepResult<bool> {
     let Some(mut thread) = step.get::<ThreadRecord>(key)? else {
         return Ok(true);
     };
+
     // Newest first, so that the messages that are left are numbered from 1 to `count`.
     while thread.count > 0 && !step.is_full() {
-        let message = MessageRecord::key(key, thread.count);
-        if let Some(record) = step.get::<MessageRecord>(&message)? {
+        let message_key = MessageRecord::key(key, thread.count);
+        if let Some(record) = step.get::<MessageRecord>(&message_key)? {
             step.delete_blob("message", &record.id, "text");
-            step.delete::<MessageRecord>(&message)?;
+            step.delete::<MessageRecord>(&message_key)?;
         }
         thread.count -= 1;
     }
@@ -77,15 +80,16 @@ fn forget_thread(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool
         step.put(key, &thread)?;
         return Ok(false);
     }
+
     step.delete::<ThreadRecord>(key)?;
     for address in thread.audience.iter().flatten() {
-        forget_recipient(step, address, agents)?;
+        delete_recipient(step, address, deleted_agents)?;
     }
     Ok(true)
 }
 
 /// Deletes what was only kept because an inbox had messages: an agent without a session, and its read mark.
-fn forget_recipient(step: &mut Step<'_>, address: &str, agents: &mut u64) -> Ruled<()> {
+fn delete_recipient(step: &mut Step<'_>, address: &str, deleted_agents: &mut u64) -> StepResult<()> {
     let Some(name) = address.strip_prefix("agent:") else {
         return Ok(());
     };
@@ -101,42 +105,45 @@ fn forget_recipient(step: &mut Step<'_>, address: &str, agents: &mut u64) -> Rul
             return Ok(());
         }
         step.delete::<AgentRecord>(entry.key())?;
-        *agents += 1;
+        *deleted_agents += 1;
     }
     step.delete::<InboxRecord>(address)
 }
 
-fn forget_approval(step: &mut Step<'_>, key: &str) -> Ruled<bool> {
+fn delete_approval(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
     let Some(approval) = step.get::<ApprovalRecord>(key)? else {
         return Ok(true);
     };
-    let texts = [(approval.has_payload, "payload"), (approval.has_diff, "diff")];
-    for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
-        step.delete_blob("approval", &approval.id, field);
+
+    if approval.has_payload == Some(true) {
+        step.delete_blob("approval", &approval.id, "payload");
     }
-    forget_key(step, approval.key.as_deref(), key)?;
+    if approval.has_diff == Some(true) {
+        step.delete_blob("approval", &approval.id, "diff");
+    }
+
+    delete_idempotency_key(step, approval.key.as_deref(), key)?;
     step.delete::<ApprovalRecord>(key)?;
     Ok(true)
 }
 
 /// Deletes an approval's idempotency key if it still points to that approval. The verdict can no longer be consumed, so
 /// a repeated request asks for a new one.
-fn forget_key(step: &mut Step<'_>, idempotency: Option<&str>, key: &str) -> Ruled<()> {
-    let Some(idempotency) = idempotency.map(|k| format!("approval/{k}")) else {
+fn delete_idempotency_key(step: &mut Step<'_>, idempotency_key: Option<&str>, key: &str) -> StepResult<()> {
+    let Some(idempotency_key) = idempotency_key.map(|name| format!("approval/{name}")) else {
         return Ok(());
     };
-    if step
-        .get::<KeyRecord>(&idempotency)?
-        .is_some_and(|known| known.key == key)
-    {
-        step.delete::<KeyRecord>(&idempotency)?;
+
+    let existing = step.get::<KeyRecord>(&idempotency_key)?;
+    if existing.is_some_and(|existing| existing.key == key) {
+        step.delete::<KeyRecord>(&idempotency_key)?;
     }
     Ok(())
 }
 
 /// Deletes a session, along with its agent if this was the agent's last session. A conversation can be resumed, so its
 /// agent stays for as long as it has messages.
-fn forget_session(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<bool> {
+fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> StepResult<bool> {
     let Some(session) = step.get::<SessionRecord>(key)? else {
         return Ok(true);
     };
@@ -149,8 +156,8 @@ fn forget_session(step: &mut Step<'_>, key: &str, agents: &mut u64) -> Ruled<boo
         && (agent.key.is_empty() || !has_mail(step, &agent.name)?)
     {
         step.delete::<AgentRecord>(&session.agent)?;
-        *agents += 1;
-        forget_recipient(step, &format!("agent:{}", session.name), agents)?;
+        *deleted_agents += 1;
+        delete_recipient(step, &format!("agent:{}", session.name), deleted_agents)?;
     }
     Ok(true)
 }

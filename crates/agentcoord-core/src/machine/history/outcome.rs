@@ -2,14 +2,14 @@
 
 use crate::history::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::record::KeyRecord;
 
-pub(in crate::machine) fn record(step: &mut Step<'_>, body: RecordOutcome) -> Ruled<OutcomeRecorded> {
-    let key = StoredOutcome::record_key(&body.subject);
+pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) -> StepResult<OutcomeRecorded> {
+    let key = StoredOutcome::record_key(&request.subject);
     let repeats = step
         .get::<KeyRecord>(&key)?
-        .filter(|latest| body.fold && latest.expires > step.now && latest.key == body.text)
+        .filter(|latest| request.fold && latest.expires > step.now && latest.key == request.text)
         .map_or(0, |latest| StoredOutcome::from_record(latest).count);
 
     // A step that writes nothing appends no event.
@@ -18,6 +18,6 @@ pub(in crate::machine) fn record(step: &mut Step<'_>, body: RecordOutcome) -> Ru
     }
 
     let count = repeats + 1;
-    step.remember_key(Some(key), body.text, count.to_string(), limits::OUTCOME_TTL)?;
+    step.put_key_record(Some(key), request.text, count.to_string(), limits::OUTCOME_TTL)?;
     Ok(OutcomeRecorded { count })
 }

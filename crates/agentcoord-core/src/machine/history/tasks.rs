@@ -1,12 +1,12 @@
 //! Deletes old tasks, except for those that other tasks still need.
 //!
-//! The tasks that are kept stay at the front of the index, and there may be more of them than one step can look at. So a
+//! The tasks that are kept stay at the front of the index, and there may be more of them than one step can read. So a
 //! prune is a [`Pass`] over the index, which the next step continues.
 
 use super::cutoff::Cutoff;
 use crate::history::Pruned;
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Range, Table, index};
 use crate::task::TaskStatus;
@@ -22,51 +22,55 @@ struct Pass {
     /// How many tasks were kept. They don't count towards the limit, or they'd push out younger ones.
     kept: u64,
     /// Whether a deleted task may have been the last one to need a task that was kept.
-    repeat: bool,
+    must_repeat: bool,
 }
 
 impl Pass {
-    fn load(step: &mut Step<'_>) -> Ruled<Self> {
+    fn load(step: &mut Step<'_>) -> StepResult<Self> {
         let Some(saved) = step.get::<KeyRecord>(PASS_KEY)? else {
             return Ok(Self::default());
         };
 
-        let (kept, repeat) = saved.digest.split_once('/').unwrap_or_default();
+        let (kept, must_repeat) = saved.digest.split_once('/').unwrap_or_default();
         Ok(Self {
             last_kept: Some(saved.key),
             kept: kept.parse().unwrap_or(0),
-            repeat: repeat == "1",
+            must_repeat: must_repeat == "1",
         })
     }
 
     /// Saves the pass for the next step. If it hasn't kept anything, that step can simply start over.
-    fn save(self, step: &mut Step<'_>) -> Ruled<()> {
+    fn save(self, step: &mut Step<'_>) -> StepResult<()> {
         let Some(last_kept) = self.last_kept else {
             return Ok(());
         };
 
-        let digest = format!("{}/{}", self.kept, u8::from(self.repeat));
-        step.remember_key(Some(PASS_KEY.to_owned()), last_kept, digest, limits::KEY_TTL)
+        let digest = format!("{}/{}", self.kept, u8::from(self.must_repeat));
+        step.put_key_record(Some(PASS_KEY.to_owned()), last_kept, digest, limits::KEY_TTL)
     }
 
     fn remaining(&self) -> Range {
         let all = index::finals(Table::Task);
-        match self.last_kept.as_ref().and_then(|place| place.split_once('/')) {
-            Some((at, key)) => all.after(&Entry::of(&["final", Table::Task.name(), at, key])),
+        match self.last_kept.as_ref().and_then(|position| position.split_once('/')) {
+            Some((finished_at, key)) => all.after(&Entry::of(&["final", Table::Task.name(), finished_at, key])),
             None => all,
         }
     }
 }
 
 /// Continues the current pass, or starts one. Returns whether there's more to do.
-pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -> Ruled<bool> {
+pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -> StepResult<bool> {
     let mut pass = Pass::load(step)?;
     let mut reads = 0;
 
     // Scan one more than a step can read, to find out whether anything is left.
     for entry in step.scan(&pass.remaining(), limits::PRUNE_READS + 1)? {
-        let [_, _, at, key] = entry.parts()[..] else { continue };
-        if cutoff.spares(at, step.state.counts.finals(Table::Task).saturating_sub(pass.kept)) {
+        let [_, _, finished_at, key] = entry.parts()[..] else {
+            continue;
+        };
+
+        let finished_count = step.state.counts.finals(Table::Task).saturating_sub(pass.kept);
+        if cutoff.keeps(finished_at, finished_count) {
             break;
         }
         if step.is_full() || reads >= limits::PRUNE_READS {
@@ -76,12 +80,12 @@ pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -
         let dependents = step.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
         reads += 1 + dependents.len();
         if is_needed(step, &dependents)? {
-            pass.last_kept = Some(format!("{at}/{key}"));
+            pass.last_kept = Some(format!("{finished_at}/{key}"));
             pass.kept += 1;
             continue;
         }
 
-        if !forget(step, key, &mut pass)? {
+        if !delete_task(step, key, &mut pass)? {
             return pass.save(step).map(|()| true);
         }
         pruned.tasks += 1;
@@ -90,11 +94,11 @@ pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -
     if step.get::<KeyRecord>(PASS_KEY)?.is_some() {
         step.delete::<KeyRecord>(PASS_KEY)?;
     }
-    Ok(pass.repeat)
+    Ok(pass.must_repeat)
 }
 
 /// Whether any of a task's dependents may still run. That includes failed and cancelled ones, which can be retried.
-fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> Ruled<bool> {
+fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
     // There are too many to check in one step, so the task has to wait until some of them have been deleted.
     if dependents.len() > limits::DEPENDENCIES {
         return Ok(true);
@@ -112,7 +116,7 @@ fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> Ruled<bool> {
 /// Deletes a task, after its dependency records and failed attempts. Returns false if the step fills up first.
 ///
 /// Its idempotency key stays until it expires, so that a repeated request doesn't recreate a task that's been done.
-fn forget(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> Ruled<bool> {
+fn delete_task(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> StepResult<bool> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(true);
     };
@@ -123,7 +127,7 @@ fn forget(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> Ruled<bool> {
 
     for entry in step.scan(&index::needs(key), limits::WORK_PER_STEP)? {
         step.delete::<DependencyRecord>(entry.key())?;
-        pass.repeat |= pass.kept > 0;
+        pass.must_repeat |= pass.kept > 0;
     }
     while !step.is_full()
         && let Some(number) = task.failed_attempts
@@ -137,12 +141,12 @@ fn forget(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> Ruled<bool> {
         return Ok(false);
     }
 
-    let texts = [
+    let blobs = [
         (task.has_description, task.description_name()),
         (task.has_payload, "payload"),
         (task.has_result, "result"),
     ];
-    for (_, field) in texts.into_iter().filter(|(has, _)| *has == Some(true)) {
+    for (_, field) in blobs.into_iter().filter(|(has, _)| *has == Some(true)) {
         step.delete_blob("task", &task.id, field);
     }
     step.delete::<TaskRecord>(key)?;

@@ -1,39 +1,45 @@
 //! Grants freed paths to their waiters, a bounded amount per step.
 //!
-//! When a holder or waiter goes away, its paths are recorded ([`Freed`]). After reaping, and again at the end of the
-//! step, up to [`limits::WORK_PER_STEP`] of their waiters are checked. The rest are saved in a record that's due
+//! When a holder or waiter goes away, its paths are recorded ([`FreedPath`]). After reaping, and again at the end of
+//! the step, up to [`limits::WORK_PER_STEP`] of their waiters are checked. The rest are saved in a record that's due
 //! immediately, so that any later step picks them up.
 
 use crate::ids::Ticket;
 use crate::limits;
 use crate::lock::{LockPath, Look, ONLOOKING};
-use crate::machine::lock::blockers::{Above, Blocker, CONFLICTS, blockers};
-use crate::machine::lock::grant::grant;
-use crate::machine::lock::overlap::{Spot, holders_and_waiters};
-use crate::machine::lock::release::{end_owner, free, take_path};
-use crate::machine::step::{Ruled, Step};
-use crate::machine::work::Freed;
+use crate::machine::lock::blockers::{Blocker, Lineage, MAX_CONFLICTS, find_blockers};
+use crate::machine::lock::grant::grant_lock;
+use crate::machine::lock::overlap::{Region, conflicting_kinds};
+use crate::machine::lock::release::{free_paths, release_owner_locks, revoke_path};
+use crate::machine::step::{Step, StepResult};
+use crate::machine::work::FreedPath;
 use crate::record::{HandoverRecord, LockTicketRecord};
 use crate::table::{Entry, Range, index, pad};
+use crate::time::NEVER;
 
+/// The maximum number of freed paths that one step handles.
 const PATHS_PER_STEP: usize = 4 * limits::WORK_PER_STEP;
+/// The extra cost of an offer, whose writes cost as much as three checks.
+const OFFER_COST: usize = 2;
 
 /// Continues the work that an earlier step left unfinished.
-pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(in crate::machine) fn resume_handover(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(record) = step.get::<HandoverRecord>(key)? else {
         return Ok(());
     };
     // Whatever is still left after this step gets a new record.
     step.delete::<HandoverRecord>(key)?;
+
     if let Some(owner) = record.owner {
-        return end_owner(step, owner);
+        return release_owner_locks(step, owner);
     }
-    if let ([path], Some(news), Some(last)) = (&record.paths[..], &record.news, record.last) {
-        return take_path(step, path, last, news).map(drop);
+    if let ([path], Some(notice), Some(last)) = (&record.paths[..], &record.news, record.last) {
+        return revoke_path(step, path, last, notice).map(drop);
     }
+
     let mut from = record.from.unwrap_or_default().into_bytes();
     for path in record.paths {
-        step.work.freed.push_back(Freed {
+        step.work.freed_paths.push_back(FreedPath {
             path,
             from: std::mem::take(&mut from),
         });
@@ -42,67 +48,66 @@ pub(in crate::machine) fn resume(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 }
 
 /// Grants the freed paths to every waiter that's no longer blocked.
-pub(in crate::machine) fn hand_over(step: &mut Step<'_>) -> Ruled<()> {
+pub(in crate::machine) fn hand_over_paths(step: &mut Step<'_>) -> StepResult<()> {
     if step.state.counts.lock_waiters == 0 {
-        step.work.freed.clear();
+        step.work.freed_paths.clear();
     }
-    let mut paths = PATHS_PER_STEP;
-    while let Some(freed) = step.work.freed.pop_front() {
-        let reached = if paths == 0 {
+
+    let mut paths_left = PATHS_PER_STEP;
+    while let Some(freed) = step.work.freed_paths.pop_front() {
+        let resume_at = if paths_left == 0 {
             Some(freed.from)
         } else {
-            pass_on(step, &freed.path, freed.from)?
+            check_overlapping_waiters(step, &freed.path, freed.from)?
         };
-        paths = paths.saturating_sub(1);
-        if let Some(from) = reached {
-            step.work.freed.push_front(Freed { path: freed.path, from });
+        paths_left = paths_left.saturating_sub(1);
+        if let Some(from) = resume_at {
+            step.work.freed_paths.push_front(FreedPath { path: freed.path, from });
             break;
         }
     }
+
     // Without this record, the remaining waiters would get nothing until they asked again.
-    if let Some(first) = step.work.freed.front() {
+    if let Some(first) = step.work.freed_paths.front() {
         let from = String::from_utf8_lossy(&first.from).into_owned();
-        let paths = step.work.freed.drain(..).map(|freed| freed.path).collect();
+        let record = HandoverRecord {
+            paths: step.work.freed_paths.drain(..).map(|freed| freed.path).collect(),
+            from: Some(from).filter(|from| !from.is_empty()),
+            ..HandoverRecord::default()
+        };
         let key = step.next_seq().to_string();
-        step.put(
-            &key,
-            &HandoverRecord {
-                paths,
-                from: Some(from).filter(|from| !from.is_empty()),
-                ..HandoverRecord::default()
-            },
-        )?;
+        step.put(&key, &record)?;
     }
     Ok(())
 }
 
-/// The extra cost of an offer, whose writes cost as much as three checks.
-const OFFER_COST: usize = 2;
-
 /// Checks the waiters that a freed path may unblock. If the step runs out of budget, returns where it stopped.
-fn pass_on(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> Ruled<Option<Vec<u8>>> {
-    for spot in Spot::of(path, step.state.counts.subtrees > 0) {
-        let mut range = spot.range(&["path"]);
+fn check_overlapping_waiters(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> StepResult<Option<Vec<u8>>> {
+    for region in Region::overlapping(path, step.state.counts.subtrees > 0) {
+        let mut range = region.range(&["path"]);
         // An earlier step has checked the waiters here.
         if range.to <= from {
             continue;
         }
-        if let Spot::At(path) = &spot {
-            let reached = pass_to_first(step, path, &from)?;
-            if reached.is_some() {
-                return Ok(reached);
+
+        if let Region::Exact(path) = &region {
+            let resume_at = check_queue_head(step, path, &from)?;
+            if resume_at.is_some() {
+                return Ok(resume_at);
             }
             continue;
         }
+
         if range.from < from {
             range.from.clone_from(&from);
         }
         while let Some(entry) = step.scan(&range, 1)?.pop() {
             let path = entry.parts()[1].to_owned();
-            let reached = pass_to_first(step, &path, &range.from)?;
-            if reached.is_some() {
-                return Ok(reached);
+            let resume_at = check_queue_head(step, &path, &range.from)?;
+            if resume_at.is_some() {
+                return Ok(resume_at);
             }
+
             // A path without waiters costs a scan, too.
             step.work.checks_left = step.work.checks_left.saturating_sub(1);
             range.from = Range::under(&["path", &path]).to;
@@ -111,51 +116,45 @@ fn pass_on(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> Ruled<Option<
     Ok(None)
 }
 
-/// Checks the waiters that could be first in line for a path: those that don't take a lock, the oldest exclusive
-/// waiter, and the shared waiters ahead of it.
-fn pass_to_first(step: &mut Step<'_>, path: &str, from: &[u8]) -> Ruled<Option<Vec<u8>>> {
-    let onlookers = Range::under(&["path", path, ONLOOKING]);
-    let taking = onlookers.to.clone();
-    let reached = pass_to_all(
-        step,
-        Range {
-            from: onlookers.from.max(from.to_vec()),
-            to: onlookers.to,
-        },
-    )?;
-    if reached.is_some() {
-        return Ok(reached);
+/// Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
+/// shared waiters ahead of it.
+fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<Option<Vec<u8>>> {
+    let mut watchers = Range::under(&["path", path, ONLOOKING]);
+    watchers.from = watchers.from.max(from.to_vec());
+    let after_watchers = watchers.to.clone();
+    let resume_at = check_waiters_in(step, watchers)?;
+    if resume_at.is_some() {
+        return Ok(resume_at);
     }
+
     // The oldest exclusive waiter blocks everyone behind it, so they don't need checking, however many there are.
-    let first = step.scan(&Range::under(&["path", path, "w"]), 1)?.pop();
-    let mut before = pad(crate::time::NEVER);
-    if let Some(first) = first {
+    let first_exclusive = step.scan(&Range::under(&["path", path, "w"]), 1)?.pop();
+    let mut seq_bound = pad(NEVER);
+    if let Some(first_exclusive) = first_exclusive {
         if step.work.checks_left == 0 {
             // The requests that don't take a lock are done, so the next step starts after them.
-            return Ok(Some(from.to_vec().max(taking)));
+            return Ok(Some(from.to_vec().max(after_watchers)));
         }
-        before = first.parts()[3].to_owned();
-        pass_to(step, first.key(), true)?;
+        seq_bound = first_exclusive.parts()[3].to_owned();
+        check_waiter(step, first_exclusive.key(), true)?;
     }
-    let start = Range::under(&["path", path, "ws"]).from;
-    pass_to_all(
-        step,
-        Range {
-            from: start.max(from.to_vec()),
-            to: Entry::of(&["path", path, "ws", &before]).0,
-        },
-    )
+
+    let shared_waiters = Range {
+        from: Range::under(&["path", path, "ws"]).from.max(from.to_vec()),
+        to: Entry::of(&["path", path, "ws", &seq_bound]).0,
+    };
+    check_waiters_in(step, shared_waiters)
 }
 
 /// Checks the waiters in a range, in order. If the step runs out of budget, returns where it stopped.
-fn pass_to_all(step: &mut Step<'_>, mut range: Range) -> Ruled<Option<Vec<u8>>> {
+fn check_waiters_in(step: &mut Step<'_>, mut range: Range) -> StepResult<Option<Vec<u8>>> {
     while range.from < range.to
         && let Some(entry) = step.scan(&range, 1)?.pop()
     {
         if step.work.checks_left == 0 {
             return Ok(Some(entry.0));
         }
-        pass_to(step, entry.key(), true)?;
+        check_waiter(step, entry.key(), true)?;
         range = range.after(&entry);
     }
     Ok(None)
@@ -163,48 +162,56 @@ fn pass_to_all(step: &mut Step<'_>, mut range: Range) -> Ruled<Option<Vec<u8>>> 
 
 /// Offers the lock to a waiter if nothing blocks it, or removes the waiter if its session has ended.
 ///
-/// With `chase`, also checks the waits of the holders that block it. This waiter doesn't block those, because it's
-/// waiting for their owners. Any waiter that's skipped here is found when it asks again.
-fn pass_to(step: &mut Step<'_>, key: &str, chase: bool) -> Ruled<()> {
+/// With `follow_holders`, also checks the waits of the holders that block it. This waiter doesn't block those, because
+/// it's waiting for their owners. Any waiter that's skipped here is found when it asks again.
+fn check_waiter(step: &mut Step<'_>, key: &str, follow_holders: bool) -> StepResult<()> {
     step.work.checks_left = step.work.checks_left.saturating_sub(1);
     let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::waits) else {
         return Ok(());
     };
+
     if step.live_session(&waiter.session)?.is_none() {
         step.delete::<LockTicketRecord>(key)?;
         // Other waiters may have been blocked by this one alone.
-        free(step, &waiter.paths);
+        free_paths(step, &waiter.paths);
         return Ok(());
     }
-    // If we aren't chasing holders, one blocker is enough to know that the waiter has to keep waiting.
-    let most = if chase { CONFLICTS } else { 1 };
-    let found = blockers(step, &waiter, holders_and_waiters(waiter.mode), most)?;
-    for blocker in found.first.iter().filter(|_| chase) {
-        if let Blocker::Holder(_, lock) = blocker {
+
+    // Unless we follow the holders, one blocker is enough to know that the waiter has to keep waiting.
+    let limit = if follow_holders { MAX_CONFLICTS } else { 1 };
+    let found = find_blockers(step, &waiter, conflicting_kinds(waiter.mode), limit)?;
+    if follow_holders {
+        for blocker in &found.first {
+            let Blocker::Holder(_, lock) = blocker else { continue };
             for entry in step.scan(&index::below("waits", &lock.owner), limits::WORK_PER_STEP)? {
-                pass_to(step, entry.key(), false)?;
+                check_waiter(step, entry.key(), false)?;
             }
         }
     }
-    if !found.none {
+
+    if !found.is_clear {
         return Ok(());
     }
+
     step.wake(key);
     let until = step.state.clock.offer_until();
+
     // Keep the result for as long as an offer lasts. A caller that comes later checks again.
     if waiter.look.is_some() {
         waiter.look = Some(Look::Free);
         waiter.deadline = Some(until);
         return step.put(key, &waiter);
     }
-    let mut above = Above::new(&waiter.owner);
-    if above.same_lock(step, &waiter)?.is_some() || above.forbid(step, &waiter)? {
+
+    let mut owners = Lineage::new(&waiter.owner);
+    if owners.find_same_lock(step, &waiter)?.is_some() || owners.is_upgrade(step, &waiter)? {
         // The owners have acquired locks through other requests in the meantime. The waiter gets its reply when it asks
         // again.
         return Ok(());
     }
+
     step.work.checks_left = step.work.checks_left.saturating_sub(OFFER_COST);
-    let lock = grant(step, &Ticket::from(key.to_owned()), &waiter, &mut above, Some(until))?;
+    let lock = grant_lock(step, &Ticket::from(key.to_owned()), &waiter, &mut owners, Some(until))?;
     waiter.offered = Some(lock.number);
     step.put(key, &waiter)
 }

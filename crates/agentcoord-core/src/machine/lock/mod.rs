@@ -13,12 +13,12 @@ mod overlap;
 mod release;
 
 pub(super) use blockers::is_held_by_others;
-use blockers::{Above, Blocker, CONFLICTS, blockers};
-use grant::{deadline, grant};
-pub(super) use handover::{hand_over, resume};
-use overlap::holders_and_waiters;
-pub(super) use release::{drop_lock, drop_ticket, end_claim, give_up, notify};
-use release::{leave, take_away, take_path};
+use blockers::{Blocker, Lineage, MAX_CONFLICTS, find_blockers};
+use grant::{deadline_after, grant_lock};
+pub(super) use handover::{hand_over_paths, resume_handover};
+use overlap::{Region, conflicting_kinds};
+use release::{leave_queue, remove_paths, revoke_path};
+pub(super) use release::{notify_session, release_claim_locks, release_lock, remove_waiter, time_out_waiter};
 
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket, Token};
@@ -28,64 +28,76 @@ use crate::lock::{
     Revoked, WaitLock, WithdrawLock,
 };
 use crate::machine::audit;
-use crate::machine::step::{Acting, Ruled, Step, Stop};
+use crate::machine::step::{SessionActor, Step, StepError, StepResult};
 use crate::op::{Actor, Answer, decode};
 use crate::owner::{Lane, lineage};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
-pub(super) fn acquire(step: &mut Step<'_>, body: AcquireLock) -> Ruled<Acquire> {
-    take_or_wait(step, body, None)
+pub(super) fn acquire(step: &mut Step<'_>, request: AcquireLock) -> StepResult<Acquire> {
+    acquire_or_enqueue(step, request, None)
 }
 
-pub(super) fn wait(step: &mut Step<'_>, body: WaitLock) -> Ruled<Acquire> {
-    take_or_wait(step, body.into(), Some(Look::Waiting))
+pub(super) fn wait(step: &mut Step<'_>, request: WaitLock) -> StepResult<Acquire> {
+    acquire_or_enqueue(step, request.into(), Some(Look::Waiting))
 }
 
 /// Grants or queues a new request, or returns its blockers if it doesn't want to wait.
-fn take_or_wait(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> Ruled<Acquire> {
-    let acting = step.acting()?;
-    let mut asked = LockTicketRecord {
+fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> StepResult<Acquire> {
+    let actor = step.require_actor()?;
+    let mut request = LockTicketRecord {
         // Behind all waiters, until the request gets its own place in the queue.
         seq: NEVER,
-        owner: owner(step, &acting.id, &acting.session, &body.lane)?,
-        session: acting.id,
-        agent: acting.session.agent,
-        name: acting.session.name,
+        owner: resolve_owner(step, &actor.id, &actor.session, &body.lane)?,
+        session: actor.id,
+        agent: actor.session.agent,
+        name: actor.session.name,
         mode: body.mode,
         paths: body.paths,
         since: step.wall,
         intent: body.intent,
         ttl: body.ttl,
-        deadline: deadline(step, body.wait),
+        deadline: deadline_after(step, body.wait),
         offered: None,
         look,
         checkout: body.checkout,
     };
+
     let ticket = Ticket::of(&step.call.client, step.call.request);
-    let in_the_way = match try_lock(step, &ticket, &asked)? {
-        Ok(answer) => return Ok(answer),
+    let blockers = match try_acquire(step, &ticket, &request)? {
+        Attempt::Succeeded(reply) => return Ok(reply),
         // No blocker was found, but the search was incomplete.
-        Err(in_the_way) if in_the_way.is_empty() => return Err(Policy::TooComplex.into()),
-        Err(in_the_way) => in_the_way,
+        Attempt::Blocked(blockers) if blockers.is_empty() => return Err(Policy::TooComplex.into()),
+        Attempt::Blocked(blockers) => blockers,
     };
+
     // A request that doesn't wait can't close a cycle, so skip the search.
     if body.wait == Some(0) {
-        let conflicts = in_the_way.into_iter().map(|blocker| conflict(step, blocker)).collect();
+        let conflicts = blockers
+            .into_iter()
+            .map(|blocker| describe_conflict(step, blocker))
+            .collect();
         return Ok(Acquire::Contended { conflicts });
     }
-    asked.seq = step.next_seq();
+
+    request.seq = step.next_seq();
     // Check before storing the request. This reply isn't a refusal, so the step will commit its changes.
-    if let Some(cycle) = deadlock::find_cycle(step, &ticket, &asked)? {
+    if let Some(cycle) = deadlock::find_cycle(step, &ticket, &request)? {
         return Ok(Acquire::Deadlock { cycle });
     }
-    step.put(ticket.as_str(), &asked)?;
-    queued(step, ticket, &asked, &in_the_way)
+
+    step.put(ticket.as_str(), &request)?;
+    queued_reply(step, ticket, &request, &blockers)
 }
 
 /// Builds the owner path for a session's lane. A claim's lane is refused once the claim has ended.
-pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, lane: &Lane) -> Ruled<String> {
+pub(super) fn resolve_owner(
+    step: &mut Step<'_>,
+    session: &Id,
+    record: &SessionRecord,
+    lane: &Lane,
+) -> StepResult<String> {
     // Ending the claim released its locks. One acquired afterwards would last until the session ends.
     if let Some((key, token)) = lane.claim() {
         let task = step
@@ -102,6 +114,7 @@ pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, l
             .into());
         }
     }
+
     let owner = record.owner(session.as_str()) + lane.as_str();
     if lineage(&owner).count() > limits::OWNER_DEPTH {
         return Err(Policy::TooDeep.into());
@@ -109,56 +122,72 @@ pub(super) fn owner(step: &mut Step<'_>, session: &Id, record: &SessionRecord, l
     Ok(owner)
 }
 
-/// Grants a request if nothing blocks it. Otherwise returns some of its blockers, or an empty list if there was too
-/// much to examine.
-fn try_lock(step: &mut Step<'_>, ticket: &Ticket, asked: &LockTicketRecord) -> Ruled<Result<Acquire, Vec<Blocker>>> {
-    let mut above = Above::new(&asked.owner);
-    let takes = asked.look.is_none();
-    let held = if takes { above.same_lock(step, asked)? } else { None };
-    if takes && held.is_none() && above.forbid(step, asked)? {
+enum Attempt {
+    Succeeded(Acquire),
+    /// Some of the request's blockers, or an empty list if there was too much to examine.
+    Blocked(Vec<Blocker>),
+}
+
+/// Grants a request if nothing blocks it.
+fn try_acquire(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord) -> StepResult<Attempt> {
+    let mut owners = Lineage::new(&request.owner);
+    let takes_lock = request.look.is_none();
+    let held = if takes_lock {
+        owners.find_same_lock(step, request)?
+    } else {
+        None
+    };
+    if takes_lock && held.is_none() && owners.is_upgrade(step, request)? {
         return Err(Policy::LockUpgrade.into());
     }
+
     // Check even if the owner already has this lock, because an owner below it may now hold one of the paths.
-    let found = blockers(step, asked, holders_and_waiters(asked.mode), CONFLICTS)?;
-    if !found.none {
-        return Ok(Err(found.first));
+    let found = find_blockers(step, request, conflicting_kinds(request.mode), MAX_CONFLICTS)?;
+    if !found.is_clear {
+        return Ok(Attempt::Blocked(found.first));
     }
-    if !takes {
-        return Ok(Ok(Acquire::Free));
+    if !takes_lock {
+        return Ok(Attempt::Succeeded(Acquire::Free));
     }
+
     let Some(mut lock) = held else {
-        let lock = grant(step, ticket, asked, &mut above, None)?;
-        return Ok(Ok(Acquire::Granted(granted(step, &lock, false))));
+        let lock = grant_lock(step, ticket, request, &mut owners, None)?;
+        return Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(step, &lock, false))));
     };
-    if asked.ttl.is_some() {
-        lock.deadline = deadline(step, asked.ttl);
+    if request.ttl.is_some() {
+        lock.deadline = deadline_after(step, request.ttl);
         step.put(&lock.number.to_string(), &lock)?;
     }
-    Ok(Ok(Acquire::Granted(granted(step, &lock, true))))
+    Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(step, &lock, true))))
 }
 
 /// Builds the reply to a queued request, with the earliest deadline among the request and its blockers.
-fn queued(step: &mut Step<'_>, ticket: Ticket, asked: &LockTicketRecord, in_the_way: &[Blocker]) -> Ruled<Acquire> {
+fn queued_reply(
+    step: &mut Step<'_>,
+    ticket: Ticket,
+    request: &LockTicketRecord,
+    blockers: &[Blocker],
+) -> StepResult<Acquire> {
     // Backends have no timers. When one of these deadlines passes, the waiter itself triggers a step to process it.
-    let mut tick_at = asked.deadline;
-    for blocker in in_the_way {
-        if let Blocker::Holder(_, lock) = blocker {
-            let session_due = step
-                .get::<SessionRecord>(lock.session.as_str())?
-                .map(|session| session.due);
-            tick_at = [tick_at, lock.offer.or(lock.deadline), session_due]
-                .into_iter()
-                .flatten()
-                .min();
-        }
+    let mut tick_at = request.deadline;
+    for blocker in blockers {
+        let Blocker::Holder(_, lock) = blocker else { continue };
+        let session = step.get::<SessionRecord>(lock.session.as_str())?;
+        let deadlines = [
+            tick_at,
+            lock.offer.or(lock.deadline),
+            session.map(|session| session.due),
+        ];
+        tick_at = deadlines.into_iter().flatten().min();
     }
+
     Ok(Acquire::Queued {
         ticket,
         tick_in: tick_at.map(|at| at.saturating_sub(step.now)),
     })
 }
 
-fn conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
+fn describe_conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
     match blocker {
         Blocker::Holder(path, lock) => Conflict {
             path,
@@ -181,7 +210,7 @@ fn conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
     }
 }
 
-fn granted(step: &Step<'_>, lock: &LockRecord, reacquired: bool) -> Grant {
+fn describe_grant(step: &Step<'_>, lock: &LockRecord, reacquired: bool) -> Grant {
     Grant {
         number: lock.number,
         token: lock.token,
@@ -194,96 +223,99 @@ fn granted(step: &Step<'_>, lock: &LockRecord, reacquired: bool) -> Grant {
 }
 
 /// Confirms the lock that a waiter was offered, or checks the waiter again.
-pub(super) fn confirm(step: &mut Step<'_>, body: ConfirmLock) -> Ruled<Acquire> {
-    let acting = step.acting()?;
-    let ticket = body.ticket;
-    let Some(waiter) = step
-        .get::<LockTicketRecord>(ticket.as_str())?
-        .filter(|w| w.session == acting.id)
-    else {
+pub(super) fn confirm(step: &mut Step<'_>, request: ConfirmLock) -> StepResult<Acquire> {
+    let actor = step.require_actor()?;
+    let ticket = request.ticket;
+    let waiter = step.get::<LockTicketRecord>(ticket.as_str())?;
+    let Some(waiter) = waiter.filter(|waiter| waiter.session == actor.id) else {
         return Ok(Acquire::Lapsed { ticket });
     };
+
     if waiter.look == Some(Look::Free) {
         step.delete::<LockTicketRecord>(ticket.as_str())?;
         return Ok(Acquire::Free);
     }
+
     // Without an offer, check the waiter again, because a wake-up may have been lost or a cycle may have formed.
     let Some(id) = waiter.offered else {
-        return recheck(step, ticket, &waiter);
+        return recheck_waiter(step, ticket, &waiter);
     };
+
     step.delete::<LockTicketRecord>(ticket.as_str())?;
     let Some(mut lock) = step.get::<LockRecord>(&id.to_string())? else {
         return Ok(Acquire::Lapsed { ticket });
     };
+
     lock.offer = None;
-    lock.deadline = deadline(step, waiter.ttl);
+    lock.deadline = deadline_after(step, waiter.ttl);
     lock.since = step.wall;
     step.put(&id.to_string(), &lock)?;
-    Ok(Acquire::Granted(granted(step, &lock, false)))
+    Ok(Acquire::Granted(describe_grant(step, &lock, false)))
 }
 
 /// Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
-fn recheck(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord) -> Ruled<Acquire> {
-    let in_the_way = match try_lock(step, &ticket, waiter)? {
-        Ok(answer) => {
+fn recheck_waiter(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord) -> StepResult<Acquire> {
+    let blockers = match try_acquire(step, &ticket, waiter)? {
+        Attempt::Succeeded(reply) => {
             step.delete::<LockTicketRecord>(ticket.as_str())?;
-            return Ok(answer);
+            return Ok(reply);
         }
-        Err(in_the_way) => in_the_way,
+        Attempt::Blocked(blockers) => blockers,
     };
+
     match deadlock::find_cycle(step, &ticket, waiter) {
         Ok(Some(cycle)) => {
-            drop_ticket(step, ticket.as_str())?;
+            remove_waiter(step, ticket.as_str())?;
             Ok(Acquire::Deadlock { cycle })
         }
         // A request that has become too complex to search keeps waiting, since it was already accepted.
-        Ok(None) | Err(Stop::Refused(_)) => queued(step, ticket, waiter, &in_the_way),
-        Err(failed) => Err(failed),
+        Ok(None) | Err(StepError::Refused(_)) => queued_reply(step, ticket, waiter, &blockers),
+        Err(error) => Err(error),
     }
 }
 
 /// Refuses a call that's fenced by a lock that's no longer held.
-pub(super) fn check_fence(step: &mut Step<'_>) -> Ruled<()> {
+pub(super) fn check_fence(step: &mut Step<'_>) -> StepResult<()> {
     let Some(id) = step.call.fence else { return Ok(()) };
-    let lock = step.get::<LockRecord>(&id.to_string())?;
+
     // A step only processes a few due items, so an expired lock may still be stored.
-    if let Some(lock) = lock.filter(|l| l.offer.is_none() && l.deadline.is_none_or(|at| at > step.now))
+    if let Some(lock) = step.get::<LockRecord>(&id.to_string())?
+        && lock.offer.is_none()
+        && lock.deadline.is_none_or(|at| at > step.now)
         && step.live_session(&lock.session)?.is_some()
     {
         return Ok(());
     }
-    Err(Refusal::Stale {
-        noun: Noun::Lock,
-        id: id.to_string(),
-        owner: None,
-        current: None,
-    }
-    .into())
+
+    Err(stale_lock(id, None).into())
 }
 
-/// Finds a lock by its ID. If another session holds it, the request is refused as stale.
-fn owned(step: &mut Step<'_>, acting: &Acting, id: Token) -> Ruled<LockRecord> {
-    let stale = |owner: Option<String>| Refusal::Stale {
+fn stale_lock(id: Token, owner: Option<String>) -> Refusal {
+    Refusal::Stale {
         noun: Noun::Lock,
         id: id.to_string(),
         owner,
         current: None,
-    };
-    let lock = step.get::<LockRecord>(&id.to_string())?.ok_or_else(|| stale(None))?;
-    if lock.session != acting.id {
-        return Err(stale(Some(lock.name)).into());
+    }
+}
+
+/// Finds a lock by its ID. If another session holds it, the request is refused as stale.
+fn require_own_lock(step: &mut Step<'_>, actor: &SessionActor, id: Token) -> StepResult<LockRecord> {
+    let lock = step
+        .get::<LockRecord>(&id.to_string())?
+        .ok_or_else(|| stale_lock(id, None))?;
+
+    if lock.session != actor.id {
+        return Err(stale_lock(id, Some(lock.name)).into());
     }
     Ok(lock)
 }
 
 /// Finds an automatic lock by its ID, whoever holds it. Only the holding session may act on an explicit lock.
-fn automatic(step: &mut Step<'_>, id: Token) -> Ruled<LockRecord> {
-    let lock = step.get::<LockRecord>(&id.to_string())?.ok_or_else(|| Refusal::Stale {
-        noun: Noun::Lock,
-        id: id.to_string(),
-        owner: None,
-        current: None,
-    })?;
+fn require_automatic_lock(step: &mut Step<'_>, id: Token) -> StepResult<LockRecord> {
+    let lock = step
+        .get::<LockRecord>(&id.to_string())?
+        .ok_or_else(|| stale_lock(id, None))?;
 
     if lock.checkout.is_none() {
         return Err(Policy::NoSession.into());
@@ -291,98 +323,108 @@ fn automatic(step: &mut Step<'_>, id: Token) -> Ruled<LockRecord> {
     Ok(lock)
 }
 
-pub(super) fn renew(step: &mut Step<'_>, body: RenewLock) -> Ruled<Grant> {
-    let acting = step.acting()?;
-    let mut lock = owned(step, &acting, body.number)?;
-    lock.deadline = deadline(step, body.ttl);
-    step.put(&body.number.to_string(), &lock)?;
-    Ok(granted(step, &lock, false))
+pub(super) fn renew(step: &mut Step<'_>, request: RenewLock) -> StepResult<Grant> {
+    let actor = step.require_actor()?;
+    let mut lock = require_own_lock(step, &actor, request.number)?;
+    lock.deadline = deadline_after(step, request.ttl);
+    step.put(&request.number.to_string(), &lock)?;
+    Ok(describe_grant(step, &lock, false))
 }
 
-pub(super) fn release(step: &mut Step<'_>, body: ReleaseLock) -> Ruled<Released> {
+pub(super) fn release(step: &mut Step<'_>, request: ReleaseLock) -> StepResult<Released> {
     let lock = if step.call.actor == Actor::System {
-        automatic(step, body.number)?
+        require_automatic_lock(step, request.number)?
     } else {
-        let acting = step.acting()?;
-        owned(step, &acting, body.number)?
+        let actor = step.require_actor()?;
+        require_own_lock(step, &actor, request.number)?
     };
 
-    let paths = take_away(step, lock, |path| body.paths.is_empty() || body.paths.contains(path))?;
+    let is_released = |path: &LockPath| request.paths.is_empty() || request.paths.contains(path);
+    let paths = remove_paths(step, lock, is_released)?;
     Ok(Released { paths })
 }
 
-pub(super) fn withdraw(step: &mut Step<'_>, body: WithdrawLock) -> Ruled<Released> {
-    let ticket = Ticket::of(&step.call.client, body.request);
+pub(super) fn withdraw(step: &mut Step<'_>, request: WithdrawLock) -> StepResult<Released> {
+    let ticket = Ticket::of(&step.call.client, request.request);
+
     let mut paths = Vec::new();
     // Either request may have been granted a lock, or may still be in flight. One that's in flight is voided, so it
     // acquires nothing when it arrives.
-    for request in body.confirm.into_iter().chain([body.request]) {
-        if let Some(id) = lock_of(step, request)?
-            && let Some(lock) = step
-                .get::<LockRecord>(&id.to_string())?
-                .filter(|lock| lock.ticket == ticket)
+    for number in request.confirm.into_iter().chain([request.request]) {
+        if let Some(id) = find_granted_lock(step, number)?
+            && let Some(lock) = step.get::<LockRecord>(&id.to_string())?
+            && lock.ticket == ticket
         {
-            drop_lock(step, &id.to_string())?;
+            release_lock(step, &id.to_string())?;
             paths = lock.paths;
         }
     }
+
     if let Some(waiter) = step.get::<LockTicketRecord>(ticket.as_str())? {
         step.delete::<LockTicketRecord>(ticket.as_str())?;
         match waiter.offered {
             Some(id) => {
-                drop_lock(step, &id.to_string())?;
+                release_lock(step, &id.to_string())?;
                 paths = waiter.paths;
             }
-            None => leave(step, &waiter),
+            None => leave_queue(step, &waiter),
         }
     }
     Ok(Released { paths })
 }
 
 /// Finds the lock that was granted in reply to an acquire or confirm request.
-fn lock_of(step: &mut Step<'_>, request: RequestNo) -> Ruled<Option<Token>> {
-    let Some(answer) = step.answer_or_void(request)? else {
+fn find_granted_lock(step: &mut Step<'_>, request: RequestNo) -> StepResult<Option<Token>> {
+    let Some(answer) = step.find_reply_or_void(request)? else {
         return Ok(None);
     };
+
     // Another verb's reply won't decode as this type, and doesn't name a lock.
-    Ok(match decode::<Answer<Acquire>>(&answer, "replay slot") {
+    let Ok(Answer::Done { reply, .. }) = decode::<Answer<Acquire>>(&answer, "replay slot") else {
+        return Ok(None);
+    };
+    match reply {
         // A lock that was merely reacquired belongs to an earlier request, so it's kept.
-        Ok(Answer::Done {
-            reply: Acquire::Granted(lock),
-            ..
-        }) if !lock.reacquired => Some(lock.number),
-        _ => None,
-    })
+        Acquire::Granted(lock) if !lock.reacquired => Ok(Some(lock.number)),
+        _ => Ok(None),
+    }
 }
 
-pub(super) fn revoke(step: &mut Step<'_>, body: RevokeLock) -> Ruled<Revoked> {
+pub(super) fn revoke(step: &mut Step<'_>, request: RevokeLock) -> StepResult<Revoked> {
     let Actor::Human(person) = &step.call.actor else {
         return Err(Policy::RevokeHumansOnly.into());
     };
-    let news = format!("human:{person} revoked the lock on {}: {}", body.path, body.reason);
-    let grants = take_path(step, &body.path, step.state.token, &news)?;
+
+    let notice = format!(
+        "human:{person} revoked the lock on {}: {}",
+        request.path, request.reason
+    );
+    let grants = revoke_path(step, &request.path, step.state.token, &notice)?;
     if grants.is_empty() {
         return Err(Refusal::NotFound {
             noun: Noun::Lock,
-            id: body.path.to_string(),
+            id: request.path.to_string(),
         }
         .into());
     }
-    audit::record(step, body.audit)?;
+
+    audit::append_entry(step, request.audit)?;
     Ok(Revoked { grants })
 }
 
 /// Expires a lock that's past its deadline, or an offer that wasn't confirmed in time.
-pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(mut lock) = step.get::<LockRecord>(key)? else {
         return Ok(());
     };
+
     // After a backend switch, the waiter may still be reconnecting.
-    if let Some(until) = step.prolonged(lock.offer) {
+    if let Some(until) = step.extend_offer(lock.offer) {
         lock.offer = Some(until);
         return step.put(key, &lock);
     }
-    drop_lock(step, key)?;
+
+    release_lock(step, key)?;
     if lock.offer.is_none() {
         let more = if lock.paths.len() > 1 {
             format!(" and {} more", lock.paths.len() - 1)
@@ -390,7 +432,7 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
             String::new()
         };
         let first = lock.paths.first().map(LockPath::as_str).unwrap_or_default();
-        notify(step, &lock.session, format!("the lock on {first}{more} has expired"))?;
+        notify_session(step, &lock.session, format!("the lock on {first}{more} has expired"))?;
     } else if let Some(mut waiter) = step.get::<LockTicketRecord>(lock.ticket.as_str())? {
         // The waiter didn't confirm in time, so it goes to the back of the queue.
         waiter.offered = None;
@@ -401,31 +443,34 @@ pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 }
 
 /// Lists the index ranges of everything that may conflict with a path.
+// RENAME: overlapping_ranges
 pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
-    overlap::Spot::of(path, true)
+    Region::overlapping(path, true)
         .iter()
-        .map(|spot| spot.range(&["path"]))
+        .map(|region| region.range(&["path"]))
         .collect()
 }
 
-/// Lists index ranges that cover all the holders in [`overlapping`], but not the path's own queue.
+/// Lists index ranges that cover all the holders that may conflict with a path, but not the path's own wait queue.
+// RENAME: overlapping_holder_ranges
 pub(crate) fn overlapping_holders(path: &LockPath) -> Vec<Range> {
-    let at = |path: &str| {
-        let [alone, shared] = ["h", "hs"].map(|kind| Range::under(&["path", path, kind]));
-        Range {
-            from: alone.from,
-            to: shared.to,
+    let holders_at = |path: &str| Range {
+        from: Range::under(&["path", path, "h"]).from,
+        to: Range::under(&["path", path, "hs"]).to,
+    };
+
+    let mut ranges = Vec::new();
+    for region in Region::overlapping(path, true) {
+        match &region {
+            Region::Exact(path) => ranges.push(holders_at(path)),
+            Region::Prefix(directory) => {
+                ranges.push(holders_at(directory));
+                ranges.push(Range {
+                    from: index::at_path(directory).to,
+                    ..region.range(&["path"])
+                });
+            }
         }
-    };
-    let ranges = |spot: &overlap::Spot| match spot {
-        overlap::Spot::At(path) => vec![at(path)],
-        overlap::Spot::Below(dir) => vec![
-            at(dir),
-            Range {
-                from: index::at_path(dir).to,
-                ..spot.range(&["path"])
-            },
-        ],
-    };
-    overlap::Spot::of(path, true).iter().flat_map(ranges).collect()
+    }
+    ranges
 }

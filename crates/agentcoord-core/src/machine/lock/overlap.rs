@@ -7,51 +7,54 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits;
 use crate::lock::{LockMode, LockPath};
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::table::{Entry, Range, pad};
 
 /// The number of entries read at a time.
-pub(super) const PAGE: usize = 16;
+pub(super) const PAGE_SIZE: usize = 16;
 
-/// A place in the index that overlaps with a path.
-pub(super) enum Spot {
+/// A part of the index that overlaps with a path.
+pub(super) enum Region {
     /// One path.
-    At(String),
+    Exact(String),
     /// All paths with this prefix.
-    Below(String),
+    Prefix(String),
 }
 
-impl Spot {
-    /// Lists the places that overlap a path, in index order. If no `subtrees` are held or waited for, there's nothing
+impl Region {
+    /// Lists the regions that overlap a path, in index order. If no subtrees are held or waited for, there's nothing
     /// above it to check.
-    pub(super) fn of(path: &LockPath, subtrees: bool) -> Vec<Self> {
+    pub(super) fn overlapping(path: &LockPath, has_subtrees: bool) -> Vec<Self> {
         let text = path.as_str();
         if text.starts_with('@') {
-            return vec![Self::At(text.to_owned())];
+            return vec![Self::Exact(text.to_owned())];
         }
+
         let file = text.trim_end_matches('/');
-        if !subtrees && !path.is_subtree() {
-            return vec![Self::At(file.to_owned())];
+        if !has_subtrees && !path.is_subtree() {
+            return vec![Self::Exact(file.to_owned())];
         }
-        let mut spots: Vec<Self> = file
+
+        let mut regions: Vec<Self> = file
             .match_indices('/')
-            .map(|(at, _)| Self::At(file[..=at].to_owned()))
+            .map(|(slash, _)| Self::Exact(file[..=slash].to_owned()))
             .collect();
-        spots.push(Self::At(file.to_owned()));
+        regions.push(Self::Exact(file.to_owned()));
+
         let subtree = format!("{file}/");
-        spots.push(if path.is_subtree() {
-            Self::Below(subtree)
+        regions.push(if path.is_subtree() {
+            Self::Prefix(subtree)
         } else {
-            Self::At(subtree)
+            Self::Exact(subtree)
         });
-        spots
+        regions
     }
 
-    /// Returns this spot's range in an index whose entries consist of `prefix` followed by a path.
+    /// Returns this region's range in an index whose entries consist of `prefix` followed by a path.
     pub(super) fn range(&self, prefix: &[&str]) -> Range {
         match self {
-            Self::At(path) => Range::under(&[prefix, &[path.as_str()]].concat()),
-            Self::Below(directory) => {
+            Self::Exact(path) => Range::under(&[prefix, &[path.as_str()]].concat()),
+            Self::Prefix(directory) => {
                 let from = Entry::of(&[prefix, &[directory.as_str()]].concat()).0;
                 let mut to = from.clone();
                 // The directory ends with a slash. All paths in it sort before the next character.
@@ -65,48 +68,49 @@ impl Spot {
 }
 
 /// Lists the kinds of holder entries that conflict with a mode. A shared request doesn't conflict with shared locks.
-pub(super) fn holders(mode: LockMode) -> &'static [&'static str] {
+pub(super) fn holder_kinds(mode: LockMode) -> &'static [&'static str] {
     match mode {
         LockMode::Exclusive => &["h", "hs"],
         LockMode::Shared => &["h"],
     }
 }
 
-pub(super) fn waiters(mode: LockMode) -> &'static [&'static str] {
+pub(super) fn waiter_kinds(mode: LockMode) -> &'static [&'static str] {
     match mode {
         LockMode::Exclusive => &["w", "ws"],
         LockMode::Shared => &["w"],
     }
 }
 
-pub(super) fn holders_and_waiters(mode: LockMode) -> &'static [&'static str] {
+pub(super) fn conflicting_kinds(mode: LockMode) -> &'static [&'static str] {
     match mode {
         LockMode::Exclusive => &["h", "hs", "w", "ws"],
         LockMode::Shared => &["h", "w"],
     }
 }
 
-/// A walk over the entries that overlap with some paths.
-pub(super) struct Walk {
+/// A scan of the index entries that overlap with some paths.
+pub(super) struct OverlapScan {
     /// The number of parts before the path.
-    before: usize,
+    prefix_len: usize,
     ranges: VecDeque<Range>,
     kinds: &'static [&'static str],
     /// Waiters with this number or higher are skipped.
     seq: u64,
     page: VecDeque<Entry>,
-    left: usize,
-    /// Whether the walk stopped early because it was too long.
-    pub(super) cut: bool,
+    entries_left: usize,
+    /// Whether the scan stopped early because it was too long.
+    pub(super) is_truncated: bool,
 }
 
-pub(super) struct Met {
+/// The index entry of a holder or a waiter.
+pub(super) struct Overlap {
     pub(super) path: String,
-    pub(super) holds: bool,
+    pub(super) is_holder: bool,
     pub(super) key: String,
 }
 
-impl Walk {
+impl OverlapScan {
     pub(super) fn new(
         step: &Step<'_>,
         prefix: &[&str],
@@ -114,63 +118,71 @@ impl Walk {
         kinds: &'static [&'static str],
         seq: u64,
     ) -> Self {
-        let mut seen = BTreeSet::new();
-        let subtrees = step.state.counts.subtrees > 0;
-        let spots = paths
-            .iter()
-            .flat_map(|path| Spot::of(path, subtrees))
-            .map(|spot| spot.range(prefix));
+        let has_subtrees = step.state.counts.subtrees > 0;
+        let regions = paths.iter().flat_map(|path| Region::overlapping(path, has_subtrees));
+
         // A request's paths may share subtrees, which only need to be searched once.
-        let ranges = spots.filter(|r| seen.insert((r.from.clone(), r.to.clone()))).collect();
+        let mut seen = BTreeSet::new();
+        let ranges = regions
+            .map(|region| region.range(prefix))
+            .filter(|range| seen.insert((range.from.clone(), range.to.clone())))
+            .collect();
+
         Self {
-            before: prefix.len(),
+            prefix_len: prefix.len(),
             ranges,
             kinds,
             seq,
             page: VecDeque::new(),
-            left: limits::LOCK_ENTRIES,
-            cut: false,
+            entries_left: limits::LOCK_ENTRIES,
+            is_truncated: false,
         }
     }
 
-    pub(super) fn at_most(self, left: usize) -> Self {
-        Self { left, ..self }
+    pub(super) fn with_limit(self, entries_left: usize) -> Self {
+        Self { entries_left, ..self }
     }
 
     /// Returns the next entry of a relevant kind.
-    pub(super) fn next(&mut self, step: &mut Step<'_>) -> Ruled<Option<Met>> {
+    pub(super) fn next(&mut self, step: &mut Step<'_>) -> StepResult<Option<Overlap>> {
         loop {
             let Some(entry) = self.page.pop_front() else {
                 let Some(range) = self.ranges.front_mut() else {
                     return Ok(None);
                 };
-                if self.left == 0 {
-                    self.cut = true;
+                if self.entries_left == 0 {
+                    self.is_truncated = true;
                     return Ok(None);
                 }
-                let page = step.scan(range, PAGE)?;
+
+                let page = step.scan(range, PAGE_SIZE)?;
                 // An empty range costs a scan, so it counts as an entry.
-                self.left -= page.len().max(1).min(self.left);
+                self.entries_left -= page.len().max(1).min(self.entries_left);
                 match page.last() {
-                    Some(last) if page.len() == PAGE => *range = range.clone().after(last),
+                    Some(last) if page.len() == PAGE_SIZE => *range = range.clone().after(last),
                     _ => drop(self.ranges.pop_front()),
                 }
                 self.page = page.into();
                 continue;
             };
+
             let parts = entry.parts();
-            let (path, kind, number) = (parts[self.before], parts[self.before + 1], parts[self.before + 2]);
-            let holds = kind.starts_with('h');
-            if self.kinds.contains(&kind) && (holds || number < pad(self.seq).as_str()) {
-                return Ok(Some(Met {
+            let path = parts[self.prefix_len];
+            let kind = parts[self.prefix_len + 1];
+            let number = parts[self.prefix_len + 2];
+
+            let is_holder = kind.starts_with('h');
+            if self.kinds.contains(&kind) && (is_holder || number < pad(self.seq).as_str()) {
+                return Ok(Some(Overlap {
                     path: path.to_owned(),
-                    holds,
+                    is_holder,
                     key: entry.key().to_owned(),
                 }));
             }
+
             // No more entries of this kind matter at this path, so move on.
-            let beyond = Range::under(&parts[..self.before + 2]).to;
-            self.page.retain(|e| e.0 >= beyond);
+            let beyond = Range::under(&parts[..self.prefix_len + 2]).to;
+            self.page.retain(|other| other.0 >= beyond);
             // There may be thousands of waiters left here, so seek past them instead of reading them.
             if self.page.is_empty()
                 && let Some(range) = self.ranges.front_mut()

@@ -4,168 +4,178 @@ use crate::agent::SessionKind;
 use crate::ids::{Id, Token};
 use crate::limits;
 use crate::lock::{LockMode, LockPath, RevokedGrant};
-use crate::machine::step::{Ruled, Step};
-use crate::machine::work::Freed;
+use crate::machine::step::{Step, StepResult};
+use crate::machine::work::FreedPath;
 use crate::owner::Lane;
 use crate::record::{HandoverRecord, LockRecord, LockTicketRecord, SessionRecord};
 use crate::table::{Range, index};
 
+/// The maximum number of notices kept for a shell agent's next call.
+const MAX_NOTICES: usize = 8;
+
 /// Records the paths that a holder or waiter has given up.
-pub(super) fn free(step: &mut Step<'_>, paths: &[LockPath]) {
-    step.work.freed.extend(paths.iter().map(|path| Freed {
+pub(super) fn free_paths(step: &mut Step<'_>, paths: &[LockPath]) {
+    step.work.freed_paths.extend(paths.iter().map(|path| FreedPath {
         path: path.clone(),
         from: Vec::new(),
     }));
 }
 
 /// Cancels a wait that has reached its deadline.
-pub(in crate::machine) fn give_up(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(in crate::machine) fn time_out_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     step.wake(key);
-    drop_ticket(step, key)
+    remove_waiter(step, key)
 }
 
 /// Releases a lock. The step hands its paths over before it commits.
-pub(in crate::machine) fn drop_lock(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(in crate::machine) fn release_lock(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(lock) = step.get::<LockRecord>(key)? else {
         return Ok(());
     };
     step.delete::<LockRecord>(key)?;
-    free(step, &lock.paths);
+    free_paths(step, &lock.paths);
     Ok(())
 }
 
 /// Removes a waiter. The waiters behind it are let through by the end of the step.
-pub(in crate::machine) fn drop_ticket(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(in crate::machine) fn remove_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(waiter) = step.get::<LockTicketRecord>(key)? else {
         return Ok(());
     };
     step.delete::<LockTicketRecord>(key)?;
-    leave(step, &waiter);
+    leave_queue(step, &waiter);
     Ok(())
 }
 
 /// Releases a claim's locks and cancels its waits. The sessions below it keep their locks.
-pub(in crate::machine) fn end_claim(step: &mut Step<'_>, session: &Id, task: &str, token: Token) -> Ruled<()> {
+pub(in crate::machine) fn release_claim_locks(
+    step: &mut Step<'_>,
+    session: &Id,
+    task: &str,
+    token: Token,
+) -> StepResult<()> {
     // This runs whenever a claim ends, so skip the search if no files are locked.
     if step.state.counts.locks + step.state.counts.lock_waiters == 0 {
         return Ok(());
     }
-    match step.get::<SessionRecord>(session.as_str())? {
-        Some(record) => end_owner(
-            step,
-            record.owner(session.as_str()) + Lane::of_claim(task, token).as_str(),
-        ),
-        None => Ok(()),
-    }
+
+    let Some(record) = step.get::<SessionRecord>(session.as_str())? else {
+        return Ok(());
+    };
+    let owner = record.owner(session.as_str()) + Lane::of_claim(task, token).as_str();
+    release_owner_locks(step, owner)
 }
 
 /// Releases up to a step's worth of an owner's locks and waits, leaving the rest to later steps.
-pub(super) fn end_owner(step: &mut Step<'_>, owner: String) -> Ruled<()> {
+pub(super) fn release_owner_locks(step: &mut Step<'_>, owner: String) -> StepResult<()> {
     let waits = step.scan(&index::within("waits", &owner), limits::WORK_PER_STEP)?;
     for entry in &waits {
-        give_up(step, entry.key())?;
+        time_out_waiter(step, entry.key())?;
     }
+
     let held = step.scan(&index::within("held", &owner), limits::WORK_PER_STEP)?;
     for entry in &held {
-        drop_lock(step, entry.key())?;
+        release_lock(step, entry.key())?;
     }
+
     if waits.len().max(held.len()) == limits::WORK_PER_STEP {
         let key = step.next_seq().to_string();
-        step.put(
-            &key,
-            &HandoverRecord {
-                owner: Some(owner),
-                ..HandoverRecord::default()
-            },
-        )?;
+        let record = HandoverRecord {
+            owner: Some(owner),
+            ..HandoverRecord::default()
+        };
+        step.put(&key, &record)?;
     }
     Ok(())
 }
 
 /// Removes some paths from a lock and returns them. Removing the last path releases the lock.
-pub(super) fn take_away(
+pub(super) fn remove_paths(
     step: &mut Step<'_>,
     mut lock: LockRecord,
-    is_taken: impl Fn(&LockPath) -> bool,
-) -> Ruled<Vec<LockPath>> {
+    is_removed: impl Fn(&LockPath) -> bool,
+) -> StepResult<Vec<LockPath>> {
     let key = lock.number.to_string();
-    let (taken, kept): (Vec<_>, Vec<_>) = lock.paths.into_iter().partition(is_taken);
+    let (removed, kept): (Vec<_>, Vec<_>) = lock.paths.into_iter().partition(is_removed);
+
     if kept.is_empty() {
         step.delete::<LockRecord>(&key)?;
     } else {
         lock.paths = kept;
         step.put(&key, &lock)?;
     }
-    free(step, &taken);
-    Ok(taken)
+
+    free_paths(step, &removed);
+    Ok(removed)
 }
 
 /// Removes a path from up to a step's worth of the locks on it, numbered up to `last`, leaving the rest to later steps.
 /// An offer is withdrawn entirely, because its waiter can't handle a partial grant.
-pub(super) fn take_path(step: &mut Step<'_>, path: &LockPath, last: Token, news: &str) -> Ruled<Vec<RevokedGrant>> {
+pub(super) fn revoke_path(
+    step: &mut Step<'_>,
+    path: &LockPath,
+    last: Token,
+    notice: &str,
+) -> StepResult<Vec<RevokedGrant>> {
     let mut revoked = Vec::new();
     for mode in [LockMode::Exclusive, LockMode::Shared] {
-        let most = limits::WORK_PER_STEP - revoked.len();
-        for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holding()]), most)? {
+        let limit = limits::WORK_PER_STEP - revoked.len();
+        for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holding()]), limit)? {
             let Some(lock) = step.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
                 continue;
             };
+
             let is_offer = lock.offer.is_some();
             if is_offer {
                 step.delete::<LockTicketRecord>(lock.ticket.as_str())?;
             } else {
-                notify(step, &lock.session, news.to_owned())?;
+                notify_session(step, &lock.session, notice.to_owned())?;
             }
             // The holder is notified through its lock's ticket.
             step.wake(lock.ticket.as_str());
-            let (token, agent, name) = (lock.token, lock.agent.clone(), lock.name.clone());
-            let paths = take_away(step, lock, |held| is_offer || held == path)?;
+
             revoked.push(RevokedGrant {
-                token,
-                agent,
-                name,
-                paths,
+                token: lock.token,
+                agent: lock.agent.clone(),
+                name: lock.name.clone(),
+                paths: remove_paths(step, lock, |held| is_offer || held == path)?,
             });
         }
     }
+
     if revoked.len() == limits::WORK_PER_STEP {
-        let (paths, news) = (vec![path.clone()], Some(news.to_owned()));
         let key = step.next_seq().to_string();
-        step.put(
-            &key,
-            &HandoverRecord {
-                paths,
-                news,
-                last: Some(last),
-                ..HandoverRecord::default()
-            },
-        )?;
+        let record = HandoverRecord {
+            paths: vec![path.clone()],
+            news: Some(notice.to_owned()),
+            last: Some(last),
+            ..HandoverRecord::default()
+        };
+        step.put(&key, &record)?;
     }
     Ok(revoked)
 }
 
-/// The maximum number of notices kept for a shell agent's next call.
-const NEWS: usize = 8;
-
 /// Saves a notice for a shell agent's next call. A process gets wake-ups instead.
-pub(in crate::machine) fn notify(step: &mut Step<'_>, session: &Id, news: String) -> Ruled<()> {
+pub(in crate::machine) fn notify_session(step: &mut Step<'_>, session: &Id, notice: String) -> StepResult<()> {
     let Some(mut record) = step.get::<SessionRecord>(session.as_str())? else {
         return Ok(());
     };
     if record.kind == SessionKind::Process || record.ended_at.is_some() {
         return Ok(());
     }
-    let mut all = record.news.take().unwrap_or_default();
-    all.push(news);
-    record.news = Some(all.split_off(all.len().saturating_sub(NEWS)));
+
+    let mut notices = record.news.take().unwrap_or_default();
+    notices.push(notice);
+    record.news = Some(notices.split_off(notices.len().saturating_sub(MAX_NOTICES)));
     step.put(session.as_str(), &record)
 }
 
 /// Frees a removed waiter's paths for the waiters behind it.
-pub(super) fn leave(step: &mut Step<'_>, waiter: &LockTicketRecord) {
+pub(super) fn leave_queue(step: &mut Step<'_>, waiter: &LockTicketRecord) {
     // A waiter with an offer has already left the queue, and releasing the offered lock frees the paths. A wait that
     // doesn't take a lock never held up any request.
     if waiter.offered.is_none() && waiter.look.is_none() {
-        free(step, &waiter.paths);
+        free_paths(step, &waiter.paths);
     }
 }

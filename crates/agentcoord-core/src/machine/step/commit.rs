@@ -1,6 +1,6 @@
 //! The end of a step, which writes all of its changes at once.
 
-use super::{Ruled, Step};
+use super::{Step, StepResult};
 use crate::error::Result;
 use crate::ids::Csn;
 use crate::op::{encode, with_more};
@@ -9,6 +9,7 @@ use crate::table::Table;
 
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: StepOutput
 pub struct Stepped {
     /// The encoded reply.
     pub answer: Vec<u8>,
@@ -20,65 +21,67 @@ pub struct Stepped {
 pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 
 impl Step<'_> {
-    /// Writes everything. Appends an event if any record other than a pulse changed, or if the request is a retry.
-    pub(crate) fn commit(mut self, answer: EncodeAnswer) -> Ruled<Stepped> {
-        // A heartbeat only changes pulses and is safe to repeat, so it needs neither an event nor a stored reply.
-        let changed = self.call.again
-            || self
-                .touched
-                .iter()
-                .any(|((table, _), t)| *table != Table::Pulse && t.is_changed());
+    /// Writes everything. Appends an event if the step changed more than heartbeats, or if the request is a retry.
+    pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> StepResult<Stepped> {
+        let changed = self.call.again || self.has_changed();
         if changed {
             self.state.csn.0 += 1;
         }
-        let mut answer = answer(self.state.csn)?;
+
+        let mut answer = encode_answer(self.state.csn)?;
         if changed {
-            self.remember(&answer)?;
+            self.store_reply(&answer)?;
         }
+
         // Add the tasks after storing the reply, to keep replay slots small. A retry fetches them separately.
         if !self.claimed_tasks.is_empty() {
-            let stored = |key| self.touched.get(&(Table::Task, key))?.bytes.as_deref();
+            let stored = |key| self.cache.get(&(Table::Task, key))?.bytes.as_deref();
             let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks)
                 .into_iter()
                 .filter_map(stored)
                 .collect();
             answer = with_more(&answer, &encode(&self.now)?, &tasks);
         }
+
         // This has to follow the last record change, because any change can add a deadline.
-        self.move_hints()?;
+        self.update_deadline_hints()?;
+
         let mut images = Vec::new();
-        for ((table, key), touched) in self.touched.into_iter().filter(|(_, touched)| touched.is_changed()) {
-            match &touched.bytes {
+        for ((table, key), cached) in self.cache.into_iter().filter(|(_, cached)| cached.is_changed()) {
+            match &cached.bytes {
                 Some(record) => self.rows.put(table, &key, record)?,
                 None => self.rows.delete(table, &key)?,
             }
-            // A replica doesn't need pulses, because a failover gives every live session a new one.
+            // A replica doesn't need heartbeats, because a failover records one for every live session.
             if table != Table::Pulse {
                 images.push(Image {
                     table,
                     key,
-                    record: touched.bytes.unwrap_or_default(),
+                    record: cached.bytes.unwrap_or_default(),
                 });
             }
         }
-        for (entry, sign) in &self.delta {
+
+        for (entry, sign) in &self.index_delta {
             match sign {
                 1 => self.rows.enter(entry)?,
                 -1 => self.rows.remove(entry)?,
                 _ => {}
             }
         }
+
         if changed {
             let mut texts = Vec::new();
-            for (at, blob) in self.call.blobs.iter().enumerate() {
-                if !self.refused_blobs.contains(&at) {
+            for (position, blob) in self.call.blobs.iter().enumerate() {
+                if !self.refused_blobs.contains(&position) {
                     self.rows.put_blob(blob)?;
                     texts.push(blob.name.clone());
                 }
             }
-            for name in &self.gone {
+            for name in &self.deleted_blobs {
                 self.rows.delete_blob(name)?;
             }
+
             self.rows.append(&Event {
                 csn: self.state.csn,
                 at: self.wall,
@@ -89,13 +92,22 @@ impl Step<'_> {
                 wakes: self.wakes.clone(),
                 images,
                 texts,
-                gone: self.gone.clone(),
+                gone: self.deleted_blobs.clone(),
             })?;
         }
+
         self.rows.set_state(&self.state)?;
         Ok(Stepped {
             answer,
             wakes: self.wakes,
         })
+    }
+
+    /// Returns whether the step changed more than heartbeats. Those are safe to repeat, so they need neither an event
+    /// nor a stored reply.
+    fn has_changed(&self) -> bool {
+        self.cache
+            .iter()
+            .any(|((table, _), cached)| *table != Table::Pulse && cached.is_changed())
     }
 }

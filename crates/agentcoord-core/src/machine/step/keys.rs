@@ -1,6 +1,6 @@
 //! Record keys, which are prefixes of their IDs, and the idempotency keys that callers choose.
 
-use super::{Ruled, Step};
+use super::{Step, StepResult};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, KEY_LENGTHS, candidate_keys, is_filler};
 use crate::record::KeyRecord;
@@ -10,11 +10,15 @@ impl Step<'_> {
     /// Finds a record by an ID prefix that's at least as long as a short ID.
     ///
     /// Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
-    pub(crate) fn find<T: Record>(&mut self, typed: &str, id_of: impl Fn(&T) -> &Id) -> Ruled<Option<(String, T)>> {
-        let typed = digits(typed);
-        for key in candidate_keys(&typed) {
+    pub(crate) fn find<T: Record>(
+        &mut self,
+        prefix: &str,
+        get_id: impl Fn(&T) -> &Id,
+    ) -> StepResult<Option<(String, T)>> {
+        let prefix = normalize_id(prefix);
+        for key in candidate_keys(&prefix) {
             if let Some(record) = self.get::<T>(key)?
-                && id_of(&record).as_str().starts_with(&typed)
+                && get_id(&record).as_str().starts_with(&prefix)
             {
                 return Ok(Some((key.to_owned(), record)));
             }
@@ -26,23 +30,27 @@ impl Step<'_> {
     pub(crate) fn resolve<T: Record>(
         &mut self,
         noun: Noun,
-        typed: &str,
-        id_of: impl Fn(&T) -> &Id,
-    ) -> Ruled<(String, T)> {
-        Ok(self.find(typed, id_of)?.ok_or_else(|| Refusal::NotFound {
-            noun,
-            id: digits(typed),
-        })?)
+        prefix: &str,
+        get_id: impl Fn(&T) -> &Id,
+    ) -> StepResult<(String, T)> {
+        let found = self.find(prefix, get_id)?;
+        found.ok_or_else(|| {
+            Refusal::NotFound {
+                noun,
+                id: normalize_id(prefix),
+            }
+            .into()
+        })
     }
 
     /// Finds the shortest free key for a new record.
-    pub(crate) fn free_key<T: Record>(&mut self, id: &Id, id_of: impl Fn(&T) -> &Id) -> Ruled<String> {
+    pub(crate) fn allocate_key<T: Record>(&mut self, id: &Id, get_id: impl Fn(&T) -> &Id) -> StepResult<String> {
         for length in KEY_LENGTHS {
             let key = &id.as_str()[..length];
             match self.get::<T>(key)? {
                 None => return Ok(key.to_owned()),
                 // Blobs are stored under the ID, so two records with the same ID would share them.
-                Some(record) if id_of(&record) == id => break,
+                Some(record) if get_id(&record) == id => break,
                 Some(_) => {}
             }
         }
@@ -53,40 +61,41 @@ impl Step<'_> {
     /// refused.
     ///
     /// An expired key is free, even while its record is still stored.
-    pub(crate) fn known_under(&mut self, idempotency: Option<&str>, digest: &str) -> Ruled<Option<KeyRecord>> {
-        let Some(idempotency) = idempotency else {
+    pub(crate) fn check_idempotency_key(
+        &mut self,
+        idempotency_key: Option<&str>,
+        digest: &str,
+    ) -> StepResult<Option<KeyRecord>> {
+        let Some(idempotency_key) = idempotency_key else {
             return Ok(None);
         };
-        match self
-            .get::<KeyRecord>(idempotency)?
-            .filter(|known| known.expires > self.now)
-        {
-            Some(known) if known.digest != digest => Err(Policy::KeyReused.about(idempotency).into()),
-            known => Ok(known),
+
+        let existing = self.get::<KeyRecord>(idempotency_key)?;
+        match existing.filter(|existing| existing.expires > self.now) {
+            Some(existing) if existing.digest != digest => Err(Policy::KeyReused.about(idempotency_key).into()),
+            existing => Ok(existing),
         }
     }
 
-    pub(crate) fn remember_key(
+    /// Stores what an idempotency key refers to. Does nothing if the request has no such key.
+    pub(crate) fn put_key_record(
         &mut self,
-        idempotency: Option<String>,
+        idempotency_key: Option<String>,
         key: String,
         digest: String,
         ttl: u64,
-    ) -> Ruled<()> {
-        let Some(idempotency) = idempotency else { return Ok(()) };
-        self.put(
-            &idempotency,
-            &KeyRecord {
-                key,
-                digest,
-                expires: self.now + ttl,
-            },
-        )
+    ) -> StepResult<()> {
+        let Some(idempotency_key) = idempotency_key else {
+            return Ok(());
+        };
+
+        let expires = self.now + ttl;
+        self.put(&idempotency_key, &KeyRecord { key, digest, expires })
     }
 }
 
-fn digits(typed: &str) -> String {
-    typed
+fn normalize_id(prefix: &str) -> String {
+    prefix
         .chars()
         .filter(|c| !is_filler(*c))
         .map(|c| c.to_ascii_lowercase())

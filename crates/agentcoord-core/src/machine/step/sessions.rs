@@ -1,6 +1,6 @@
 //! Which sessions are live, and which one is acting. This mirrors `lua/sessions.lua`.
 
-use super::{Ruled, Step};
+use super::{Step, StepResult};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::op::Actor;
@@ -10,12 +10,12 @@ use crate::time::LeaseMs;
 
 /// The acting session, verified to be live.
 #[derive(Clone, Debug)]
-pub(crate) struct Acting {
+pub(crate) struct SessionActor {
     pub(crate) id: Id,
     pub(crate) session: SessionRecord,
 }
 
-impl Acting {
+impl SessionActor {
     /// Sorted, so that claims can search them.
     pub(crate) fn capabilities(&self) -> Vec<String> {
         self.session.capabilities.clone().unwrap_or_default()
@@ -24,66 +24,73 @@ impl Acting {
 
 impl Step<'_> {
     /// Requires a live acting session. The call counts as both a heartbeat and progress.
-    pub(crate) fn acting(&mut self) -> Ruled<Acting> {
-        let acting = self.live_actor()?;
-        self.pulse_actor(&acting, true)?;
-        Ok(acting)
+    pub(crate) fn require_actor(&mut self) -> StepResult<SessionActor> {
+        let actor = self.require_actor_without_heartbeat()?;
+        self.record_actor_heartbeat(&actor, true)?;
+        Ok(actor)
     }
 
-    /// Requires a live acting session. Unlike [`Step::acting`], this doesn't count as a heartbeat.
-    pub(crate) fn live_actor(&mut self) -> Ruled<Acting> {
+    /// Requires a live acting session. Unlike [`Step::require_actor`], this doesn't count as a heartbeat.
+    pub(crate) fn require_actor_without_heartbeat(&mut self) -> StepResult<SessionActor> {
         let Actor::Session(id) = &self.call.actor else {
             return Err(Policy::NoSession.into());
         };
-        let session = self.live_session(id)?.ok_or_else(|| stale_session(id))?;
-        Ok(Acting {
+        let session = self.require_session(id)?;
+        Ok(SessionActor {
             id: id.clone(),
             session,
         })
     }
 
     /// Records a heartbeat for the acting session and the sessions above it, since their agent is evidently working.
-    pub(crate) fn pulse_actor(&mut self, acting: &Acting, progress: bool) -> Ruled<()> {
-        self.pulse(&acting.id, progress)?;
-        for id in acting.session.parent.iter().flat_map(|parent| sessions(parent)) {
-            // An ended session's pulse has been deleted, and must not be recreated.
-            if let Some(mut pulse) = self.get::<PulseRecord>(id)? {
-                pulse.beat = self.now;
-                self.put(id, &pulse)?;
+    pub(crate) fn record_actor_heartbeat(&mut self, actor: &SessionActor, progress: bool) -> StepResult<()> {
+        self.record_heartbeat(&actor.id, progress)?;
+
+        for id in actor.session.parent.iter().flat_map(|parent| sessions(parent)) {
+            // An ended session's heartbeat record has been deleted, and must not be recreated.
+            if let Some(mut heartbeat) = self.get::<PulseRecord>(id)? {
+                heartbeat.beat = self.now;
+                self.put(id, &heartbeat)?;
             }
         }
         Ok(())
     }
 
-    pub(crate) fn pulse(&mut self, session: &Id, progress: bool) -> Ruled<()> {
-        let mut pulse = self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord {
+    pub(crate) fn record_heartbeat(&mut self, session: &Id, progress: bool) -> StepResult<()> {
+        let mut heartbeat = self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord {
             beat: self.now,
             progress: self.now,
         });
-        pulse.beat = self.now;
+
+        heartbeat.beat = self.now;
         if progress {
-            pulse.progress = self.now;
+            heartbeat.progress = self.now;
         }
-        self.put(session.as_str(), &pulse)
+        self.put(session.as_str(), &heartbeat)
     }
 
     /// Finds a live session. One that has outlived its TTL doesn't count, even if no step has ended it yet.
-    pub(crate) fn live_session(&mut self, id: &Id) -> Ruled<Option<SessionRecord>> {
+    pub(crate) fn live_session(&mut self, id: &Id) -> StepResult<Option<SessionRecord>> {
         let Some(session) = self.get::<SessionRecord>(id.as_str())? else {
             return Ok(None);
         };
-        let beat = self.last_beat(id.as_str())?;
-        Ok(session.is_live(beat, &self.state.clock).then_some(session))
+        let last_heartbeat = self.last_heartbeat(id.as_str())?;
+        Ok(session.is_live(last_heartbeat, &self.state.clock).then_some(session))
     }
 
-    pub(crate) fn last_beat(&mut self, session: &str) -> Ruled<LeaseMs> {
-        Ok(self.get::<PulseRecord>(session)?.map_or(0, |pulse| pulse.beat))
+    /// Like [`Step::live_session`], but refuses the request if the session isn't live.
+    pub(crate) fn require_session(&mut self, id: &Id) -> StepResult<SessionRecord> {
+        self.live_session(id)?.ok_or_else(|| stale_session(id).into())
+    }
+
+    pub(crate) fn last_heartbeat(&mut self, session: &str) -> StepResult<LeaseMs> {
+        Ok(self.get::<PulseRecord>(session)?.map_or(0, |heartbeat| heartbeat.beat))
     }
 
     /// Returns the actor's name as records store it: `agent:<name>`, `human:<name>` or `system`.
-    pub(crate) fn principal(&mut self) -> Ruled<String> {
+    pub(crate) fn require_principal(&mut self) -> StepResult<String> {
         match self.call.actor.clone() {
-            Actor::Session(_) => Ok(format!("agent:{}", self.acting()?.session.name)),
+            Actor::Session(_) => Ok(format!("agent:{}", self.require_actor()?.session.name)),
             Actor::Human(name) => Ok(format!("human:{name}")),
             Actor::System => Ok("system".to_owned()),
         }

@@ -10,68 +10,76 @@
 use std::collections::BTreeSet;
 
 use crate::agent::SessionKind;
-use crate::error::{Policy, Refusal};
+use crate::error::Policy;
 use crate::limits;
 use crate::lock::LockPath;
 use crate::machine::lock;
-use crate::machine::step::{Acting, Ruled, Step, Stop};
+use crate::machine::step::{SessionActor, Step, StepResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, unwords};
 use crate::task::TaskStatus;
 
-/// Chooses up to `most` ready tasks for a claim. Each has at least one of the tags and requires only these
+/// Chooses up to `limit` ready tasks for a claim. Each has at least one of the tags and requires only these
 /// capabilities.
-pub(super) fn choose(
+pub(super) fn choose_tasks(
     step: &mut Step<'_>,
-    acting: &Acting,
+    actor: &SessionActor,
     tags: &[String],
     capabilities: &[String],
-    most: usize,
-) -> Ruled<Vec<(String, TaskRecord)>> {
-    let mut keys = best(step, tags, capabilities, most)?;
-    let (mut free, mut passed) = (Vec::new(), Vec::new());
-    let mut taken = None;
+    limit: usize,
+) -> StepResult<Vec<(String, TaskRecord)>> {
+    let mut keys = find_best_tasks(step, tags, capabilities, limit)?;
+    let mut uncontended = Vec::new();
+    let mut skipped = Vec::new();
+    let mut reserved = None;
     let mut priority = None;
-    let mut at = 0;
-    while at < keys.len().min(limits::TASKS_COMPARED) && free.len() < most {
-        let Some(task) = step.get::<TaskRecord>(&keys[at])? else {
+    let mut position = 0;
+
+    while position < keys.len().min(limits::TASKS_COMPARED) && uncontended.len() < limit {
+        let Some(task) = step.get::<TaskRecord>(&keys[position])? else {
             break;
         };
         // Free files don't justify starting less urgent work.
         if *priority.get_or_insert(task.priority) != task.priority {
             break;
         }
-        if take_files(step, acting, &task, &mut taken)? {
-            free.push(at);
+
+        if reserve_files(step, actor, &task, &mut reserved)? {
+            uncontended.push(position);
         } else {
-            if passed.is_empty() {
+            if skipped.is_empty() {
                 // Most claims take the first task, so only read more after skipping it. The longer list starts with the
                 // same tasks, so existing positions stay valid.
-                keys = match best(step, tags, capabilities, most.max(limits::TASKS_COMPARED)) {
-                    Err(Stop::Refused(Refusal::Policy {
-                        policy: Policy::TooComplex,
-                        ..
-                    })) => keys,
-                    more => more?,
+                keys = match find_best_tasks(step, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
+                    Err(error) if error.is_too_complex() => keys,
+                    result => result?,
                 };
             }
-            passed.push(at);
+            skipped.push(position);
         }
-        at += 1;
+        position += 1;
     }
+
     // Only count a skip if the task is really left behind. With too few free tasks, the claim takes it after all.
-    if let Some(first) = passed.first().filter(|_| free.len() == most) {
-        pass_over(step, &keys[*first])?;
+    if uncontended.len() == limit
+        && let Some(&first) = skipped.first()
+    {
+        record_skip(step, &keys[first])?;
     }
+
+    let by_preference = uncontended.into_iter().chain(skipped).chain(position..keys.len());
     let mut tasks = Vec::new();
-    for at in free.into_iter().chain(passed).chain(at..keys.len()).take(most) {
-        tasks.extend(step.get::<TaskRecord>(&keys[at])?.map(|task| (keys[at].clone(), task)));
+    for position in by_preference.take(limit) {
+        let key = &keys[position];
+        if let Some(task) = step.get::<TaskRecord>(key)? {
+            tasks.push((key.clone(), task));
+        }
     }
     Ok(tasks)
 }
 
 /// Records that a claim skipped this task in favor of a newer one.
-fn pass_over(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+fn record_skip(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
     };
@@ -80,38 +88,45 @@ fn pass_over(step: &mut Step<'_>, key: &str) -> Ruled<()> {
 }
 
 /// Reserves a task's files for this claim, unless others have locked them or claimed tasks that touch them. Returns
-/// whether it did. `taken` caches those tasks' paths, and is loaded on first use.
-fn take_files(step: &mut Step<'_>, acting: &Acting, task: &TaskRecord, taken: &mut Option<Paths>) -> Ruled<bool> {
+/// whether it did. `reserved` caches those tasks' paths, and is loaded on first use.
+fn reserve_files(
+    step: &mut Step<'_>,
+    actor: &SessionActor,
+    task: &TaskRecord,
+    reserved: &mut Option<PathSet>,
+) -> StepResult<bool> {
     let Some(paths) = &task.touches else { return Ok(true) };
-    let taken = match taken {
-        Some(taken) => taken,
-        None => taken.insert(claimed_by_others(step, acting)?),
+    let reserved = match reserved {
+        Some(reserved) => reserved,
+        None => reserved.insert(paths_claimed_by_others(step, actor)?),
     };
+
     if task.passed_over.unwrap_or(0) < limits::PASSES {
-        let owner = acting.session.owner(acting.id.as_str());
-        if paths.iter().any(|path| taken.overlap(path)) || lock::is_held_by_others(step, &owner, paths)? {
+        let owner = actor.session.owner(actor.id.as_str());
+        if paths.iter().any(|path| reserved.overlaps(path)) || lock::is_held_by_others(step, &owner, paths)? {
             return Ok(false);
         }
     }
-    taken.add(paths);
+    reserved.add(paths);
     Ok(true)
 }
 
 /// Collects the paths that claimed tasks touch. A shell agent does one thing at a time, so its own tasks don't count,
 /// whereas a process may work on all of its tasks at once.
-fn claimed_by_others(step: &mut Step<'_>, acting: &Acting) -> Ruled<Paths> {
-    let mut others = Paths::default();
-    let mut left = limits::CLAIMS_COMPARED;
+fn paths_claimed_by_others(step: &mut Step<'_>, actor: &SessionActor) -> StepResult<PathSet> {
+    let mut others = PathSet::default();
+    let mut remaining = limits::CLAIMS_COMPARED;
     for status in [TaskStatus::Claimed, TaskStatus::InProgress] {
-        let claimed = step.scan(&Range::under(&["status", status.word()]), left)?;
-        left -= claimed.len();
+        let claimed = step.scan(&Range::under(&["status", status.word()]), remaining)?;
+        remaining -= claimed.len();
+
         for entry in claimed {
-            let task = step.get::<TaskRecord>(entry.key())?;
-            let is_own = |task: &TaskRecord| {
-                task.session.as_ref() == Some(&acting.id) && acting.session.kind == SessionKind::Shell
+            let Some(task) = step.get::<TaskRecord>(entry.key())? else {
+                continue;
             };
-            if let Some(paths) = task.filter(|task| !is_own(task)).and_then(|task| task.touches) {
-                others.add(&paths);
+            let is_own = task.session.as_ref() == Some(&actor.id) && actor.session.kind == SessionKind::Shell;
+            if !is_own && let Some(paths) = &task.touches {
+                others.add(paths);
             }
         }
     }
@@ -120,84 +135,97 @@ fn claimed_by_others(step: &mut Step<'_>, acting: &Acting) -> Ruled<Paths> {
 
 /// A set of paths that can be checked for overlap without comparing every pair.
 #[derive(Default)]
-struct Paths {
+struct PathSet {
     named: BTreeSet<LockPath>,
     covering: BTreeSet<LockPath>,
 }
 
-impl Paths {
+impl PathSet {
     fn add(&mut self, paths: &[LockPath]) {
         self.covering.extend(paths.iter().flat_map(LockPath::covering));
         self.named.extend(paths.iter().cloned());
     }
 
     /// Returns whether a path overlaps any of these, as defined by [`LockPath::overlaps`].
-    fn overlap(&self, path: &LockPath) -> bool {
+    fn overlaps(&self, path: &LockPath) -> bool {
         self.covering.contains(path) || path.covering().iter().any(|covering| self.named.contains(covering))
     }
 }
 
-pub(super) fn contains(sorted: &[String], word: &str) -> bool {
+pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
     sorted.binary_search_by(|other| other.as_str().cmp(word)).is_ok()
 }
 
-/// Returns, in order, the keys of the first `most` ready tasks that have at least one of the tags and require only
+/// Returns, in order, the keys of the first `limit` ready tasks that have at least one of the tags and require only
 /// these capabilities.
 ///
 /// This takes one seek per tag if no pending task requires anything. Otherwise it takes one more for each combination
 /// of these capabilities that some task requires, or that's a prefix of a required one. Other capabilities cost
 /// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
 /// as a seek.
-fn best(step: &mut Step<'_>, tags: &[String], capabilities: &[String], most: usize) -> Ruled<Vec<String>> {
-    let any = [String::new()];
+fn find_best_tasks(
+    step: &mut Step<'_>,
+    tags: &[String],
+    capabilities: &[String],
+    limit: usize,
+) -> StepResult<Vec<String>> {
+    let any_tag = [String::new()];
+    let tags = if tags.is_empty() { &any_tag } else { tags };
+
     // Sorted by order and key, so a task with several of the tags only appears once.
     let mut found = BTreeSet::new();
-    let mut seeks = limits::SEEKS_PER_STEP;
-    for tag in if tags.is_empty() { &any } else { tags } {
+    let mut seeks_left = limits::SEEKS_PER_STEP;
+
+    for tag in tags {
         let mut range = Range::under(&["ready", tag]);
         while let Some(entry) = step.scan(&range, 1)?.pop() {
             let [_, _, required, _, _] = entry.parts()[..] else {
                 break;
             };
             let words = unwords(required);
-            let beyond = match words.iter().position(|w| !contains(capabilities, w)) {
+            let seek_to = match words.iter().position(|word| !has_capability(capabilities, word)) {
                 None => {
-                    let alike = Range::under(&["ready", tag, required]).after(&entry);
-                    let rest = if most > 1 {
-                        step.scan(&alike, most - 1)?
+                    let same_combination = Range::under(&["ready", tag, required]).after(&entry);
+                    let rest = if limit > 1 {
+                        step.scan(&same_combination, limit - 1)?
                     } else {
                         Vec::new()
                     };
-                    seeks = seeks.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
-                    found.extend(rest.iter().chain([&entry]).filter_map(place));
-                    // No other combination can match, so don't search for one.
-                    let all_fit = capabilities.is_empty() || step.state.counts.demanding == 0;
+                    seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
+                    found.extend(rest.iter().chain([&entry]).filter_map(sort_key));
+
+                    if capabilities.is_empty() || step.state.counts.demanding == 0 {
+                        // No other combination can match, so don't search for one.
+                        break;
+                    }
                     // U+0001 sorts after the tasks that require just this, and before those that require more.
-                    (!all_fit).then(|| format!("{required}\u{1}"))
+                    Some(format!("{required}\u{1}"))
                 }
-                Some(at) => leap(words, at, capabilities),
+                Some(position) => next_combination(words, position, capabilities),
             };
-            let Some(beyond) = beyond else { break };
-            range.from = Entry::of(&["ready", tag, &beyond]).0;
-            seeks = seeks.checked_sub(1).ok_or(Policy::TooComplex)?;
+
+            let Some(seek_to) = seek_to else { break };
+            range.from = Entry::of(&["ready", tag, &seek_to]).0;
+            seeks_left = seeks_left.checked_sub(1).ok_or(Policy::TooComplex)?;
         }
     }
-    Ok(found.into_iter().take(most).map(|(_, key)| key).collect())
+
+    Ok(found.into_iter().take(limit).map(|(_, key)| key).collect())
 }
 
-fn place(entry: &Entry) -> Option<(String, String)> {
+fn sort_key(entry: &Entry) -> Option<(String, String)> {
     let [_, _, _, order, key] = entry.parts()[..] else {
         return None;
     };
     Some((order.to_owned(), key.to_owned()))
 }
 
-/// Skips the combinations that need the missing capability at `at`, and returns where the next possible match starts,
-/// if anywhere. For an agent that has `a` and `c`, `a b` leads to `a c`.
-fn leap<'a>(mut words: Vec<&'a str>, at: usize, capabilities: &'a [String]) -> Option<String> {
-    words.truncate(at + 1);
+/// Skips the combinations that need the missing capability at `position`, and returns where the next possible match
+/// starts, if anywhere. For an agent that has `a` and `c`, `a b` leads to `a c`.
+fn next_combination<'a>(mut words: Vec<&'a str>, position: usize, capabilities: &'a [String]) -> Option<String> {
+    words.truncate(position + 1);
     while let Some(word) = words.pop() {
-        if let Some(next) = capabilities.iter().find(|c| c.as_str() > word) {
+        if let Some(next) = capabilities.iter().find(|capability| capability.as_str() > word) {
             words.push(next);
             return Some(words.join("\u{1f}"));
         }

@@ -3,15 +3,16 @@
 use crate::error::{Noun, Refusal};
 use crate::ids::Token;
 use crate::machine::lock;
-use crate::machine::step::{Acting, Ruled, Step, Stop};
+use crate::machine::step::{SessionActor, Step, StepError, StepResult};
 use crate::record::TaskRecord;
 use crate::task::{TaskChanged, TaskStatus};
 
 /// Ends a claim and releases its locks. The task keeps its place in the order.
-pub(super) fn free(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Ruled<()> {
+pub(super) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<()> {
     if let (Some(session), Some(token)) = (task.session.take(), task.token.take()) {
-        lock::end_claim(step, &session, key, token)?;
+        lock::release_claim_locks(step, &session, key, token)?;
     }
+
     task.agent = None;
     task.name = None;
     task.ticket = None;
@@ -22,20 +23,26 @@ pub(super) fn free(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Rul
 }
 
 /// Finds the task, provided that the acting session still holds it under this exact claim.
-pub(super) fn owned(step: &mut Step<'_>, typed: &str, token: Token) -> Ruled<(String, TaskRecord)> {
-    let acting = step.acting()?;
-    owned_by(step, &acting, typed, token)
+pub(super) fn require_claim(step: &mut Step<'_>, id: &str, token: Token) -> StepResult<(String, TaskRecord)> {
+    let actor = step.require_actor()?;
+    require_claim_by(step, &actor, id, token)
 }
 
-/// Like [`owned`], but for an acting session that's known to be live. It doesn't change anything.
-pub(super) fn owned_by(step: &mut Step<'_>, acting: &Acting, typed: &str, token: Token) -> Ruled<(String, TaskRecord)> {
-    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, typed, |t| &t.id)?;
+/// Like [`require_claim`], but for an acting session that's known to be live. It doesn't change anything.
+pub(super) fn require_claim_by(
+    step: &mut Step<'_>,
+    actor: &SessionActor,
+    id: &str,
+    token: Token,
+) -> StepResult<(String, TaskRecord)> {
+    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+
     // The session alone proves nothing, because it may have lost the task and claimed it again.
-    if task.token != Some(token) || task.session.as_ref() != Some(&acting.id) {
+    if task.token != Some(token) || task.session.as_ref() != Some(&actor.id) {
         return Err(Refusal::Stale {
             noun: Noun::Task,
             id: key,
-            owner: holder(&task),
+            owner: holder_name(&task),
             current: task.token,
         }
         .into());
@@ -44,28 +51,27 @@ pub(super) fn owned_by(step: &mut Step<'_>, acting: &Acting, typed: &str, token:
 }
 
 /// Returns the name of a task's holder. A finished task has no holder, although it keeps the last one's name.
-pub(super) fn holder(task: &TaskRecord) -> Option<String> {
+pub(super) fn holder_name(task: &TaskRecord) -> Option<String> {
     task.session.as_ref().and(task.name.clone())
 }
 
-pub(super) fn expect(key: &str, actual: TaskStatus, expected: TaskStatus) -> Ruled<()> {
+pub(super) fn require_status(key: &str, actual: TaskStatus, expected: TaskStatus) -> StepResult<()> {
     if actual == expected {
         return Ok(());
     }
     Err(wrong_state(key, actual, expected.word()))
 }
 
-pub(super) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> Stop {
-    let (actual, expected) = (actual.word().to_owned(), expected.to_owned());
+pub(super) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> StepError {
     Refusal::WrongState {
         noun: Noun::Task,
         id: key.to_owned(),
-        actual,
-        expected,
+        actual: actual.word().to_owned(),
+        expected: expected.to_owned(),
     }
     .into()
 }
 
-pub(super) fn changed(key: String, status: TaskStatus) -> TaskChanged {
+pub(super) fn changed_reply(key: String, status: TaskStatus) -> TaskChanged {
     TaskChanged { key, status }
 }

@@ -3,33 +3,36 @@
 //! Each dependency is a record whose state tracks the task being waited for. The dependent counts the ones that aren't
 //! done, and is unblocked when that reaches zero.
 
-use super::claimed::free;
+use super::claimed::end_claim;
 use super::dispatch::enqueue;
 use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{DependencyState, TaskStatus};
 
 /// Links a new task to the tasks that it depends on.
-pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depends_on: &[String]) -> Ruled<()> {
+pub(super) fn link_dependencies(
+    step: &mut Step<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+    depends_on: &[String],
+) -> StepResult<()> {
     for id in depends_on {
-        let (dependency, found) = step.resolve::<TaskRecord>(Noun::Task, id, |t| &t.id)?;
+        let (dependency, found) = step.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
         let edge = DependencyRecord::key(&dependency, key);
         // The list may name the same task by IDs of different lengths.
         if step.get::<DependencyRecord>(&edge)?.is_none() {
             let state = DependencyState::of(found.status);
-            step.put(
-                &edge,
-                &DependencyRecord {
-                    dependency,
-                    dependent: key.to_owned(),
-                    state,
-                },
-            )?;
-            count(task, state, 1);
+            let record = DependencyRecord {
+                dependency,
+                dependent: key.to_owned(),
+                state,
+            };
+            step.put(&edge, &record)?;
+            count_dependency(task, state, 1);
         }
     }
     Ok(())
@@ -39,7 +42,7 @@ pub(super) fn link(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, depend
 /// wait for.
 ///
 /// A task can have any number of dependents. If one step can't update them all, the task becomes due again immediately.
-pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
     };
@@ -47,13 +50,15 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
     if step.state.counts.dependencies == 0 && task.dependents_due.is_none() {
         return Ok(());
     }
+
+    // A completed task is never retried, so nothing leaves `Done`.
     let to = DependencyState::of(task.status);
     let mut due = None;
-    // A completed task is never retried, so nothing leaves `Done`.
-    for from in [DependencyState::Open, DependencyState::Lost]
-        .into_iter()
-        .filter(|from| *from != to)
-    {
+    for from in [DependencyState::Open, DependencyState::Lost] {
+        if from == to {
+            continue;
+        }
+
         // Scan one more than a step can update, to find out whether anything is left.
         for entry in step.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
             if step.is_full() {
@@ -62,9 +67,10 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
                 due = Some(step.now);
                 break;
             }
-            change(step, entry.key(), to)?;
+            change_dependency(step, entry.key(), to)?;
         }
     }
+
     if due.is_some() {
         // The leader is asleep until the next deadline that it knew about.
         step.wake(LEADER);
@@ -77,18 +83,20 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> R
 }
 
 /// Changes a dependency's state and updates its dependent.
-fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
+fn change_dependency(step: &mut Step<'_>, edge: &str, to: DependencyState) -> StepResult<()> {
     let Some(mut dependency) = step.get::<DependencyRecord>(edge)? else {
         return Ok(());
     };
     let from = std::mem::replace(&mut dependency.state, to);
     step.put(edge, &dependency)?;
+
     let key = dependency.dependent;
     let Some(mut task) = step.get::<TaskRecord>(&key)? else {
         return Ok(());
     };
-    count(&mut task, from, -1);
-    count(&mut task, to, 1);
+    count_dependency(&mut task, from, -1);
+    count_dependency(&mut task, to, 1);
+
     // A dependent that was cancelled in the meantime stays cancelled.
     if task.status == TaskStatus::Blocked && task.waits_for.is_none() {
         return enqueue(step, &key, task).map(drop);
@@ -97,7 +105,7 @@ fn change(step: &mut Step<'_>, edge: &str, to: DependencyState) -> Ruled<()> {
 }
 
 /// Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
-pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> Ruled<bool> {
+pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<bool> {
     let mut dropped = false;
     for entry in step.scan(&index::needs(key), limits::DEPENDENCIES)? {
         if let Some(edge) = step.get::<DependencyRecord>(entry.key())?
@@ -105,21 +113,21 @@ pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &m
             && step.get::<TaskRecord>(&edge.dependency)?.is_none()
         {
             step.delete::<DependencyRecord>(entry.key())?;
-            count(task, edge.state, -1);
+            count_dependency(task, edge.state, -1);
             dropped = true;
         }
     }
     Ok(dropped)
 }
 
-/// Adds a dependency to a task's counters (`by` is 1) or removes it (`by` is -1).
-fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
+/// Adds a dependency to a task's counters (`delta` is 1) or removes it (`delta` is -1).
+fn count_dependency(task: &mut TaskRecord, state: DependencyState, delta: i64) {
     // Zero is stored as `None`.
-    let adjust = |number: &mut Option<u32>| {
-        *number = u32::try_from(i64::from(number.unwrap_or(0)) + by)
-            .ok()
-            .filter(|n| *n > 0);
+    let adjust = |counter: &mut Option<u32>| {
+        let sum = i64::from(counter.unwrap_or(0)) + delta;
+        *counter = u32::try_from(sum).ok().filter(|sum| *sum > 0);
     };
+
     if state != DependencyState::Done {
         adjust(&mut task.waits_for);
     }
@@ -129,15 +137,18 @@ fn count(task: &mut TaskRecord, state: DependencyState, by: i64) {
 }
 
 /// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
-pub(super) fn finish(step: &mut Step<'_>, key: &str, mut task: TaskRecord, status: TaskStatus) -> Ruled<()> {
-    let (name, agent) = (task.name.take(), task.agent.take());
-    free(step, key, &mut task)?;
+pub(super) fn finish_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, status: TaskStatus) -> StepResult<()> {
+    let name = task.name.take();
+    let agent = task.agent.take();
+    end_claim(step, key, &mut task)?;
     task.name = name;
     task.agent = agent;
+
     task.search = None;
     task.retry_at = None;
     task.status = status;
     task.completed_at = Some(step.wall);
+
     step.put(key, &task)?;
     // This reads the stored task, so it has to come after the write.
     update_dependents(step, key)

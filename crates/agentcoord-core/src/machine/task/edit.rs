@@ -1,43 +1,43 @@
 //! Changes to what a task is about: some of its fields with `edit`, or all of them with `update`.
 
-use super::claimed::changed;
-use super::dispatch::ready;
+use super::claimed::changed_reply;
+use super::dispatch::make_ready;
 use crate::error::{Noun, Refusal};
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::record::TaskRecord;
 use crate::task::{EditTask, TaskChanged, TaskStatus, UpdateTask};
 
-pub(in crate::machine) fn edit(step: &mut Step<'_>, body: EditTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, body.id.as_str(), |t| &t.id)?;
+pub(in crate::machine) fn edit(step: &mut Step<'_>, request: EditTask) -> StepResult<TaskChanged> {
+    step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
 
-    task.title = body.title.unwrap_or(task.title);
-    task.priority = body.priority.unwrap_or(task.priority);
-    task.tags = body.tags.unwrap_or(task.tags);
-    task.issue = body.issue.or(task.issue);
-    if body.text.is_some() || body.remove_description {
-        replace_description(step, &mut task, body.text);
+    task.title = request.title.unwrap_or(task.title);
+    task.priority = request.priority.unwrap_or(task.priority);
+    task.tags = request.tags.unwrap_or(task.tags);
+    task.issue = request.issue.or(task.issue);
+    if request.text.is_some() || request.remove_description {
+        replace_description(step, &mut task, request.text);
     }
 
     put_edited(step, key, task)
 }
 
-pub(in crate::machine) fn update(step: &mut Step<'_>, body: UpdateTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+pub(in crate::machine) fn update(step: &mut Step<'_>, request: UpdateTask) -> StepResult<TaskChanged> {
+    step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     // The description is stored under the ID.
-    if task.id != body.id {
+    if task.id != request.id {
         return Err(Refusal::NotFound {
             noun: Noun::Task,
-            id: body.id.to_string(),
+            id: request.id.to_string(),
         }
         .into());
     }
 
-    task.title = body.title;
-    task.tags = body.tags;
-    task.issue = body.issue;
-    replace_description(step, &mut task, body.text);
+    task.title = request.title;
+    task.tags = request.tags;
+    task.issue = request.issue;
+    replace_description(step, &mut task, request.text);
 
     put_edited(step, key, task)
 }
@@ -53,14 +53,14 @@ fn replace_description(step: &mut Step<'_>, task: &mut TaskRecord, name: Option<
     task.text = name;
 }
 
-fn put_edited(step: &mut Step<'_>, key: String, task: TaskRecord) -> Ruled<TaskChanged> {
+fn put_edited(step: &mut Step<'_>, key: String, task: TaskRecord) -> StepResult<TaskChanged> {
     let status = task.status;
 
     // With new tags, a pending task may match a waiting claim.
     if status == TaskStatus::Pending {
-        ready(step, &key, task)?;
+        make_ready(step, &key, task)?;
     } else {
         step.put(&key, &task)?;
     }
-    Ok(changed(key, status))
+    Ok(changed_reply(key, status))
 }

@@ -12,98 +12,103 @@ mod edit;
 mod retry;
 
 pub(super) use assign::assign;
-use claimed::{changed, free, owned, wrong_state};
+use claimed::{changed_reply, end_claim, require_claim, wrong_state};
 pub(super) use completion::{complete, fail, turn};
-use dependency::finish;
+use dependency::finish_task;
 pub(super) use dependency::update_dependents;
-pub(super) use dispatch::{claim, confirm, drop_ticket, give_up, withdraw};
-use dispatch::{enqueue, hand_over, miss, ready, tell};
+pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
+use dispatch::{enqueue, hand_over_task, make_ready, notify_claim, suspend_waiter};
 pub(super) use edit::{edit, update};
-pub(super) use retry::{crash, redrive};
+pub(super) use retry::{handle_crash, redrive};
 
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::lock;
-use crate::machine::step::{Ruled, Step, stale_session};
+use crate::machine::step::{Step, StepResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
     CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
     SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus, WakeTask,
 };
 
-pub(super) fn create(step: &mut Step<'_>, body: CreateTasks) -> Ruled<Created> {
-    let created_by = step.principal()?;
-    let mut items = Vec::with_capacity(body.tasks.len());
-    for task in body.tasks {
-        items.push(create_one(step, task, &created_by)?);
+pub(super) fn create(step: &mut Step<'_>, request: CreateTasks) -> StepResult<Created> {
+    let created_by = step.require_principal()?;
+    let mut items = Vec::with_capacity(request.tasks.len());
+    for task in request.tasks {
+        items.push(create_task(step, task, &created_by)?);
     }
     Ok(Created { items })
 }
 
-fn create_one(step: &mut Step<'_>, new: NewTask, created_by: &str) -> Ruled<CreatedTask> {
-    let idempotency = new.key.as_deref().map(KeyRecord::of_task);
-    if let Some(known) = step.known_under(idempotency.as_deref(), &new.digest)? {
+fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<CreatedTask> {
+    let idempotency_key = new.key.as_deref().map(KeyRecord::of_task);
+    if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &new.digest)? {
         return Ok(CreatedTask {
-            key: known.key,
+            key: existing.key,
             duplicate: true,
         });
     }
-    let key = step.free_key::<TaskRecord>(&new.id, |t| &t.id)?;
-    let (digest, depends_on) = (new.digest.clone(), new.depends_on.clone());
-    let created_by = created_by.to_owned();
+
+    let key = step.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
+    let digest = new.digest.clone();
+    let depends_on = new.depends_on.clone();
     let mut task = TaskRecord {
         seq: step.next_seq(),
-        created_by,
+        created_by: created_by.to_owned(),
         created_at: step.wall,
         ..new.into()
     };
-    step.remember_key(idempotency, key.clone(), digest, limits::KEY_TTL)?;
+
+    step.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
-    dependency::link(step, &key, &mut task, &depends_on)?;
+    dependency::link_dependencies(step, &key, &mut task, &depends_on)?;
     enqueue(step, &key, task)?;
     Ok(CreatedTask { key, duplicate: false })
 }
 
-pub(super) fn start(step: &mut Step<'_>, body: StartTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
+pub(super) fn start(step: &mut Step<'_>, request: StartTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
     task.status = TaskStatus::InProgress;
     step.put(&key, &task)?;
-    Ok(changed(key, task.status))
+    Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn progress(step: &mut Step<'_>, body: ProgressTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
+pub(super) fn progress(step: &mut Step<'_>, request: ProgressTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+
     task.status = TaskStatus::InProgress;
-    task.note = body.note.or(task.note);
-    task.percent = body.percent.or(task.percent);
+    task.note = request.note.or(task.note);
+    task.percent = request.percent.or(task.percent);
+
     step.put(&key, &task)?;
-    Ok(changed(key, task.status))
+    Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn extend(step: &mut Step<'_>, body: ExtendTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
-    task.deadline = Some(step.now + body.lease);
+pub(super) fn extend(step: &mut Step<'_>, request: ExtendTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+    task.deadline = Some(step.now + request.lease);
     step.put(&key, &task)?;
-    Ok(changed(key, task.status))
+    Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn delegate(step: &mut Step<'_>, body: DelegateTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
-    step.live_session(&body.to)?.ok_or_else(|| stale_session(&body.to))?;
+pub(super) fn delegate(step: &mut Step<'_>, request: DelegateTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+    step.require_session(&request.to)?;
 
-    if let Some(previous) = task.session.replace(body.to) {
-        lock::end_claim(step, &previous, &key, body.token)?;
+    if let Some(previous) = task.session.replace(request.to) {
+        lock::release_claim_locks(step, &previous, &key, request.token)?;
     }
-    task.deadline = body.lease.map(|lease| step.now + lease);
-    task.note = body.note;
+    task.deadline = request.lease.map(|lease| step.now + lease);
+    task.note = request.note;
 
     step.put(&key, &task)?;
-    Ok(changed(key, task.status))
+    Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn settle(step: &mut Step<'_>, body: SettleTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+pub(super) fn settle(step: &mut Step<'_>, request: SettleTask) -> StepResult<TaskChanged> {
+    step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+
     // A claimed task belongs to its agent, which has to complete it.
     if !matches!(
         task.status,
@@ -111,26 +116,28 @@ pub(super) fn settle(step: &mut Step<'_>, body: SettleTask) -> Ruled<TaskChanged
     ) {
         return Err(wrong_state(&key, task.status, "blocked, scheduled or pending"));
     }
-    task.note = body.note.or(task.note);
-    finish(step, &key, task, TaskStatus::Completed)?;
-    Ok(changed(key, TaskStatus::Completed))
+
+    task.note = request.note.or(task.note);
+    finish_task(step, &key, task, TaskStatus::Completed)?;
+    Ok(changed_reply(key, TaskStatus::Completed))
 }
 
-pub(super) fn wake(step: &mut Step<'_>, body: WakeTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+pub(super) fn wake(step: &mut Step<'_>, request: WakeTask) -> StepResult<TaskChanged> {
+    step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if task.status != TaskStatus::Scheduled {
         return Err(wrong_state(&key, task.status, "scheduled"));
     }
 
-    (task.retry_at, task.note) = (None, None);
+    task.retry_at = None;
+    task.note = None;
     let status = enqueue(step, &key, task)?;
-    Ok(changed(key, status))
+    Ok(changed_reply(key, status))
 }
 
-pub(super) fn cancel(step: &mut Step<'_>, body: CancelTask) -> Ruled<TaskChanged> {
-    let by = step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<TaskChanged> {
+    let by = step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
         return Err(wrong_state(
             &key,
@@ -138,62 +145,69 @@ pub(super) fn cancel(step: &mut Step<'_>, body: CancelTask) -> Ruled<TaskChanged
             "blocked, scheduled, pending, claimed, in_progress, failed or dead",
         ));
     }
-    task.error = Some(match body.reason {
+
+    task.error = Some(match request.reason {
         Some(reason) => format!("cancelled by {by}: {reason}"),
         None => format!("cancelled by {by}"),
     });
+
     // Finishing the task clears both.
-    let (ticket, offered) = (task.ticket.clone(), task.offer.is_some());
-    finish(step, &key, task, TaskStatus::Cancelled)?;
-    tell(step, ticket, offered)?;
-    Ok(changed(key, TaskStatus::Cancelled))
+    let ticket = task.ticket.clone();
+    let is_offer = task.offer.is_some();
+    finish_task(step, &key, task, TaskStatus::Cancelled)?;
+    notify_claim(step, ticket, is_offer)?;
+    Ok(changed_reply(key, TaskStatus::Cancelled))
 }
 
-pub(super) fn release(step: &mut Step<'_>, body: ReleaseTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
-    free(step, &key, &mut task)?;
+pub(super) fn release(step: &mut Step<'_>, request: ReleaseTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+    end_claim(step, &key, &mut task)?;
+
     // A worker that gives a task back hasn't failed, so the attempt doesn't count.
     task.attempt = task.attempt.saturating_sub(1);
-    ready(step, &key, task)?;
-    Ok(changed(key, TaskStatus::Pending))
+    make_ready(step, &key, task)?;
+    Ok(changed_reply(key, TaskStatus::Pending))
 }
 
 /// Leaves the task in the same state as a backoff does, which earlier releases already understand.
-pub(super) fn snooze(step: &mut Step<'_>, body: SnoozeTask) -> Ruled<TaskChanged> {
-    let (key, mut task) = owned(step, &body.key, body.token)?;
-    free(step, &key, &mut task)?;
+pub(super) fn snooze(step: &mut Step<'_>, request: SnoozeTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+    end_claim(step, &key, &mut task)?;
 
     task.attempt = task.attempt.saturating_sub(1);
-    task.retry_at = Some(step.now + body.delay);
-    task.note = body.reason;
+    task.retry_at = Some(step.now + request.delay);
+    task.note = request.reason;
     task.percent = None;
 
     let status = enqueue(step, &key, task)?;
-    Ok(changed(key, status))
+    Ok(changed_reply(key, status))
 }
 
 /// Handles a task that's due: its claim or offer has expired, its start time has arrived, or it still has to be offered
 /// to more waiting claims.
-pub(super) fn overdue(step: &mut Step<'_>, key: &str) -> Ruled<()> {
+pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
     };
+
     if task.search.is_some() {
-        return hand_over(step, key, task);
+        return hand_over_task(step, key, task);
     }
     if task.status == TaskStatus::Scheduled {
         return enqueue(step, key, task).map(drop);
     }
+
     // After a backend switch, the waiter may still be reconnecting.
-    if let Some(until) = step.prolonged(task.offer) {
+    if let Some(until) = step.extend_offer(task.offer) {
         task.offer = Some(until);
         return step.put(key, &task);
     }
+
     match task.ticket {
-        Some(ticket) if task.offer.is_some() => miss(step, ticket.as_str())?,
+        Some(ticket) if task.offer.is_some() => suspend_waiter(step, ticket.as_str())?,
         // The holder is notified through its claim's ticket.
         Some(ticket) => step.wake(ticket.as_str()),
         None => {}
     }
-    crash(step, key, "its lease ended", false)
+    handle_crash(step, key, "its lease ended", false)
 }

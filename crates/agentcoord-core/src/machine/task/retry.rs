@@ -1,11 +1,11 @@
 //! Lost attempts and manual retries. Each failed or lost attempt leaves a record of the reason.
 
-use super::claimed::{changed, free, wrong_state};
-use super::dependency::{drop_deleted_dependencies, finish, update_dependents};
-use super::dispatch::{enqueue, ready};
+use super::claimed::{changed_reply, end_claim, wrong_state};
+use super::dependency::{drop_deleted_dependencies, finish_task, update_dependents};
+use super::dispatch::{enqueue, make_ready};
 use crate::error::Noun;
 use crate::limits;
-use crate::machine::step::{Ruled, Step};
+use crate::machine::step::{Step, StepResult};
 use crate::record::{FailedAttemptRecord, TaskRecord};
 use crate::task::{RedriveTask, TaskChanged, TaskStatus};
 
@@ -16,9 +16,10 @@ pub(super) fn record_failure(
     task: &mut TaskRecord,
     reason: &str,
     crashed: bool,
-) -> Ruled<()> {
+) -> StepResult<()> {
     let number = task.failed_attempts.unwrap_or(0) + 1;
     task.failed_attempts = Some(number);
+
     let failed_attempt = FailedAttemptRecord {
         at: step.wall,
         attempt: task.attempt,
@@ -35,31 +36,34 @@ pub(super) fn record_failure(
 ///
 /// An unconfirmed offer doesn't count as a crash, because no worker was lost. Neither does an eviction by a person,
 /// which says nothing about the task.
-pub(in crate::machine) fn crash(step: &mut Step<'_>, key: &str, why: &str, evicted: bool) -> Ruled<()> {
+pub(in crate::machine) fn handle_crash(step: &mut Step<'_>, key: &str, reason: &str, evicted: bool) -> StepResult<()> {
     let Some(mut task) = step.get::<TaskRecord>(key)? else {
         return Ok(());
     };
+
     if task.offer.is_none() {
-        record_failure(step, key, &mut task, why, true)?;
+        record_failure(step, key, &mut task, reason, true)?;
         task.crashes += u32::from(!evicted);
     }
     // A lost worker counts as a crash, which has its own limit, rather than as an attempt.
     task.attempt = task.attempt.saturating_sub(1);
+
     // Otherwise, a task that kills its workers would pass from one to the next forever.
     if task.offer.is_some() || task.crashes < limits::MAX_CRASHES {
-        free(step, key, &mut task)?;
-        return ready(step, key, task);
+        end_claim(step, key, &mut task)?;
+        return make_ready(step, key, task);
     }
+
     task.error = Some(format!("lost {} workers", task.crashes));
-    finish(step, key, task, TaskStatus::Dead)
+    finish_task(step, key, task, TaskStatus::Dead)
 }
 
-pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Ruled<TaskChanged> {
-    step.principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &body.key, |t| &t.id)?;
+pub(in crate::machine) fn redrive(step: &mut Step<'_>, request: RedriveTask) -> StepResult<TaskChanged> {
+    step.require_principal()?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if task.status == TaskStatus::Blocked && drop_deleted_dependencies(step, &key, &mut task)? {
         let status = enqueue(step, &key, task)?;
-        return Ok(changed(key, status));
+        return Ok(changed_reply(key, status));
     }
 
     if !matches!(
@@ -68,16 +72,18 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, body: RedriveTask) -> Rul
     ) {
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
-    // A finished task no longer has a claim, but still has its last holder's name.
-    free(step, &key, &mut task)?;
+
+    // A finished task has no claim, but still has its last holder's name.
+    end_claim(step, &key, &mut task)?;
     task.attempt = 0;
     task.crashes = 0;
     task.completed_at = None;
     task.error = None;
     task.note = None;
     task.percent = None;
+
     let status = enqueue(step, &key, task)?;
     // Dependents that had lost this dependency can wait for it again.
     update_dependents(step, &key)?;
-    Ok(changed(key, status))
+    Ok(changed_reply(key, status))
 }
