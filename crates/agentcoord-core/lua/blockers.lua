@@ -1,34 +1,34 @@
 -- blockers: what blocks a lock request. Mirrors src/machine/lock/blockers.rs.
 
 -- Queries about the locks held by an owner and its ancestors.
-local above = {}
+local lineage = {}
 
-function above.of(path)
+function lineage.new(path)
     return {owner = path}
 end
 
 -- Returns the owners that hold anything, root first, and whether any of their locks may be shared. Loaded on first use.
-function above.holding(owners)
-    if not owners.held then
-        owners.held = {}
-        for _, path in ipairs(owner.lineage(owners.owner)) do
-            local entries = scan_under(lock.PAGE, 'held', path)
-            local shares = #entries == lock.PAGE
+function lineage.load_holders(owners)
+    if not owners.holders then
+        owners.holders = {}
+        for _, path in ipairs(owner.ancestors_and_self(owners.owner)) do
+            local entries = scan_under(lock.PAGE_SIZE, 'held', path)
+            local has_shared = #entries == lock.PAGE_SIZE
             for _, entry in ipairs(entries) do
-                shares = shares or entry[4] == HOLDING.shared
+                has_shared = has_shared or entry[4] == HOLDER_KIND_BY_MODE.shared
             end
             if #entries > 0 then
-                owners.held[#owners.held + 1] = {owner = path, shares = shares}
+                owners.holders[#owners.holders + 1] = {owner = path, has_shared = has_shared}
             end
         end
     end
-    return owners.held
+    return owners.holders
 end
 
 -- Returns whether the owner itself holds anything of these kinds that overlaps these paths.
-function lock.holds(path, paths, kinds)
+function lock.holds_overlapping(path, paths, kinds)
     local found = false
-    lock.walk('held\0' .. path, 2, paths, kinds, 0, function()
+    lock.scan_overlaps('held\0' .. path, 2, paths, kinds, 0, function()
         found = true
         return true
     end)
@@ -36,10 +36,10 @@ function lock.holds(path, paths, kinds)
 end
 
 -- Returns whether these owners hold a lock that blocks a waiter.
-function above.block(owners, waiter)
-    for _, held in ipairs(above.holding(owners)) do
-        if not owner.is_above(held.owner, waiter.owner)
-            and lock.holds(held.owner, waiter.paths, lock.HOLDERS[waiter.mode]) then
+function lineage.blocks_waiter(owners, waiter)
+    for _, held in ipairs(lineage.load_holders(owners)) do
+        if not owner.is_at_or_above(held.owner, waiter.owner)
+            and lock.holds_overlapping(held.owner, waiter.paths, lock.HOLDER_KINDS[waiter.mode]) then
             return true
         end
     end
@@ -47,9 +47,10 @@ function above.block(owners, waiter)
 end
 
 -- Returns whether a request would upgrade one of these owners' shared locks to an exclusive one.
-function above.forbid(owners, asked)
-    for _, held in ipairs(above.holding(owners)) do
-        if held.shares and asked.mode == 'exclusive' and lock.holds(held.owner, asked.paths, {hs = true}) then
+function lineage.is_upgrade(owners, request)
+    for _, held in ipairs(lineage.load_holders(owners)) do
+        if held.has_shared and request.mode == 'exclusive'
+            and lock.holds_overlapping(held.owner, request.paths, {hs = true}) then
             return true
         end
     end
@@ -57,33 +58,36 @@ function above.forbid(owners, asked)
 end
 
 -- Returns the owner's own newest confirmed lock with exactly the same paths, mode and checkout.
-function above.same_lock(owners, asked)
-    local held = above.holding(owners)
+function lineage.find_same_lock(owners, request)
+    local held = lineage.load_holders(owners)
     if #held == 0 or held[#held].owner ~= owners.owner then
         return nil
     end
-    local entries = scan_under(WORK_PER_STEP, 'held', owners.owner, asked.paths[1], HOLDING[asked.mode])
-    for at = #entries, 1, -1 do
-        local record = get('lock', entries[at][#entries[at]])
-        if record and not record.offer and same(record.paths, asked.paths) and record.checkout == asked.checkout then
+
+    local entries = scan_under(WORK_PER_STEP, 'held', owners.owner, request.paths[1], HOLDER_KIND_BY_MODE[request.mode])
+    for i = #entries, 1, -1 do
+        local record = get('lock', entries[i][#entries[i]])
+        if record and not record.offer and deep_equal(record.paths, request.paths)
+            and record.checkout == request.checkout then
             return record
         end
     end
 end
 
 -- Returns whether a lock covers a path, either directly or through a subtree that contains it.
-function lock.covers(record, path)
+function lock.covers_path(record, path)
     if contains(record.paths, path) then
         return true
     end
     if string.sub(path, 1, 1) == '@' then
         return false
     end
+
     if string.sub(path, -1) ~= '/' then
         path = path .. '/'
     end
-    for at in string.gmatch(path, '()/') do
-        if contains(record.paths, string.sub(path, 1, at)) then
+    for slash in string.gmatch(path, '()/') do
+        if contains(record.paths, string.sub(path, 1, slash)) then
             return true
         end
     end
@@ -91,13 +95,13 @@ function lock.covers(record, path)
 end
 
 -- Returns the token that a lock on these paths inherits: the highest among these owners' locks that cover every path.
-function above.token(owners, paths)
+function lineage.inherited_token(owners, paths)
     local token
-    for _, held in ipairs(above.holding(owners)) do
-        lock.walk('held\0' .. held.owner, 2, {paths[1]}, lock.HOLDERS.exclusive, 0, function(_, _, key)
+    for _, held in ipairs(lineage.load_holders(owners)) do
+        lock.scan_overlaps('held\0' .. held.owner, 2, {paths[1]}, lock.HOLDER_KINDS.exclusive, 0, function(_, _, key)
             local record = get('lock', key)
             for _, path in ipairs(paths) do
-                if record and not lock.covers(record, path) then
+                if record and not lock.covers_path(record, path) then
                     record = nil
                 end
             end
@@ -110,37 +114,41 @@ function above.token(owners, paths)
     return token
 end
 
--- Returns the blocker behind an index entry as {path, holds, record}, if it blocks the request. `owners` are the
+-- Returns the blocker behind an index entry as {path, is_holder, record}, if it blocks the request. `owners` are the
 -- requester and its ancestors.
-function lock.blocker(asked, path, holds, key, owners)
-    local record = get(holds and 'lock' or 'lock_ticket', key)
+function lock.resolve_blocker(request, path, is_holder, key, owners)
+    local record = get(is_holder and 'lock' or 'lock_ticket', key)
+
     -- Automatic locks in different checkouts protect different files.
-    if record and record.checkout and asked.checkout and record.checkout ~= asked.checkout then
+    if record and record.checkout and request.checkout and record.checkout ~= request.checkout then
         return nil
     end
-    if record and not owner.is_above(record.owner, asked.owner) and (holds or not above.block(owners, record)) then
-        return {path = path, holds = holds, record = record}
+
+    if record and not owner.is_at_or_above(record.owner, request.owner)
+        and (is_holder or not lineage.blocks_waiter(owners, record)) then
+        return {path = path, is_holder = is_holder, record = record}
     end
 end
 
--- Returns up to `most` of a request's blockers. The second value is true if there are none.
-function lock.blockers(asked, kinds, most)
-    local found, owners = {}, above.of(asked.owner)
-    local all = lock.walk('path', 1, asked.paths, kinds, asked.seq, function(path, holds, key)
-        found[#found + 1] = lock.blocker(asked, path, holds, key, owners)
-        return #found >= most
+-- Returns up to `limit` of a request's blockers. The second value is true if there are none.
+function lock.find_blockers(request, kinds, limit)
+    local found = {}
+    local owners = lineage.new(request.owner)
+    local is_complete = lock.scan_overlaps('path', 1, request.paths, kinds, request.seq, function(path, is_holder, key)
+        found[#found + 1] = lock.resolve_blocker(request, path, is_holder, key, owners)
+        return #found >= limit
     end)
-    return found, #found == 0 and all
+    return found, #found == 0 and is_complete
 end
 
 -- Returns whether locking any of these paths would mean waiting for another owner. If there are very many locks, it
 -- only checks some of them, which is good enough for a heuristic.
-function lock.is_held_by_others(path, paths, most)
+function lock.is_held_by_others(path, paths, limit)
     local found = false
-    lock.walk('path', 1, paths, lock.HOLDERS.exclusive, 0, function(_, _, key)
+    lock.scan_overlaps('path', 1, paths, lock.HOLDER_KINDS.exclusive, 0, function(_, _, key)
         local record = get('lock', key)
-        found = record and not owner.is_above(record.owner, path)
+        found = record and not owner.is_at_or_above(record.owner, path)
         return found
-    end, most)
+    end, limit)
     return found
 end

@@ -3,61 +3,64 @@
 local board = {}
 
 -- Returns whether a principal has an inbox. Agents and people do, but AgentCoord itself doesn't.
-function board.takes_part(principal)
+function board.has_inbox(principal)
     return principal ~= 'system'
 end
 
 -- Returns whether an address reaches a live session. People always count as reachable.
-function board.is_here(address)
+function board.is_reachable(address)
     return string.sub(address, 1, 6) == 'human:' or scan_under(1, 'here', address)[1] ~= nil
 end
 
-local KINDS = {agent = true, role = true, human = true}
+local ADDRESS_KINDS = {agent = true, role = true, human = true}
 
 -- Resolves a name to an address: a known agent, a live session's role, or a person.
-function board.find(typed)
-    local kind, name = string.match(typed, '^(%l+):(.*)$')
-    if not KINDS[kind] then
-        kind, name = nil, typed
+function board.resolve_address(input)
+    local kind, name = string.match(input, '^(%l+):(.*)$')
+    if not ADDRESS_KINDS[kind] then
+        kind, name = nil, input
     end
+
     if kind == 'human' then
-        return typed
+        return input
     end
     if kind ~= 'role' and scan_under(1, 'name', name)[1] then
         return 'agent:' .. name
     end
+
     local role = 'role:' .. name
-    if kind ~= 'agent' and board.is_here(role) then
+    if kind ~= 'agent' and board.is_reachable(role) then
         return role
     end
 end
 
-function board.add(list, address, most)
-    if #list < most and not contains(list, address) then
+function board.add_address(list, address, limit)
+    if #list < limit and not contains(list, address) then
         list[#list + 1] = address
     end
 end
 
 -- Returns a message's addressees: everyone in `to`, plus any mentions that can be resolved.
-function board.addressed(to, mentions)
-    local named = {}
-    for _, typed in ipairs(to) do
-        local address = board.find(typed)
+function board.resolve_addressees(to, mentions)
+    local addressees = {}
+    for _, input in ipairs(to) do
+        local address = board.resolve_address(input)
         if not address then
-            refuse({not_found = {noun = 'agent', id = typed}})
+            refuse({not_found = {noun = 'agent', id = input}})
         end
-        board.add(named, address, math.huge)
+        board.add_address(addressees, address, math.huge)
     end
+
     for _, word in ipairs(mentions) do
-        local address = board.find(word)
+        local address = board.resolve_address(word)
         if address then
-            board.add(named, address, math.huge)
+            board.add_address(addressees, address, math.huge)
         end
     end
-    return named
+    return addressees
 end
 
-local function some(list)
+local function non_empty(list)
     return #list > 0 and list or nil
 end
 
@@ -65,19 +68,22 @@ end
 --
 -- Every other participant has mail from this thread, which keeps its name from being generated again.
 function board.find_replaced_author(key, thread)
-    local latest = get('message', key .. '/' .. text(thread.count))
+    local latest = get('message', key .. '/' .. format_int(thread.count))
     local address = latest and latest.author or thread.posted_by
     local name = string.match(address, '^agent:(.*)$')
     local entry = name and scan_under(1, 'name', name)[1]
     local holder = entry and get('agent', entry[#entry])
+
     if holder and holder.key ~= '' and holder.created_at > (latest or thread).posted_at then
         return address
     end
 end
 
 -- Appends a message to a thread, which the caller must put afterwards. Returns the addressees that are away.
-function board.append(key, thread, id, author, named)
-    local audience, to, away = {}, {}, {}
+function board.append_message(key, thread, id, author, addressees)
+    local audience = {}
+    local to = {}
+    local away = {}
     local departed = board.find_replaced_author(key, thread)
     for _, address in ipairs(thread.audience or {}) do
         if address ~= departed then
@@ -87,48 +93,52 @@ function board.append(key, thread, id, author, named)
             end
         end
     end
-    for _, address in ipairs(named) do
+
+    for _, address in ipairs(addressees) do
         if address ~= author then
-            board.add(to, address, math.huge)
+            board.add_address(to, address, math.huge)
         end
     end
+
     for _, address in ipairs(to) do
-        board.add(audience, address, AUDIENCE)
+        board.add_address(audience, address, AUDIENCE)
         wake('inbox/' .. address)
-        if not board.is_here(address) then
+        if not board.is_reachable(address) then
             away[#away + 1] = address
         end
     end
-    if board.takes_part(author) then
-        board.add(audience, author, AUDIENCE)
+    if board.has_inbox(author) then
+        board.add_address(audience, author, AUDIENCE)
     end
-    thread.audience = some(audience)
+
+    thread.audience = non_empty(audience)
     thread.count = thread.count + 1
-    insert('message', key .. '/' .. text(thread.count), {
-        id = id, author = author, posted_at = wall, seq = next_seq(), to = some(to),
+    insert('message', key .. '/' .. format_int(thread.count), {
+        id = id, author = author, posted_at = wall, seq = next_seq(), to = non_empty(to),
     })
     return away
 end
 
-function board.move_to(thread, status)
+function board.set_status(thread, status)
     if status then
         thread.status = status
         thread.resolved_at = status == 'resolved' and wall or nil
     end
 end
 
-function board.put(key, thread, away)
+function board.put_thread(key, thread, away)
     put('thread', key, thread)
     wake('thread/' .. key)
     return {thread = key, messages = thread.count, duplicate = false, away = away}
 end
 
 -- Returns what was already posted under an idempotency key.
-function board.posted_before(idempotency, digest)
-    local known = known_under(idempotency, digest)
-    if not known then
+function board.find_earlier_post(idempotency_key, digest)
+    local existing = check_idempotency_key(idempotency_key, digest)
+    if not existing then
         return nil
     end
-    local thread, number = string.match(known.key, '^(.*)/(%d+)$')
+
+    local thread, number = string.match(existing.key, '^(.*)/(%d+)$')
     return {thread = thread, messages = tonumber(number), duplicate = true, away = {}}
 end

@@ -8,32 +8,34 @@ function task.dependency_state(status)
     if status == 'completed' then
         return 'done'
     end
-    return FINAL[status] and 'lost' or 'open'
+    return FINAL_STATUSES[status] and 'lost' or 'open'
 end
 
 -- Adds a dependency to a task's counters (1) or removes it (-1). A counter that reaches zero is omitted.
-local function count_dependency(record, how, by)
+local function count_dependency(record, dependency_state, delta)
     local function adjust(field)
-        local moved = (record[field] or 0) + by
-        record[field] = moved > 0 and moved or nil
+        local sum = (record[field] or 0) + delta
+        record[field] = sum > 0 and sum or nil
     end
-    if how ~= 'done' then
+
+    if dependency_state ~= 'done' then
         adjust('waits_for')
     end
-    if how == 'lost' then
+    if dependency_state == 'lost' then
         adjust('lost')
     end
 end
 
 -- Links a new task to its dependencies. Changes its record, but doesn't put it.
-function task.link(key, record, ids)
+function task.link_dependencies(key, record, ids)
     for _, id in ipairs(ids) do
         local dependency, found = resolve('task', id)
-        local edge, how = dependency .. '/' .. key, task.dependency_state(found.status)
+        local edge = dependency .. '/' .. key
+        local dependency_state = task.dependency_state(found.status)
         -- The list may name the same task twice, using ID prefixes of different lengths.
-        if not noted('dependency', edge) then
-            insert('dependency', edge, {dependency = dependency, dependent = key, state = how})
-            count_dependency(record, how, 1)
+        if not find_cached('dependency', edge) then
+            insert('dependency', edge, {dependency = dependency, dependent = key, state = dependency_state})
+            count_dependency(record, dependency_state, 1)
         end
     end
 end
@@ -58,13 +60,17 @@ local function change_dependency(edge, to)
     if not dependency then
         return
     end
-    local from, key = dependency.state, dependency.dependent
+
+    local from = dependency.state
+    local key = dependency.dependent
     dependency.state = to
     put('dependency', edge, dependency)
+
     local record = edit('task', key)
     if not record then
         return
     end
+
     count_dependency(record, from, -1)
     count_dependency(record, to, 1)
     if record.status == 'blocked' and not record.waits_for then
@@ -82,10 +88,12 @@ function task.update_dependents(key)
     if not record or (state.counts.dependencies == 0 and not record.dependents_due) then
         return
     end
-    local to, due = task.dependency_state(record.status), nil
+
+    local to = task.dependency_state(record.status)
+    local due
     -- A completed task is never retried, so no dependency ever leaves `done`.
-    for _, how in ipairs({'open', 'lost'}) do
-        for _, entry in ipairs(how ~= to and scan_under(WORK_PER_STEP + 1, 'dep', key, how) or {}) do
+    for _, from in ipairs({'open', 'lost'}) do
+        for _, entry in ipairs(from ~= to and scan_under(WORK_PER_STEP + 1, 'dep', key, from) or {}) do
             if is_full() then
                 due = now
                 break
@@ -93,6 +101,7 @@ function task.update_dependents(key)
             change_dependency(entry[#entry], to)
         end
     end
+
     if due then
         wake('leader')
     end

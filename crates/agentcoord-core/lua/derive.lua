@@ -1,33 +1,33 @@
 -- derive: the index entries and counts that are derived from records. Mirrors src/<noun>/record.rs.
 
 derive.agent = {
-    entries = function(key, record, enter)
-        enter('id', 'agent', key)
-        enter('name', record.name, key)
-        enter('configured', record.base, record.key, key)
+    entries = function(key, record, emit)
+        emit('id', 'agent', key)
+        emit('name', record.name, key)
+        emit('configured', record.base, record.key, key)
     end,
 }
 
 -- Counts a record as either open or finished.
-local function count_final(counts, going, final, is_final, sign)
-    local counter = is_final and final or going
+local function count_final(counts, open, final, is_final, sign)
+    local counter = is_final and final or open
     counts[counter] = (counts[counter] or 0) + sign
 end
 
 derive.session = {
-    entries = function(key, record, enter)
+    entries = function(key, record, emit)
         if not record.ended_at then
-            enter('live', record.agent, key)
-            enter('tree', (record.parent or '') .. key .. '/', key)
-            enter('here', 'agent:' .. record.name, key)
+            emit('live', record.agent, key)
+            emit('tree', (record.parent or '') .. key .. '/', key)
+            emit('here', 'agent:' .. record.name, key)
             if record.role then
-                enter('here', 'role:' .. record.role, key)
+                emit('here', 'role:' .. record.role, key)
             end
-            enter('due', pad(record.due), 'session', key)
+            emit('due', pad(record.due), 'session', key)
         elseif record.settling then
-            enter('due', pad(0), 'session', key)
+            emit('due', pad(0), 'session', key)
         else
-            enter('final', 'session', pad(record.ended_at), key)
+            emit('final', 'session', pad(record.ended_at), key)
         end
     end,
     count = function(record, counts, sign)
@@ -36,12 +36,12 @@ derive.session = {
 }
 
 -- The index entry kinds for holders and waiters.
-local HOLDING = {exclusive = 'h', shared = 'hs'}
-local WAITING = {exclusive = 'w', shared = 'ws'}
+local HOLDER_KIND_BY_MODE = {exclusive = 'h', shared = 'hs'}
+local WAITER_KIND_BY_MODE = {exclusive = 'w', shared = 'ws'}
 -- The entry kind for requests that wait without taking a lock. It sorts before the others.
-local ONLOOKING = 'f'
+local WATCHER_KIND = 'f'
 
-local function subtrees(paths)
+local function count_subtrees(paths)
     local count = 0
     for _, path in ipairs(paths) do
         if string.sub(path, -1) == '/' then
@@ -52,100 +52,105 @@ local function subtrees(paths)
 end
 
 derive.lock = {
-    entries = function(key, record, enter)
+    entries = function(key, record, emit)
         for _, path in ipairs(record.paths) do
-            local kind = HOLDING[record.mode]
-            enter('path', path, kind, pad(record.number), key)
-            enter('held', record.owner, path, kind, pad(record.number), key)
+            local kind = HOLDER_KIND_BY_MODE[record.mode]
+            emit('path', path, kind, pad(record.number), key)
+            emit('held', record.owner, path, kind, pad(record.number), key)
         end
-        enter('own', record.session, 'lock', key)
+
+        emit('own', record.session, 'lock', key)
         local at = record.offer or record.deadline
         if at then
-            enter('due', pad(at), 'lock', key)
+            emit('due', pad(at), 'lock', key)
         end
     end,
     count = function(record, counts, sign)
         counts.locks = counts.locks + sign * #record.paths
-        counts.subtrees = counts.subtrees + sign * subtrees(record.paths)
+        counts.subtrees = counts.subtrees + sign * count_subtrees(record.paths)
     end,
 }
 
 derive.lock_ticket = {
-    entries = function(key, record, enter)
-        enter('own', record.session, 'lock_ticket', key)
+    entries = function(key, record, emit)
+        emit('own', record.session, 'lock_ticket', key)
         if record.offered then
             return
         end
+
         if record.look ~= 'free' then
-            enter('waits', record.owner, key)
-            local kind = record.look and ONLOOKING or WAITING[record.mode]
+            emit('waits', record.owner, key)
+            local kind = record.look and WATCHER_KIND or WAITER_KIND_BY_MODE[record.mode]
             for _, path in ipairs(record.paths) do
-                enter('path', path, kind, pad(record.seq), key)
+                emit('path', path, kind, pad(record.seq), key)
             end
         end
         if record.deadline then
-            enter('due', pad(record.deadline), 'lock_ticket', key)
+            emit('due', pad(record.deadline), 'lock_ticket', key)
         end
     end,
     count = function(record, counts, sign)
         counts.lock_waiters = counts.lock_waiters + sign
-        counts.subtrees = counts.subtrees + sign * subtrees(record.paths)
+        counts.subtrees = counts.subtrees + sign * count_subtrees(record.paths)
     end,
 }
 
 derive.handover = {
-    entries = function(key, _, enter)
-        enter('due', pad(0), 'handover', key)
+    entries = function(key, _, emit)
+        emit('due', pad(0), 'handover', key)
     end,
 }
 
 -- Joins sorted words into one index part. Words contain no control characters, so the separator is safe, and a list
 -- sorts before any list that it's a prefix of.
-local function words(list)
+local function join_words(list)
     return table.concat(list, '\31')
 end
 
-local function unwords(text_of_words)
+local function split_words(joined)
     local list = {}
-    for word in string.gmatch(text_of_words, '[^\31]+') do
+    for word in string.gmatch(joined, '[^\31]+') do
         list[#list + 1] = word
     end
     return list
 end
 
 -- A task's terminal states.
-local FINAL = {completed = true, failed = true, cancelled = true, dead = true}
+local FINAL_STATUSES = {completed = true, failed = true, cancelled = true, dead = true}
 
 derive.task = {
-    entries = function(key, record, enter)
-        local order = text(math.max(0, 5 - record.priority)) .. pad(record.seq)
+    entries = function(key, record, emit)
+        local order = format_int(math.max(0, 5 - record.priority)) .. pad(record.seq)
+
         if record.status == 'pending' then
-            local required = words(record.requires)
-            enter('ready', '', required, order, key)
+            local required = join_words(record.requires)
+            emit('ready', '', required, order, key)
             for _, tag in ipairs(record.tags) do
-                enter('ready', tag, required, order, key)
+                emit('ready', tag, required, order, key)
             end
         else
-            enter('status', record.status, order, key)
+            emit('status', record.status, order, key)
         end
-        if FINAL[record.status] and record.completed_at then
-            enter('final', 'task', pad(record.completed_at), key)
+
+        if FINAL_STATUSES[record.status] and record.completed_at then
+            emit('final', 'task', pad(record.completed_at), key)
         end
         if record.session then
-            enter('own', record.session, 'task', key)
+            emit('own', record.session, 'task', key)
         end
+
         local at = record.search and 0 or record.offer or record.deadline
         if at then
-            enter('due', pad(at), 'task', key)
+            emit('due', pad(at), 'task', key)
         end
         if record.dependents_due then
-            enter('due', pad(record.dependents_due), 'dependency', key)
+            emit('due', pad(record.dependents_due), 'dependency', key)
         end
         if record.status == 'scheduled' then
             if record.retry_at then
-                enter('due', pad(record.retry_at), 'task', key)
+                emit('due', pad(record.retry_at), 'task', key)
             elseif record.not_before then
-                enter('cal', pad(record.not_before), 'task', key)
+                emit('cal', pad(record.not_before), 'task', key)
             end
         end
     end,
@@ -158,37 +163,37 @@ derive.task = {
 }
 
 -- Returns whether a task that becomes ready may be assigned to a waiting claim.
-local function is_in_line(waiter)
+local function is_queued(waiter)
     return not waiter.offered and not waiter.away
 end
 
 derive.task_ticket = {
-    entries = function(key, record, enter)
-        enter('own', record.session, 'task_ticket', key)
-        if is_in_line(record) then
-            local capabilities = words(record.capabilities)
+    entries = function(key, record, emit)
+        emit('own', record.session, 'task_ticket', key)
+        if is_queued(record) then
+            local capabilities = join_words(record.capabilities)
             for _, tag in ipairs(#record.tags > 0 and record.tags or {''}) do
-                enter('want', tag, '', pad(record.seq), key)
+                emit('want', tag, '', pad(record.seq), key)
                 if capabilities ~= '' then
-                    enter('want', tag, capabilities, pad(record.seq), key)
+                    emit('want', tag, capabilities, pad(record.seq), key)
                 end
             end
         end
         if record.deadline and not record.offered then
-            enter('due', pad(record.deadline), 'task_ticket', key)
+            emit('due', pad(record.deadline), 'task_ticket', key)
         end
     end,
     count = function(record, counts, sign)
-        if is_in_line(record) then
+        if is_queued(record) then
             counts.task_waiters = counts.task_waiters + sign
         end
     end,
 }
 
 derive.dependency = {
-    entries = function(key, record, enter)
-        enter('dep', record.dependency, record.state, key)
-        enter('needs', record.dependent, key)
+    entries = function(key, record, emit)
+        emit('dep', record.dependency, record.state, key)
+        emit('needs', record.dependent, key)
     end,
     count = function(record, counts, sign)
         if record.state ~= 'done' then
@@ -202,18 +207,21 @@ local URGENCY = {high = 0, normal = 1, low = 2}
 local NEWEST_FIRST = 1125899906842624
 
 derive.thread = {
-    entries = function(key, record, enter)
-        enter('id', 'thread', key)
-        local urgency, newest = pad(URGENCY[record.priority]), pad(NEWEST_FIRST - record.seq)
-        enter('thread', record.status, urgency, newest, key)
+    entries = function(key, record, emit)
+        emit('id', 'thread', key)
+
+        local urgency = pad(URGENCY[record.priority])
+        local newest = pad(NEWEST_FIRST - record.seq)
+        emit('thread', record.status, urgency, newest, key)
         if record.status == 'resolved' and record.resolved_at then
-            enter('final', 'thread', pad(record.resolved_at), key)
+            emit('final', 'thread', pad(record.resolved_at), key)
         end
+
         local seen = {}
         for _, tag in ipairs(record.tags) do
             if not seen[tag] then
                 seen[tag] = true
-                enter('tagged', tag, record.status, urgency, newest, key)
+                emit('tagged', tag, record.status, urgency, newest, key)
             end
         end
     end,
@@ -223,24 +231,24 @@ derive.thread = {
 }
 
 derive.message = {
-    entries = function(key, record, enter)
+    entries = function(key, record, emit)
         for _, address in ipairs(record.to or {}) do
-            enter('inbox', address, pad(record.seq), record.author, key)
+            emit('inbox', address, pad(record.seq), record.author, key)
         end
     end,
 }
 
 derive.approval = {
-    entries = function(key, record, enter)
-        enter('id', 'approval', key)
-        enter('approval', record.status, pad(record.seq), key)
+    entries = function(key, record, emit)
+        emit('id', 'approval', key)
+        emit('approval', record.status, pad(record.seq), key)
         if record.status == 'pending' then
-            enter('due', pad(record.deadline), 'approval', key)
+            emit('due', pad(record.deadline), 'approval', key)
             if record.session then
-                enter('asks', record.session, key)
+                emit('asks', record.session, key)
             end
         elseif record.decided_at then
-            enter('final', 'approval', pad(record.decided_at), key)
+            emit('final', 'approval', pad(record.decided_at), key)
         end
     end,
     count = function(record, counts, sign)
@@ -249,40 +257,46 @@ derive.approval = {
 }
 
 derive.seal = {
-    entries = function(key, record, enter)
-        local latest, authors, kinds, count = '', {}, {}, 0
-        local function once(seen, part)
+    entries = function(key, record, emit)
+        local latest = ''
+        local authors = {}
+        local kinds = {}
+        local count = 0
+
+        local function add_once(seen, part)
             if not seen[part] then
                 seen[part], seen[#seen + 1] = true, part
             end
         end
+
         for time, author, kind in string.gmatch(record.labels or '', '(............)(....)(....)') do
             latest, count = time > latest and time or latest, count + 1
-            once(authors, author)
-            once(kinds, kind)
+            add_once(authors, author)
+            add_once(kinds, kind)
         end
+
         if count == SEAL_RUN then
-            enter('summary', pad(NEWEST_FIRST - key), latest, table.concat(authors, ' '), table.concat(kinds, ' '))
+            emit('summary', pad(NEWEST_FIRST - key), latest, table.concat(authors, ' '), table.concat(kinds, ' '))
         end
     end,
 }
 
 derive.key = {
-    entries = function(key, record, enter)
-        enter('idle', pad(record.expires), 'key', key)
+    entries = function(key, record, emit)
+        emit('idle', pad(record.expires), 'key', key)
     end,
 }
 
 derive.client = {
-    entries = function(key, record, enter)
-        enter('idle', pad(record.expires), 'client', key)
+    entries = function(key, record, emit)
+        emit('idle', pad(record.expires), 'client', key)
     end,
 }
 
-local FINALS = {thread = 'resolved', approval = 'decided', session = 'ended'}
+local FINAL_COUNTERS = {thread = 'resolved', approval = 'decided', session = 'ended'}
 
 -- Returns the number of finished records in a table.
 local function finals(kind, counts)
     local count = kind == 'task' and counts.completed + counts.failed + counts.cancelled + counts.dead
-    return math.max(0, count or counts[FINALS[kind]] or 0)
+    return math.max(0, count or counts[FINAL_COUNTERS[kind]] or 0)
 end

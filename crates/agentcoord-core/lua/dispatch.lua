@@ -2,10 +2,10 @@
 
 -- Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the less
 -- often each one checks.
-task.CHECKS_APART = 10
+task.CHECK_INTERVAL_MS = 10
 
 -- Assigns a task to a session. Changes the record, but doesn't put it.
-function task.take(record, session, agent, name, ticket)
+function task.begin_claim(record, session, agent, name, ticket)
     record.status = 'claimed'
     record.attempt = record.attempt + 1
     record.token = next_token()
@@ -14,6 +14,7 @@ function task.take(record, session, agent, name, ticket)
     record.name = name
     record.ticket = ticket
     record.claimed_at = wall
+
     record.note = nil
     record.percent = nil
     record.search = nil
@@ -21,8 +22,8 @@ function task.take(record, session, agent, name, ticket)
 end
 
 -- Stores a claimed task and returns its claim. The task is included in the reply.
-function task.claimed(key, record, wish)
-    local lease = wish.lease or record.lease or wish.fallback
+function task.store_claim(key, record, request)
+    local lease = request.lease or record.lease or request.fallback
     record.deadline = lease and now + lease
     put('task', key, record)
     claimed_tasks[#claimed_tasks + 1] = key
@@ -30,122 +31,134 @@ function task.claimed(key, record, wish)
 end
 
 -- Returns the reply to a waiting claim. An overdue claim may free up a matching task.
-function task.queued(ticket, waiter)
-    local at = math.max(state.next_due, now + state.counts.task_waiters * task.CHECKS_APART)
-    at = math.min(at, waiter.deadline or NEVER)
-    return {queued = {ticket = ticket, tick_in = at < NEVER and math.max(0, at - now) or nil}}
+function task.queued_reply(ticket, waiter)
+    local tick_at = math.max(state.next_due, now + state.counts.task_waiters * task.CHECK_INTERVAL_MS)
+    tick_at = math.min(tick_at, waiter.deadline or NEVER)
+    return {queued = {ticket = ticket, tick_in = tick_at < NEVER and math.max(0, tick_at - now) or nil}}
 end
 
 -- Assigns a task to the acting session.
-function task.assign(actor, key, record, wish)
-    task.take(record, actor.id, actor.session.agent, actor.session.name, ticket_of(request))
-    return task.claimed(key, record, wish)
+function task.assign_to_actor(actor, key, record, request)
+    task.begin_claim(record, actor.id, actor.session.agent, actor.session.name, ticket_for(request_number))
+    return task.store_claim(key, record, request)
 end
 
--- Returns the partitions of the waiting lines whose claims match a task, each as {seq, ticket, from, to} with its first
--- claim. Also returns where to resume if this step can't check them all. A partition holds the claims of agents with
--- the same capabilities.
-function task.parts_of_lines(record, start)
-    local found = {}
-    local function parts_of(tag)
-        if empty_lines[tag] then
+-- Returns the wait queue partitions whose claims match a task, each as {seq, ticket, from, to} with its first claim.
+-- Also returns where to resume if this step can't check them all. A partition holds the claims of agents with the same
+-- capabilities.
+function task.find_matching_partitions(record, start)
+    local partitions = {}
+
+    local function scan_queue(tag)
+        if empty_queues[tag] then
             return
         end
-        -- Every claim in a line is also listed in the partition for no capabilities.
+
+        -- Every claim in a wait queue is also listed in the partition for no capabilities.
         local all_claims, to = under('want', tag, '')
         local from = all_claims
         if #record.requires > 0 then
             from = to
             to = 'want\0' .. tag .. '\1'
         end
-        if before(from, start) then
+        if sorts_before(from, start) then
             from = start
         end
-        while before(from, to) do
+
+        while sorts_before(from, to) do
             if seeks_left == 0 then
                 return from
             end
             seeks_left = seeks_left - 1
+
             local first = scan(from, to, 1)[1]
             if not first then
-                empty_lines[tag] = from == all_claims
+                empty_queues[tag] = from == all_claims
                 return
             end
-            local part_from, part_to = under('want', tag, first[3])
-            from = part_to
-            if task.covers(unwords(first[3]), record.requires) then
-                found[#found + 1] = {seq = first[4], ticket = first[5], from = part_from, to = part_to}
+
+            local partition_from, partition_to = under('want', tag, first[3])
+            from = partition_to
+            if task.has_capabilities(split_words(first[3]), record.requires) then
+                partitions[#partitions + 1] = {
+                    seq = first[4], ticket = first[5], from = partition_from, to = partition_to,
+                }
             end
         end
     end
-    local reached = parts_of('')
+
+    local resume_at = scan_queue('')
     for _, tag in ipairs(record.tags) do
-        reached = reached or parts_of(tag)
+        resume_at = resume_at or scan_queue(tag)
     end
-    return found, reached
+    return partitions, resume_at
 end
 
 -- Removes and returns the partition with the longest-waiting claim.
-function task.oldest_of(found)
-    local best
-    for at, part in ipairs(found) do
-        local other = found[best]
-        if not other or before(part.seq, other.seq) or (part.seq == other.seq and before(part.ticket, other.ticket)) then
-            best = at
+function task.pop_oldest(partitions)
+    local oldest
+    for i, partition in ipairs(partitions) do
+        local other = partitions[oldest]
+        if not other or sorts_before(partition.seq, other.seq)
+            or (partition.seq == other.seq and sorts_before(partition.ticket, other.ticket)) then
+            oldest = i
         end
     end
-    return best and table.remove(found, best)
+    return oldest and table.remove(partitions, oldest)
 end
 
 -- Offers a task to the longest-waiting matching claim. Returns where to resume if this step can't check them all.
-function task.offer(key, record, start)
-    local found, reached = task.parts_of_lines(record, start)
-    local part = task.oldest_of(found)
-    while part do
-        local waiter = edit('task_ticket', part.ticket)
+function task.offer_to_oldest_waiter(key, record, start)
+    local partitions, resume_at = task.find_matching_partitions(record, start)
+    local partition = task.pop_oldest(partitions)
+
+    while partition do
+        local waiter = edit('task_ticket', partition.ticket)
         if waiter and live_session(waiter.session) then
-            task.take(record, waiter.session, waiter.agent, waiter.name, part.ticket)
+            task.begin_claim(record, waiter.session, waiter.agent, waiter.name, partition.ticket)
             record.offer = offer_until()
             waiter.offered = key
-            put('task_ticket', part.ticket, waiter)
-            wake(part.ticket)
+            put('task_ticket', partition.ticket, waiter)
+            wake(partition.ticket)
             return nil
         end
+
         if checks_left == 0 then
             return start
         end
         checks_left = checks_left - 1
-        task.drop_ticket(part.ticket)
-        local first = scan(part.from, part.to, 1)[1]
+        task.remove_waiter(partition.ticket)
+
+        local first = scan(partition.from, partition.to, 1)[1]
         if first then
-            part.seq, part.ticket = first[4], first[5]
-            found[#found + 1] = part
+            partition.seq, partition.ticket = first[4], first[5]
+            partitions[#partitions + 1] = partition
         end
-        part = task.oldest_of(found)
+        partition = task.pop_oldest(partitions)
     end
-    return reached
+    return resume_at
 end
 
 -- Continues handing over a pending task from where an earlier step left off.
-function task.hand_over(key, record)
+function task.hand_over_task(key, record)
     local start = record.search or ''
     record.search = nil
     if state.counts.task_waiters > 0 then
-        record.search = task.offer(key, record, start)
+        record.search = task.offer_to_oldest_waiter(key, record, start)
     end
     put('task', key, record)
 end
 
 -- Makes a task ready. It goes straight to the longest-waiting matching claim, or waits in its queues if there is none.
-function task.ready(key, record)
+function task.make_ready(key, record)
     record.status = 'pending'
     record.search = nil
-    task.hand_over(key, record)
+    task.hand_over_task(key, record)
 end
 
--- Removes a claim from its lines because it didn't confirm its task in time. It rejoins at the back when it asks again,
--- so a sleeping waiter can't keep tasks from others.
-function task.miss(ticket)
+-- Removes a claim from its wait queues because it didn't confirm its task in time. It rejoins at the back when it asks
+-- again, so a sleeping waiter can't keep tasks from others.
+function task.suspend_waiter(ticket)
     local waiter = edit('task_ticket', ticket)
     if waiter then
         waiter.offered = nil
@@ -155,23 +168,24 @@ function task.miss(ticket)
     end
 end
 
--- Takes a claim out of its lines.
-function task.drop_ticket(key)
+-- Takes a claim out of its wait queues.
+function task.remove_waiter(key)
     delete('task_ticket', key)
 end
 
 -- Times out a waiting claim that has reached its deadline.
-function task.give_up(key)
+function task.time_out_waiter(key)
     wake(key)
-    task.drop_ticket(key)
+    task.remove_waiter(key)
 end
 
 -- Notifies a claim that a person or another agent has taken its task. If the task had only been offered, the claim asks
--- again and keeps its place in line.
-function task.tell(ticket, is_offer)
+-- again and keeps its place in the queue.
+function task.notify_claim(ticket, is_offer)
     if not ticket then
         return
     end
+
     local waiter = is_offer and edit('task_ticket', ticket)
     if waiter then
         waiter.offered = nil

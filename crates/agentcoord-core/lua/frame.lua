@@ -10,7 +10,7 @@ local tail, tail_after
 -- The last event sent over each link, for a limited number of links. Replies on a link arrive in order, so no event has
 -- to be sent twice. This cache outlives the call, and losing it only means sending more than necessary.
 local sent_up_to, links_left = {}, 0
-frame.LINKS = 4096
+frame.MAX_LINKS = 4096
 -- The first byte of a reply that includes tasks. It's a three-element array: the reply, the lease time and the tasks.
 local WITH_TASKS = '\147'
 
@@ -23,26 +23,28 @@ function frame.compare_log()
     if KNOWN == '' then
         return nil
     end
+
     tail_after = math.max(tonumber(KNOWN), sent_up_to[LINK] or 0)
     if tail_after > state.csn then
         return cmsgpack.pack({fenced = {epoch = tonumber(EPOCH), instance = INSTANCE, closed = false, lost = true}})
     elseif LINK == '' then
         return nil
     end
+
     local missing = state.csn - tail_after
     tail = {}
     if missing > 0 then
         local entries = {}
-        if missing <= TAIL_MOST then
-            entries = ask('XRANGE', EVENTS, text(tail_after + 1) .. '-0', text(state.csn) .. '-0')
+        if missing <= MAX_TAIL_EVENTS then
+            entries = call_redis('XRANGE', EVENTS, format_int(tail_after + 1) .. '-0', format_int(state.csn) .. '-0')
         end
         if #entries ~= missing then
             tail = nil
             return cmsgpack.pack({behind = {csn = state.csn}})
         end
-        for at, entry in ipairs(entries) do
+        for i, entry in ipairs(entries) do
             local fields = entry[2]
-            tail[at] = {fields[2], fields[4]}
+            tail[i] = {fields[2], fields[4]}
         end
     end
 end
@@ -52,14 +54,16 @@ function frame.with_tail(answer)
     if not tail then
         return answer
     end
+
     if links_left == 0 then
-        sent_up_to, links_left = {}, frame.LINKS
+        sent_up_to, links_left = {}, frame.MAX_LINKS
     end
     if not sent_up_to[LINK] then
         links_left = links_left - 1
     end
     sent_up_to[LINK] = tail_after + #tail
-    local reply = {answer, text(tail_after)}
+
+    local reply = {answer, format_int(tail_after)}
     for _, logged in ipairs(tail) do
         reply[#reply + 1] = logged[1]
         reply[#reply + 1] = logged[2]
@@ -71,19 +75,23 @@ end
 function frame.begin()
     tail = nil
     local epoch, instance, closed, frozen =
-        unpack(ask('HMGET', META, 'epoch', 'instance', 'closed', 'freeze_wall'))
+        unpack(call_redis('HMGET', META, 'epoch', 'instance', 'closed', 'freeze_wall'))
     if epoch ~= EPOCH or instance ~= INSTANCE or closed == '1' then
         return cmsgpack.pack({
             fenced = {epoch = tonumber(epoch or '0'), instance = instance or '', closed = closed == '1'},
         })
     end
-    local known, slot, client, beat
+
+    local packed_state, slot, client, heartbeat
     if ACTOR == 'session' then
-        known, slot, client, beat =
-            unpack(ask('HMGET', HOT, 'state', 'ring/' .. ring, 'client/' .. CLIENT, 'pulse/' .. ACTOR_NAME))
+        packed_state, slot, client, heartbeat = unpack(
+            call_redis('HMGET', HOT, 'state', 'ring/' .. replay_key, 'client/' .. CLIENT, 'pulse/' .. ACTOR_NAME)
+        )
     else
-        known, slot, client = unpack(ask('HMGET', HOT, 'state', 'ring/' .. ring, 'client/' .. CLIENT))
+        packed_state, slot, client =
+            unpack(call_redis('HMGET', HOT, 'state', 'ring/' .. replay_key, 'client/' .. CLIENT))
     end
+
     -- Only tests stop this clock.
     if frozen then
         wall = tonumber(frozen)
@@ -91,35 +99,39 @@ function frame.begin()
         local time = redis.call('TIME')
         wall = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
     end
-    state = known and unpack_state(known) or first_state()
+
+    state = packed_state and unpack_state(packed_state) or initial_state()
     advance()
     now = state.clock.now
-    note('ring', ring, slot, HOT)
-    note('client', CLIENT, client, HOT)
+
+    cache_record('ring', replay_key, slot, HOT)
+    cache_record('client', CLIENT, client, HOT)
     if ACTOR == 'session' then
-        note('pulse', ACTOR_NAME, beat, HOT)
+        cache_record('pulse', ACTOR_NAME, heartbeat, HOT)
     end
     return frame.compare_log()
 end
 
 -- Returns the stored reply if this request is a repeat.
 function frame.replay()
-    local slot = get('ring', ring)
-    if not slot or slot.request < request then
+    local slot = get('ring', replay_key)
+    if not slot or slot.request < request_number then
         return nil
     end
-    if slot.request > request or slot.answer == '' then
-        refuse({too_old = {request = request}})
+
+    if slot.request > request_number or slot.answer == '' then
+        refuse({too_old = {request = request_number}})
     end
     if slot.digest ~= DIGEST then
-        refuse({reused = {request = request}})
+        refuse({reused = {request = request_number}})
     end
     return slot.answer
 end
 
 -- Stores the reply in the request's replay slot, and keeps the client's slots alive.
-function frame.remember(answer)
-    put('ring', ring, {request = request, digest = DIGEST, answer = answer})
+function frame.store_reply(answer)
+    put('ring', replay_key, {request = request_number, digest = DIGEST, answer = answer})
+
     local client = get('client', CLIENT)
     if not client or client.expires < now + REPLAY_TTL then
         put('client', CLIENT, {expires = now + 2 * REPLAY_TTL})
@@ -127,29 +139,30 @@ function frame.remember(answer)
 end
 
 -- Returns the time of the first entry in a time index.
-function frame.first_time(index)
+function frame.earliest_time(index)
     local first = scan_under(1, index)[1]
     return first and tonumber(first[2]) or NEVER
 end
 
 -- Keeps next_due and next_calendar at or below the first entries of their indexes.
-function frame.move_hints()
-    local function moved(index, hint, time)
+function frame.update_deadline_hints()
+    local function updated_hint(index, hint, time)
         if hint <= time then
-            return frame.first_time(index)
+            return frame.earliest_time(index)
         end
-        for entry, sign in pairs(changes(index)) do
+        for entry, sign in pairs(index_changes(index)) do
             if sign > 0 then
-                hint = math.min(hint, tonumber(string.sub(entry, #index + 2, #index + 1 + PADDED)))
+                hint = math.min(hint, tonumber(string.sub(entry, #index + 2, #index + 1 + PADDED_WIDTH)))
             end
         end
         return hint
     end
-    state.next_due = math.min(moved('due', state.next_due, now), moved('idle', state.next_due, now))
-    state.next_calendar = moved('cal', state.next_calendar, wall)
+
+    state.next_due = math.min(updated_hint('due', state.next_due, now), updated_hint('idle', state.next_due, now))
+    state.next_calendar = updated_hint('cal', state.next_calendar, wall)
 end
 
--- Returns whether a record other than a pulse was put or deleted.
+-- Returns whether a record other than a heartbeat was put or deleted.
 function frame.has_changed()
     for _, slot in ipairs(dirty) do
         if slot.kind ~= 'pulse' and (slot.before or slot.after) then
@@ -159,10 +172,10 @@ function frame.has_changed()
     return false
 end
 
--- Calls a variadic command in bounded chunks. CHUNK is even, so pairs stay together.
-function frame.call_many(command, key, arguments)
-    for from = 1, #arguments, CHUNK do
-        local to = math.min(from + CHUNK - 1, #arguments)
+-- Calls a variadic command in bounded chunks. MAX_CALL_ARGUMENTS is even, so pairs stay together.
+function frame.call_in_chunks(command, key, arguments)
+    for from = 1, #arguments, MAX_CALL_ARGUMENTS do
+        local to = math.min(from + MAX_CALL_ARGUMENTS - 1, #arguments)
         if key then
             redis.call(command, key, unpack(arguments, from, to))
         else
@@ -177,18 +190,22 @@ function frame.append_event(images, texts, packed_state)
     if ACTOR ~= 'system' then
         actor = {[ACTOR] = ACTOR_NAME}
     end
-    local event = cmsgpack.pack({state.csn, wall, CLIENT, request, actor, VERB, wakes, images, texts, gone_blobs})
-    ask('XADD', EVENTS, text(state.csn) .. '-0', 'e', event, 's', packed_state)
+
+    local event = cmsgpack.pack({
+        state.csn, wall, CLIENT, request_number, actor, VERB, wakes, images, texts, deleted_blobs,
+    })
+    call_redis('XADD', EVENTS, format_int(state.csn) .. '-0', 'e', event, 's', packed_state)
     if tail then
         tail[#tail + 1] = {event, packed_state}
     end
-    if state.csn % TRIM_EVERY == 0 and state.csn > EVENT_WINDOW then
-        redis.call('XTRIM', EVENTS, 'MINID', '~', text(state.csn - EVENT_WINDOW) .. '-0')
+
+    if state.csn % TRIM_INTERVAL == 0 and state.csn > EVENT_WINDOW then
+        redis.call('XTRIM', EVENTS, 'MINID', '~', format_int(state.csn - EVENT_WINDOW) .. '-0')
     end
 end
 
 -- Publishes the wake-ups. They're only hints, and this user may not be allowed to publish, so errors are ignored.
-function frame.publish()
+function frame.publish_wakes()
     for _, topic in ipairs(wakes) do
         local dash = string.find(topic, '-', 1, true)
         local channel = topic
@@ -201,119 +218,139 @@ function frame.publish()
 end
 
 -- Returns the header for a packed array of up to 255 values.
-function frame.array_head(count)
+function frame.array_header(count)
     return count < 16 and string.char(144 + count) or string.char(220, 0, count)
 end
 
 -- Returns the reply with the tasks that this step assigned to its caller attached.
 function frame.with_tasks(answer)
-    local along = {WITH_TASKS, answer, cmsgpack.pack(now), frame.array_head(#claimed_tasks)}
+    local pieces = {WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
     for _, key in ipairs(claimed_tasks) do
-        along[#along + 1] = noted('task', key).bytes
+        pieces[#pieces + 1] = find_cached('task', key).bytes
     end
-    return table.concat(along)
+    return table.concat(pieces)
 end
 
 -- Writes everything and returns the packed response: either the reply or a repeated request's refusal. Claimed tasks
--- are included in the reply, but aren't kept in the replay slot. Appends an event if any record other than a pulse has
--- changed, or if the request is a repeat.
+-- are included in the reply, but aren't kept in the replay slot. Appends an event if the step changed more than
+-- heartbeats, or if the request is a repeat.
 function frame.commit(reply, refusal)
     local changed = AGAIN == '1' or frame.has_changed()
     if changed then
         state.csn = state.csn + 1
     end
+
     local answer = cmsgpack.pack(refusal and {refused = refusal} or {done = {csn = state.csn, reply = reply}})
     if changed then
-        frame.remember(answer)
+        frame.store_reply(answer)
     end
-    frame.move_hints()
+
+    frame.update_deadline_hints()
     local packed_state = pack_state()
-    local images, hot, cold, hot_gone, cold_gone = {}, {'state', packed_state}, {}, {}, {}
+
+    local images = {}
+    local hot = {'state', packed_state}
+    local cold = {}
+    local hot_deleted = {}
+    local cold_deleted = {}
     for _, slot in ipairs(dirty) do
-        local kind, key, record = slot.kind, slot.key, slot.after
-        local is_hot, bytes = HOT_TABLES[kind], ''
+        local kind = slot.kind
+        local key = slot.key
+        local record = slot.after
+        local is_hot = HOT_TABLES[kind]
+        local bytes = ''
         if record then
             bytes = shapes[kind].pack(record)
             local list = is_hot and hot or cold
-            list[#list + 1] = is_hot and kind .. '/' .. key or stored(kind, key)
+            list[#list + 1] = is_hot and kind .. '/' .. key or storage_key(kind, key)
             list[#list + 1] = bytes
             slot.bytes = bytes
         elseif slot.before and is_hot then
-            hot_gone[#hot_gone + 1] = kind .. '/' .. key
+            hot_deleted[#hot_deleted + 1] = kind .. '/' .. key
         elseif slot.before then
-            cold_gone[#cold_gone + 1] = stored(kind, key)
+            cold_deleted[#cold_deleted + 1] = storage_key(kind, key)
         end
         if kind ~= 'pulse' and (record or slot.before) then
             images[#images + 1] = {kind, key, bytes}
         end
     end
-    local entered, removed = {}, {}
-    for _, of_index in pairs(delta) do
-        for entry, sign in pairs(of_index) do
+
+    local added = {}
+    local removed = {}
+    for _, changes in pairs(index_delta) do
+        for entry, sign in pairs(changes) do
             if sign > 0 then
-                entered[#entered + 1] = '0'
-                entered[#entered + 1] = entry
+                added[#added + 1] = '0'
+                added[#added + 1] = entry
             elseif sign < 0 then
                 removed[#removed + 1] = entry
             end
         end
     end
+
     -- A key of the wrong type would abort the step partway through its writes, so catch that with a read first.
-    if not index_is_sound and #entered + #removed > 0 then
-        ask('ZCARD', INDEX)
+    if not is_index_checked and #added + #removed > 0 then
+        call_redis('ZCARD', INDEX)
     end
+
     if changed then
         local texts = {}
-        for at = FIRST_BLOB, #ARGUMENTS - 1, 2 do
-            if not (refusal or refused_blobs[(at - FIRST_BLOB) / 2 + 1]) then
-                texts[#texts + 1] = ARGUMENTS[at]
-                cold[#cold + 1] = stored('blob', ARGUMENTS[at])
-                cold[#cold + 1] = ARGUMENTS[at + 1]
+        for i = FIRST_BLOB, #ARGUMENTS - 1, 2 do
+            if not (refusal or refused_blobs[(i - FIRST_BLOB) / 2 + 1]) then
+                texts[#texts + 1] = ARGUMENTS[i]
+                cold[#cold + 1] = storage_key('blob', ARGUMENTS[i])
+                cold[#cold + 1] = ARGUMENTS[i + 1]
             end
         end
         -- The writes start here. The event goes first, because it's the only write that can still be refused.
         frame.append_event(images, texts, packed_state)
     end
-    for _, name in ipairs(gone_blobs) do
-        cold_gone[#cold_gone + 1] = stored('blob', name)
+
+    for _, name in ipairs(deleted_blobs) do
+        cold_deleted[#cold_deleted + 1] = storage_key('blob', name)
     end
-    frame.call_many('MSET', nil, cold)
-    frame.call_many('DEL', nil, cold_gone)
-    frame.call_many('ZADD', INDEX, entered)
-    frame.call_many('ZREM', INDEX, removed)
-    frame.call_many('HSET', HOT, hot)
-    frame.call_many('HDEL', HOT, hot_gone)
-    frame.publish()
+
+    frame.call_in_chunks('MSET', nil, cold)
+    frame.call_in_chunks('DEL', nil, cold_deleted)
+    frame.call_in_chunks('ZADD', INDEX, added)
+    frame.call_in_chunks('ZREM', INDEX, removed)
+    frame.call_in_chunks('HSET', HOT, hot)
+    frame.call_in_chunks('HDEL', HOT, hot_deleted)
+    frame.publish_wakes()
+
     return #claimed_tasks > 0 and frame.with_tasks(answer) or answer
 end
 
 -- Makes a refusal permanent, so that a delayed earlier copy of the request is refused too.
-function frame.settle_refusal(refusal)
-    reset()
+function frame.store_refusal(refusal)
+    reset_step()
     return frame.begin() or frame.commit(nil, refusal)
 end
 
 -- Runs a verb as one step. A refusal is returned as a normal response, and discards all of the verb's changes.
-local function step(verb)
-    reset()
+local function run_step(verb)
+    reset_step()
     local ok, result = pcall(function()
         local answer = frame.begin() or frame.replay()
         if answer then
             return answer
         end
+
         reap(REAP_PER_STEP)
         check_fence()
         local reply = verb(cmsgpack.unpack(BODY))
-        hand_over()
+        hand_over_paths()
         return frame.commit(reply)
     end)
+
     if not ok and type(result) == 'table' and result.refusal then
         local refusal = result.refusal
         if AGAIN ~= '1' or refusal.too_old or refusal.reused then
             return frame.with_tail(cmsgpack.pack({refused = refusal}))
         end
-        ok, result = pcall(frame.settle_refusal, refusal)
+        ok, result = pcall(frame.store_refusal, refusal)
     end
+
     if ok then
         return frame.with_tail(result)
     end

@@ -3,20 +3,20 @@
 -- Maximum freed paths handled per step.
 lock.PATHS_PER_STEP = 4 * WORK_PER_STEP
 -- Maximum notices kept for a shell agent's next call.
-lock.NEWS = 8
+lock.MAX_NOTICES = 8
 -- The extra cost of an offer, which writes as much as three checks read.
 lock.OFFER_COST = 2
 
 -- Returns the earlier of two times, either of which may be missing.
-function lock.earlier(at, other)
-    if at and other then
-        return math.min(at, other)
+function lock.earlier_time(time, other)
+    if time and other then
+        return math.min(time, other)
     end
-    return at or other
+    return time or other
 end
 
 -- Returns the path of a session's lane. A claim's lane is refused once the claim has ended.
-function lock.owner(id, session, lane)
+function lock.resolve_owner(id, session, lane)
     local key, token = string.match(lane, '^(%x+):(%d+)/')
     if key then
         local record = get('task', key)
@@ -25,15 +25,16 @@ function lock.owner(id, session, lane)
             refuse({stale = {noun = 'task', id = key, current = current}})
         end
     end
+
     local path = owner.path(id, session) .. lane
-    if #owner.lineage(path) > OWNER_DEPTH then
-        forbid('too_deep')
+    if #owner.ancestors_and_self(path) > OWNER_DEPTH then
+        refuse_policy('too_deep')
     end
     return path
 end
 
 -- Converts a lock to a reply.
-function lock.granted(record, reacquired)
+function lock.describe_grant(record, reacquired)
     return {
         number = record.number, token = record.token, paths = record.paths, mode = record.mode, ticket = record.ticket,
         reacquired = reacquired, deadline_at = record.deadline and wall_at(record.deadline),
@@ -41,13 +42,14 @@ function lock.granted(record, reacquired)
 end
 
 -- Returns the reply to a waiting request, with the earliest deadline among the request and its blockers.
-function lock.queued(ticket, asked, in_the_way)
-    local tick_at = asked.deadline
-    for _, blocker in ipairs(in_the_way) do
-        if blocker.holds then
+function lock.queued_reply(ticket, request, blockers)
+    local tick_at = request.deadline
+    for _, blocker in ipairs(blockers) do
+        if blocker.is_holder then
             local record = blocker.record
             local session = get('session', record.session)
-            tick_at = lock.earlier(lock.earlier(tick_at, record.offer or record.deadline), session and session.due)
+            tick_at =
+                lock.earlier_time(lock.earlier_time(tick_at, record.offer or record.deadline), session and session.due)
         end
     end
     return {queued = {ticket = ticket, tick_in = tick_at and math.max(0, tick_at - now)}}
@@ -57,18 +59,19 @@ check_fence = function()
     if FENCE == '' then
         return
     end
+
     local record = get('lock', FENCE)
-    local holds = record and not record.offer and (not record.deadline or record.deadline > now)
-    if not holds or not live_session(record.session) then
+    local is_held = record and not record.offer and (not record.deadline or record.deadline > now)
+    if not is_held or not live_session(record.session) then
         refuse({stale = {noun = 'lock', id = FENCE}})
     end
 end
 
 -- Looks up a lock by ID, provided that the acting session holds it.
-function lock.owned(actor, id)
-    local record = edit('lock', text(id))
+function lock.require_own_lock(actor, id)
+    local record = edit('lock', format_int(id))
     if not record or record.session ~= actor.id then
-        refuse({stale = {noun = 'lock', id = text(id), owner = record and record.name}})
+        refuse({stale = {noun = 'lock', id = format_int(id), owner = record and record.name}})
     end
     return record
 end
@@ -76,134 +79,144 @@ end
 -- Handover
 
 -- Records paths that a holder or a waiter has freed.
-function lock.free(paths)
+function lock.free_paths(paths)
     for _, path in ipairs(paths) do
-        freed[#freed + 1] = {path = path, from = ''}
+        freed_paths[#freed_paths + 1] = {path = path, from = ''}
     end
 end
 
--- Returns whether a waiter is still waiting its turn.
-function lock.waits(waiter)
+-- Returns whether a waiter is still in the wait queue.
+function lock.is_queued(waiter)
     return not waiter.offered and waiter.look ~= 'free'
 end
 
 -- Stores the lock for a request. If `offer` is set, the lock must be confirmed before that time.
-function lock.grant(ticket, asked, owners, offer)
+function lock.grant_lock(ticket, request, owners, offer)
     local id = next_token()
     local record = {
-        number = id, token = above.token(owners, asked.paths) or id, session = asked.session,
-        owner = asked.owner, agent = asked.agent, name = asked.name, mode = asked.mode, paths = asked.paths, since = wall,
-        ticket = ticket, intent = asked.intent, offer = offer, checkout = asked.checkout,
-        deadline = not offer and asked.ttl and now + asked.ttl or nil,
+        number = id, token = lineage.inherited_token(owners, request.paths) or id, session = request.session,
+        owner = request.owner, agent = request.agent, name = request.name, mode = request.mode, paths = request.paths,
+        since = wall, ticket = ticket, intent = request.intent, offer = offer, checkout = request.checkout,
+        deadline = not offer and request.ttl and now + request.ttl or nil,
     }
-    insert('lock', text(id), record)
+    insert('lock', format_int(id), record)
     return record
 end
 
 -- Offers the lock to a waiter if nothing blocks it. Removes the waiter if its session has ended.
 --
--- With `chase`, also checks the waits of the holders that block it. This waiter doesn't block them, since it's waiting
--- for them. A waiter that's skipped here will be found when it asks again.
-function lock.pass_to(key, chase)
+-- With `follow_holders`, also checks the waits of the holders that block it. This waiter doesn't block them, since it's
+-- waiting for them. A waiter that's skipped here will be found when it asks again.
+function lock.check_waiter(key, follow_holders)
     checks_left = math.max(0, checks_left - 1)
     local waiter = edit('lock_ticket', key)
-    if not waiter or not lock.waits(waiter) then
+    if not waiter or not lock.is_queued(waiter) then
         return
     end
+
     if not live_session(waiter.session) then
         delete('lock_ticket', key)
-        return lock.free(waiter.paths)
+        return lock.free_paths(waiter.paths)
     end
-    local in_the_way, none = lock.blockers(waiter, lock.EVERYTHING[waiter.mode], chase and lock.CONFLICTS or 1)
-    for _, blocker in ipairs(chase and in_the_way or {}) do
-        if blocker.holds then
-            local from, to = owner.below('waits', blocker.record.owner)
+
+    local blockers, is_clear =
+        lock.find_blockers(waiter, lock.CONFLICTING_KINDS[waiter.mode], follow_holders and lock.MAX_CONFLICTS or 1)
+    for _, blocker in ipairs(follow_holders and blockers or {}) do
+        if blocker.is_holder then
+            local from, to = owner.and_descendants('waits', blocker.record.owner)
             for _, entry in ipairs(scan(from, to, WORK_PER_STEP)) do
-                lock.pass_to(entry[#entry], false)
+                lock.check_waiter(entry[#entry], false)
             end
         end
     end
-    if not none then
+
+    if not is_clear then
         return
     end
+
     wake(key)
     if waiter.look then
         waiter.look = 'free'
         waiter.deadline = offer_until()
         return put('lock_ticket', key, waiter)
     end
-    local owners = above.of(waiter.owner)
-    if above.same_lock(owners, waiter) or above.forbid(owners, waiter) then
+
+    local owners = lineage.new(waiter.owner)
+    if lineage.find_same_lock(owners, waiter) or lineage.is_upgrade(owners, waiter) then
         -- The owners have since acquired locks through other requests. The waiter gets its reply when it asks again.
         return
     end
+
     checks_left = math.max(0, checks_left - lock.OFFER_COST)
-    waiter.offered = lock.grant(key, waiter, owners, offer_until()).number
+    waiter.offered = lock.grant_lock(key, waiter, owners, offer_until()).number
     put('lock_ticket', key, waiter)
 end
 
 -- Checks the waiters in a range, in order. Returns where it stopped if the step runs out of budget.
-function lock.pass_to_all(at, to)
-    while before(at, to) do
-        local entry = scan(at, to, 1)[1]
+function lock.check_waiters_in(cursor, to)
+    while sorts_before(cursor, to) do
+        local entry = scan(cursor, to, 1)[1]
         if not entry then
             return
         end
+
         local raw = table.concat(entry, '\0')
         if checks_left == 0 then
             return raw
         end
-        lock.pass_to(entry[#entry], true)
-        at = raw .. '\0'
+        lock.check_waiter(entry[#entry], true)
+        cursor = raw .. '\0'
     end
 end
 
 -- Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
 -- shared waiters ahead of it. Returns where it stopped if the step runs out of budget.
-function lock.pass_to_first(path, from)
-    local onlookers, taking = under('path', path, ONLOOKING)
-    local reached = lock.pass_to_all(before(onlookers, from) and from or onlookers, taking)
-    if reached then
-        return reached
+function lock.check_queue_head(path, from)
+    local watchers, after_watchers = under('path', path, WATCHER_KIND)
+    local resume_at = lock.check_waiters_in(sorts_before(watchers, from) and from or watchers, after_watchers)
+    if resume_at then
+        return resume_at
     end
-    local first = scan_under(1, 'path', path, 'w')[1]
-    local bound = pad(NEVER)
-    if first then
+
+    local first_exclusive = scan_under(1, 'path', path, 'w')[1]
+    local seq_bound = pad(NEVER)
+    if first_exclusive then
         if checks_left == 0 then
-            return before(from, taking) and taking or from
+            return sorts_before(from, after_watchers) and after_watchers or from
         end
-        bound = first[4]
-        lock.pass_to(first[#first], true)
+        seq_bound = first_exclusive[4]
+        lock.check_waiter(first_exclusive[#first_exclusive], true)
     end
-    local at = under('path', path, 'ws')
-    if before(at, from) then
-        at = from
+
+    local cursor = under('path', path, 'ws')
+    if sorts_before(cursor, from) then
+        cursor = from
     end
-    return lock.pass_to_all(at, 'path\0' .. path .. '\0ws\0' .. bound)
+    return lock.check_waiters_in(cursor, 'path\0' .. path .. '\0ws\0' .. seq_bound)
 end
 
 -- Checks the waiters that a freed path may unblock. Returns where it stopped if the step runs out of budget.
-function lock.pass_on(path, from)
-    for _, spot in ipairs(lock.spots(path)) do
-        local at, to = lock.range('path', spot)
-        if before(from, to) and not spot.below then
-            local reached = lock.pass_to_first(spot.path, from)
-            if reached then
-                return reached
+function lock.check_overlapping_waiters(path, from)
+    for _, region in ipairs(lock.overlapping_regions(path)) do
+        local cursor, to = lock.region_range('path', region)
+        if sorts_before(from, to) and not region.is_prefix then
+            local resume_at = lock.check_queue_head(region.path, from)
+            if resume_at then
+                return resume_at
             end
-        elseif before(from, to) then
-            if before(at, from) then
-                at = from
+        elseif sorts_before(from, to) then
+            if sorts_before(cursor, from) then
+                cursor = from
             end
-            local entry = scan(at, to, 1)[1]
+            local entry = scan(cursor, to, 1)[1]
             while entry do
-                local reached = lock.pass_to_first(entry[2], at)
-                if reached then
-                    return reached
+                local resume_at = lock.check_queue_head(entry[2], cursor)
+                if resume_at then
+                    return resume_at
                 end
                 checks_left = math.max(0, checks_left - 1)
-                at = 'path\0' .. entry[2] .. '\1'
-                entry = scan(at, to, 1)[1]
+                cursor = 'path\0' .. entry[2] .. '\1'
+                entry = scan(cursor, to, 1)[1]
             end
         end
     end
@@ -211,42 +224,44 @@ end
 
 -- Grants the freed paths to every waiter that's no longer blocked. Work that doesn't fit in this step is saved in a
 -- record that's due immediately.
-hand_over = function()
+hand_over_paths = function()
     if state.counts.lock_waiters == 0 then
-        freed = {}
+        freed_paths = {}
     end
-    local left = lock.PATHS_PER_STEP
-    while #freed > 0 do
-        local item = table.remove(freed, 1)
-        local reached = item.from
-        if left > 0 then
-            reached = lock.pass_on(item.path, item.from)
-            left = left - 1
+
+    local paths_left = lock.PATHS_PER_STEP
+    while #freed_paths > 0 do
+        local freed = table.remove(freed_paths, 1)
+        local resume_at = freed.from
+        if paths_left > 0 then
+            resume_at = lock.check_overlapping_waiters(freed.path, freed.from)
+            paths_left = paths_left - 1
         end
-        if reached then
-            table.insert(freed, 1, {path = item.path, from = reached})
+        if resume_at then
+            table.insert(freed_paths, 1, {path = freed.path, from = resume_at})
             break
         end
     end
-    if #freed > 0 then
+
+    if #freed_paths > 0 then
         local record = {paths = {}}
-        if freed[1].from ~= '' then
-            record.from = freed[1].from
+        if freed_paths[1].from ~= '' then
+            record.from = freed_paths[1].from
         end
-        for at, item in ipairs(freed) do
-            record.paths[at] = item.path
+        for i, freed in ipairs(freed_paths) do
+            record.paths[i] = freed.path
         end
-        freed = {}
-        put('handover', text(next_seq()), record)
+        freed_paths = {}
+        put('handover', format_int(next_seq()), record)
     end
 end
 
 -- Revokes a path from the locks on it, up to lock number `last`. Whatever doesn't fit in this step is left to later
 -- ones. An offer is revoked entirely, because its waiter wouldn't know that part of it was missing.
-function lock.take_path(path, last, news)
+function lock.revoke_path(path, last, notice)
     local revoked = {}
     for _, mode in ipairs({'exclusive', 'shared'}) do
-        for _, entry in ipairs(scan_under(WORK_PER_STEP - #revoked, 'path', path, HOLDING[mode])) do
+        for _, entry in ipairs(scan_under(WORK_PER_STEP - #revoked, 'path', path, HOLDER_KIND_BY_MODE[mode])) do
             local key = entry[#entry]
             local record = edit('lock', key)
             if record and record.number <= last then
@@ -254,117 +269,128 @@ function lock.take_path(path, last, news)
                 if is_offer then
                     delete('lock_ticket', record.ticket)
                 else
-                    lock.notify(record.session, news)
+                    lock.notify_session(record.session, notice)
                 end
+
                 -- The holder is notified under its lock's ticket.
                 wake(record.ticket)
                 revoked[#revoked + 1] = {
                     token = record.token, agent = record.agent, name = record.name,
-                    paths = lock.take_away(key, record, function(held)
+                    paths = lock.remove_paths(key, record, function(held)
                         return is_offer or held == path
                     end),
                 }
             end
         end
     end
+
     if #revoked == WORK_PER_STEP then
-        put('handover', text(next_seq()), {paths = {path}, news = news, last = last})
+        put('handover', format_int(next_seq()), {paths = {path}, news = notice, last = last})
     end
     return revoked
 end
 
 -- Resumes work left over from an earlier step.
-function lock.resume(key)
+function lock.resume_handover(key)
     local record = get('handover', key)
     if not record then
         return
     end
     delete('handover', key)
+
     if record.owner then
-        return lock.end_owner(record.owner)
+        return lock.release_owner_locks(record.owner)
     elseif record.news then
-        return lock.take_path(record.paths[1], record.last, record.news)
+        return lock.revoke_path(record.paths[1], record.last, record.news)
     end
-    for at, path in ipairs(record.paths) do
-        freed[#freed + 1] = {path = path, from = at == 1 and record.from or ''}
+
+    for i, path in ipairs(record.paths) do
+        freed_paths[#freed_paths + 1] = {path = path, from = i == 1 and record.from or ''}
     end
 end
 
 -- Removes some paths from a lock and returns them. Removing the last path releases the lock.
-function lock.take_away(key, record, is_taken)
-    local taken, kept = {}, {}
+function lock.remove_paths(key, record, is_removed)
+    local removed = {}
+    local kept = {}
     for _, path in ipairs(record.paths) do
-        local into = is_taken(path) and taken or kept
+        local into = is_removed(path) and removed or kept
         into[#into + 1] = path
     end
+
     if #kept == 0 then
         delete('lock', key)
     else
         record.paths = kept
         put('lock', key, record)
     end
-    lock.free(taken)
-    return taken
+    lock.free_paths(removed)
+    return removed
 end
 
 -- Releases a lock. The step hands its paths over before it commits.
-function lock.drop_lock(key)
+function lock.release_lock(key)
     local record = get('lock', key)
     if record then
         delete('lock', key)
-        lock.free(record.paths)
+        lock.free_paths(record.paths)
     end
 end
 
 -- Frees a removed waiter's paths for the waiters behind it.
-function lock.leave(waiter)
+function lock.leave_queue(waiter)
     if not waiter.offered and not waiter.look then
-        lock.free(waiter.paths)
+        lock.free_paths(waiter.paths)
     end
 end
 
 -- Removes a waiter. The waiters behind it are unblocked by the end of the step.
-function lock.drop_ticket(key)
+function lock.remove_waiter(key)
     local waiter = get('lock_ticket', key)
     if waiter then
         delete('lock_ticket', key)
-        lock.leave(waiter)
+        lock.leave_queue(waiter)
     end
 end
 
 -- Saves a notice for a shell agent's next call. A process gets wake-ups instead.
-function lock.notify(id, news)
+function lock.notify_session(id, notice)
     local session = edit('session', id)
     if not session or session.kind == 'process' or session.ended_at then
         return
     end
-    local all = {}
-    for at, line in ipairs(session.news or {}) do
-        all[at] = line
+
+    local notices = {}
+    for i, earlier in ipairs(session.news or {}) do
+        notices[i] = earlier
     end
-    all[#all + 1] = news
-    if #all > lock.NEWS then
-        table.remove(all, 1)
+    notices[#notices + 1] = notice
+    if #notices > lock.MAX_NOTICES then
+        table.remove(notices, 1)
     end
-    session.news = all
+
+    session.news = notices
     put('session', id, session)
 end
 
 -- Expires a lock that's past its deadline, or an offer that wasn't confirmed in time.
-function lock.overdue(key)
+function lock.handle_due(key)
     local record = edit('lock', key)
     if not record then
         return
     end
-    if is_prolonged(record) then
+
+    if extend_offer(record) then
         return put('lock', key, record)
     end
-    lock.drop_lock(key)
+
+    lock.release_lock(key)
     if not record.offer then
-        local more = #record.paths > 1 and ' and ' .. text(#record.paths - 1) .. ' more' or ''
-        lock.notify(record.session, 'the lock on ' .. record.paths[1] .. more .. ' has expired')
+        local more = #record.paths > 1 and ' and ' .. format_int(#record.paths - 1) .. ' more' or ''
+        lock.notify_session(record.session, 'the lock on ' .. record.paths[1] .. more .. ' has expired')
         return
     end
+
     local waiter = edit('lock_ticket', record.ticket)
     if not waiter then
         return
@@ -376,109 +402,119 @@ function lock.overdue(key)
 end
 
 -- Times out a wait that has reached its deadline.
-function lock.give_up(key)
+function lock.time_out_waiter(key)
     wake(key)
-    lock.drop_ticket(key)
+    lock.remove_waiter(key)
 end
 
 -- Drops an owner's locks and waits. Whatever doesn't fit in this step is left to later ones.
-function lock.end_owner(path)
-    local from, to = owner.within('waits', path)
+function lock.release_owner_locks(path)
+    local from, to = owner.and_lanes('waits', path)
     local waits = scan(from, to, WORK_PER_STEP)
     for _, entry in ipairs(waits) do
-        lock.give_up(entry[#entry])
+        lock.time_out_waiter(entry[#entry])
     end
-    from, to = owner.within('held', path)
+
+    from, to = owner.and_lanes('held', path)
     local held = scan(from, to, WORK_PER_STEP)
     for _, entry in ipairs(held) do
-        lock.drop_lock(entry[#entry])
+        lock.release_lock(entry[#entry])
     end
+
     if math.max(#waits, #held) == WORK_PER_STEP then
-        put('handover', text(next_seq()), {paths = {}, owner = path})
+        put('handover', format_int(next_seq()), {paths = {}, owner = path})
     end
 end
 
 -- Drops the locks and waits of a claim's owner. Its descendant sessions keep their locks.
-function lock.end_claim(id, key, token)
+function lock.release_claim_locks(id, key, token)
     if state.counts.locks + state.counts.lock_waiters == 0 then
         return
     end
+
     local session = get('session', id)
     if session then
-        lock.end_owner(owner.path(id, session) .. key .. ':' .. text(token) .. '/')
+        lock.release_owner_locks(owner.path(id, session) .. key .. ':' .. format_int(token) .. '/')
     end
 end
 
 -- Requests
 
 -- Grants a request if nothing blocks it. Otherwise returns nil and some of its blockers.
-function lock.try_lock(ticket, asked)
-    local owners, held = above.of(asked.owner), nil
-    if not asked.look then
-        held = above.same_lock(owners, asked)
-        if not held and above.forbid(owners, asked) then
-            forbid('lock_upgrade')
+function lock.try_acquire(ticket, request)
+    local owners = lineage.new(request.owner)
+    local held
+    if not request.look then
+        held = lineage.find_same_lock(owners, request)
+        if not held and lineage.is_upgrade(owners, request) then
+            refuse_policy('lock_upgrade')
         end
     end
-    local in_the_way, none = lock.blockers(asked, lock.EVERYTHING[asked.mode], lock.CONFLICTS)
-    if not none then
-        return nil, in_the_way
+
+    local blockers, is_clear = lock.find_blockers(request, lock.CONFLICTING_KINDS[request.mode], lock.MAX_CONFLICTS)
+    if not is_clear then
+        return nil, blockers
     end
-    if asked.look then
+    if request.look then
         return 'free'
     end
+
     if not held then
-        return {granted = lock.granted(lock.grant(ticket, asked, owners), false)}
+        return {granted = lock.describe_grant(lock.grant_lock(ticket, request, owners), false)}
     end
-    if asked.ttl then
+    if request.ttl then
         held = copy('lock', held)
-        held.deadline = asked.ttl and now + asked.ttl
-        put('lock', text(held.number), held)
+        held.deadline = request.ttl and now + request.ttl
+        put('lock', format_int(held.number), held)
     end
-    return {granted = lock.granted(held, true)}
+    return {granted = lock.describe_grant(held, true)}
 end
 
 -- Converts a blocker to the form used in replies.
-function lock.conflict(blocker)
+function lock.describe_conflict(blocker)
     local record = blocker.record
     return {
-        path = blocker.path, agent = record.agent, name = record.name, waiting = not blocker.holds,
+        path = blocker.path, agent = record.agent, name = record.name, waiting = not blocker.is_holder,
         intent = record.intent, since = record.since,
-        deadline_at = blocker.holds and record.deadline and wall_at(record.deadline) or nil,
+        deadline_at = blocker.is_holder and record.deadline and wall_at(record.deadline) or nil,
     }
 end
 
 -- Grants or queues a new request. If it's blocked and doesn't want to wait, returns its blockers.
-function lock.take_or_wait(op, look)
-    local actor = acting()
-    local asked = {
-        seq = NEVER, owner = lock.owner(actor.id, actor.session, op.lane), session = actor.id,
-        agent = actor.session.agent, name = actor.session.name, mode = op.mode, paths = op.paths, since = wall,
-        intent = op.intent, ttl = op.ttl, deadline = op.wait and now + op.wait, look = look,
-        checkout = op.checkout,
+function lock.acquire_or_enqueue(body, look)
+    local actor = require_actor()
+    local request = {
+        seq = NEVER, owner = lock.resolve_owner(actor.id, actor.session, body.lane), session = actor.id,
+        agent = actor.session.agent, name = actor.session.name, mode = body.mode, paths = body.paths, since = wall,
+        intent = body.intent, ttl = body.ttl, deadline = body.wait and now + body.wait, look = look,
+        checkout = body.checkout,
     }
-    local ticket = ticket_of(request)
-    local answer, in_the_way = lock.try_lock(ticket, asked)
+
+    local ticket = ticket_for(request_number)
+    local answer, blockers = lock.try_acquire(ticket, request)
     if answer then
         return answer
     end
-    if #in_the_way == 0 then
-        forbid('too_complex')
+    if #blockers == 0 then
+        refuse_policy('too_complex')
     end
-    if op.wait == 0 then
+
+    if body.wait == 0 then
         local conflicts = {}
-        for at, blocker in ipairs(in_the_way) do
-            conflicts[at] = lock.conflict(blocker)
+        for i, blocker in ipairs(blockers) do
+            conflicts[i] = lock.describe_conflict(blocker)
         end
         return {contended = {conflicts = conflicts}}
     end
-    asked.seq = next_seq()
-    local cycle, too_complex = lock.find_cycle(ticket, asked)
+
+    request.seq = next_seq()
+    local cycle, too_complex = lock.find_cycle(ticket, request)
     if too_complex then
-        forbid('too_complex')
+        refuse_policy('too_complex')
     elseif cycle then
         return {deadlock = {cycle = cycle}}
     end
-    put('lock_ticket', ticket, asked)
-    return lock.queued(ticket, asked, in_the_way)
+
+    put('lock_ticket', ticket, request)
+    return lock.queued_reply(ticket, request, blockers)
 end

@@ -1,9 +1,10 @@
 -- order: bytewise string comparison, which is how the index is sorted.
 
 -- Returns whether a sorts before b bytewise, regardless of the server's locale.
-local function before_by_bytes(a, b)
+local function sorts_before_bytewise(a, b)
     for i = 1, math.min(#a, #b) do
-        local x, y = string.byte(a, i), string.byte(b, i)
+        local x = string.byte(a, i)
+        local y = string.byte(b, i)
         if x ~= y then
             return x < y
         end
@@ -11,16 +12,17 @@ local function before_by_bytes(a, b)
     return #a < #b
 end
 
-local function before_by_locale(a, b)
+local function sorts_before_in_locale(a, b)
     return a < b
 end
 
 -- Returns whether the server's locale sorts bytewise, as C and POSIX do. Lua's built-in comparison is fast, but it
 -- follows the locale.
-local function locale_is_bytewise()
+local function is_locale_bytewise()
     for byte = 1, 254 do
-        local one, next_one = string.char(byte), string.char(byte + 1)
-        if not (one < next_one and one .. next_one < next_one and next_one .. one < next_one .. next_one) then
+        local char = string.char(byte)
+        local next_char = string.char(byte + 1)
+        if not (char < next_char and char .. next_char < next_char and next_char .. char < next_char .. next_char) then
             return false
         end
     end
@@ -28,4 +30,4 @@ local function locale_is_bytewise()
 end
 
 -- Returns whether a sorts before b bytewise. Set on the first call.
-local before
+local sorts_before

@@ -3,65 +3,73 @@
 local lock = {}
 
 -- The index entry kinds for waiters.
-lock.ANY_WAITER = {[ONLOOKING] = true, w = true, ws = true}
+lock.ALL_WAITER_KINDS = {[WATCHER_KIND] = true, w = true, ws = true}
 -- The index entry kinds that conflict with each mode.
-lock.HOLDERS = {exclusive = {h = true, hs = true}, shared = {h = true}}
-lock.WAITERS = {exclusive = {w = true, ws = true}, shared = {w = true}}
-lock.EVERYTHING = {exclusive = {h = true, hs = true, w = true, ws = true}, shared = {h = true, w = true}}
+lock.HOLDER_KINDS = {exclusive = {h = true, hs = true}, shared = {h = true}}
+lock.WAITER_KINDS = {exclusive = {w = true, ws = true}, shared = {w = true}}
+lock.CONFLICTING_KINDS = {exclusive = {h = true, hs = true, w = true, ws = true}, shared = {h = true, w = true}}
 -- Maximum conflicts listed in a reply, and maximum blockers examined per waiter.
-lock.CONFLICTS = 8
+lock.MAX_CONFLICTS = 8
 -- Entries read per page.
-lock.PAGE = 16
+lock.PAGE_SIZE = 16
 
--- Returns the spots that overlap a path, in index order. Each is a single path or, with `below`, a path prefix.
-function lock.spots(path)
+-- Returns the regions that overlap a path, in index order. Each is a single path or, with `is_prefix`, a path prefix.
+function lock.overlapping_regions(path)
     if string.sub(path, 1, 1) == '@' then
         return {{path = path}}
     end
-    local subtree = string.sub(path, -1) == '/'
-    if not subtree and state.counts.subtrees == 0 then
+
+    local is_subtree = string.sub(path, -1) == '/'
+    if not is_subtree and state.counts.subtrees == 0 then
         return {{path = path}} -- It has no ancestors.
     end
-    local file = subtree and string.sub(path, 1, -2) or path
-    local spots = {}
-    for at in string.gmatch(file, '()/') do
-        spots[#spots + 1] = {path = string.sub(file, 1, at)}
+
+    local file = is_subtree and string.sub(path, 1, -2) or path
+    local regions = {}
+    for slash in string.gmatch(file, '()/') do
+        regions[#regions + 1] = {path = string.sub(file, 1, slash)}
     end
-    spots[#spots + 1] = {path = file}
-    spots[#spots + 1] = {path = file .. '/', below = subtree}
-    return spots
+
+    regions[#regions + 1] = {path = file}
+    regions[#regions + 1] = {path = file .. '/', is_prefix = is_subtree}
+    return regions
 end
 
--- Returns a spot's range in an index whose entries consist of `prefix` followed by a path.
-function lock.range(prefix, spot)
-    if spot.below then
+-- Returns a region's range in an index whose entries consist of `prefix` followed by a path.
+function lock.region_range(prefix, region)
+    if region.is_prefix then
         -- The slash, and the byte after it.
-        return prefix .. '\0' .. spot.path, prefix .. '\0' .. string.sub(spot.path, 1, -2) .. '0'
+        return prefix .. '\0' .. region.path, prefix .. '\0' .. string.sub(region.path, 1, -2) .. '0'
     end
-    return under(prefix, spot.path)
+    return under(prefix, region.path)
 end
 
--- Walks the entries that overlap these paths. `prefix` has `parts_before` parts. Calls visit(path, holds, key) for each
--- entry of a matching kind, until it returns true. Skips waiters numbered `seq` or higher. Returns false if it had to
--- give up after `most` entries.
-function lock.walk(prefix, parts_before, paths, kinds, seq, visit, most)
-    local left, seen = most or LOCK_ENTRIES, {}
+-- Scans the entries that overlap these paths. `prefix` has `prefix_len` parts. Calls visit(path, is_holder, key) for
+-- each entry of a matching kind, until it returns true. Skips waiters numbered `seq` or higher. Returns false if it had
+-- to give up after `limit` entries.
+function lock.scan_overlaps(prefix, prefix_len, paths, kinds, seq, visit, limit)
+    local entries_left = limit or LOCK_ENTRIES
+    local seen = {}
     local bound = pad(seq)
-    local function range(from, to)
+
+    local function scan_range(from, to)
         while true do
-            if left == 0 then
+            if entries_left == 0 then
                 return 'cut'
             end
-            local page = scan(from, to, lock.PAGE)
-            left = left - math.min(math.max(#page, 1), left)
+            local page = scan(from, to, lock.PAGE_SIZE)
+            entries_left = entries_left - math.min(math.max(#page, 1), entries_left)
+
             local beyond
             for _, entry in ipairs(page) do
                 local raw = table.concat(entry, '\0')
-                if not beyond or not before(raw, beyond) then
-                    local path, kind, number = entry[parts_before + 1], entry[parts_before + 2], entry[parts_before + 3]
-                    local holds = string.sub(kind, 1, 1) == 'h'
-                    if kinds[kind] and (holds or before(number, bound)) then
-                        if visit(path, holds, entry[#entry]) then
+                if not beyond or not sorts_before(raw, beyond) then
+                    local path = entry[prefix_len + 1]
+                    local kind = entry[prefix_len + 2]
+                    local number = entry[prefix_len + 3]
+                    local is_holder = string.sub(kind, 1, 1) == 'h'
+                    if kinds[kind] and (is_holder or sorts_before(number, bound)) then
+                        if visit(path, is_holder, entry[#entry]) then
                             return 'stop'
                         end
                     else
@@ -70,27 +78,29 @@ function lock.walk(prefix, parts_before, paths, kinds, seq, visit, most)
                     end
                 end
             end
-            if #page < lock.PAGE then
+
+            if #page < lock.PAGE_SIZE then
                 return
             end
             local after = table.concat(page[#page], '\0') .. '\0'
-            if beyond and before(after, beyond) then
+            if beyond and sorts_before(after, beyond) then
                 after = beyond
             end
-            if not before(after, to) then
+            if not sorts_before(after, to) then
                 return
             end
             from = after
         end
     end
+
     for _, path in ipairs(paths) do
-        for _, spot in ipairs(lock.spots(path)) do
-            local from, to = lock.range(prefix, spot)
+        for _, region in ipairs(lock.overlapping_regions(path)) do
+            local from, to = lock.region_range(prefix, region)
             if not seen[from .. '\2' .. to] then
                 seen[from .. '\2' .. to] = true
-                local ended = range(from, to)
-                if ended then
-                    return ended ~= 'cut'
+                local stopped_by = scan_range(from, to)
+                if stopped_by then
+                    return stopped_by ~= 'cut'
                 end
             end
         end

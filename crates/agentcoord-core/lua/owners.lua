@@ -8,36 +8,36 @@ function owner.path(id, session)
 end
 
 -- Returns a path's ancestors, root first, followed by the path itself.
-function owner.lineage(path)
-    local above = {}
-    for at in string.gmatch(path, '()/') do
-        above[#above + 1] = string.sub(path, 1, at)
+function owner.ancestors_and_self(path)
+    local paths = {}
+    for slash in string.gmatch(path, '()/') do
+        paths[#paths + 1] = string.sub(path, 1, slash)
     end
-    return above
+    return paths
 end
 
 -- Strips the guards from a path, leaving its session, claim or lane.
-function owner.lane(path)
-    local at = string.find(path, '/#', 1, true)
-    return at and string.sub(path, 1, at) or path
+function owner.strip_guards(path)
+    local slash = string.find(path, '/#', 1, true)
+    return slash and string.sub(path, 1, slash) or path
 end
 
 -- Returns whether one owner is the same as another, or is its ancestor.
-function owner.is_above(above, path)
-    return string.sub(path, 1, #above) == above
+function owner.is_at_or_above(ancestor, path)
+    return string.sub(path, 1, #ancestor) == ancestor
 end
 
 -- Returns the index range for an owner and its guards and lanes, excluding the claims and sessions below it.
-function owner.within(index, path)
+function owner.and_lanes(index, path)
     return index .. '\0' .. path, index .. '\0' .. path .. '0'
 end
 
 -- Returns the index range for an owner and its guards, without its lanes.
-function owner.guards(index, path)
+function owner.and_guards(index, path)
     return index .. '\0' .. path, index .. '\0' .. path .. '.'
 end
 
 -- Returns the index range for an owner and all of its descendants.
-function owner.below(index, path)
+function owner.and_descendants(index, path)
     return index .. '\0' .. path, index .. '\0' .. string.sub(path, 1, -2) .. '0'
 end

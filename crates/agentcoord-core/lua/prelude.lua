@@ -34,13 +34,13 @@ local WALL_GAP_LIMIT = 86400000
 local NEVER = 9007199254740991
 
 -- Maximum arguments unpacked into one redis.call.
-local CHUNK = 1000
+local MAX_CALL_ARGUMENTS = 1000
 -- How often the event log is trimmed, in csn.
-local TRIM_EVERY = 256
+local TRIM_INTERVAL = 256
 -- Hex digits per hash in the audit log's chain.
 local HASH_DIGITS = 64
 -- Maximum missing events included in a reply. A host that's further behind has to catch up first.
-local TAIL_MOST = 256
+local MAX_TAIL_EVENTS = 256
 -- Fencing tokens start at epoch * 2^23, increase over time, and stay below 2^53. See src/numbers.rs.
 local TOKENS_OF_EPOCH = 8388608
 local TOKEN_LIMIT = 9007199254740992
@@ -53,59 +53,71 @@ local HOT_TABLES = {pulse = true, client = true, ring = true}
 -- How each table's records are read, copied and packed. Filled in by code generated from the records' fields.
 local shapes = {}
 -- More than the number of fields in any record.
-local ANY_FIELDS = 1000
+local MAX_FIELDS = 1000
 
 -- This call's request number, and the key of its replay slot.
-local request, ring
+local request_number, replay_key
 local state, now, wall
 -- The records that were read, by table and key, and the records that were put or deleted, in order.
-local touched, dirty
+local cache, dirty
 -- The names of the blobs whose records this step deletes.
-local gone_blobs
+local deleted_blobs
 -- Index entries, grouped by their first part, each with its net count of additions minus removals.
-local delta
-local wakes, settled
-local index_is_sound
+local index_delta
+local wakes, reaped
+-- Whether this step has read the index, which proves that its key has the right type.
+local is_index_checked
 -- Freed lock paths whose waiters haven't been checked yet, how many more waiters this step may check, and how many more
 -- seeks it may spend on tasks that have become ready.
-local freed, checks_left, seeks_left
+local freed_paths, checks_left, seeks_left
 -- The tasks that this step has assigned to its caller. They're included in the reply.
 local claimed_tasks
 -- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs
--- Tags that have no waiting claims. No claim can join their lines until the very end of the step.
-local empty_lines
+-- Tags that have no waiting claims. No claim can join their wait queues until the very end of the step.
+local empty_queues
 
 -- A bounded cache of unpacked sessions, since every step reads its session. It outlives the call, because the library
 -- lives as long as the server. It's keyed by the packed bytes, so it can't go stale.
-local sessions, sessions_left = {}, 0
-local SESSIONS = 256
+local session_cache, session_cache_room = {}, 0
+local SESSION_CACHE_SIZE = 256
 
--- What each table's records derive: entries(key, record, enter) and count(record, counts, sign). Set by the rules.
+-- What each table's records derive: entries(key, record, emit) and count(record, counts, sign). Set by the rules.
 local derive = {}
 -- Processes a limited number of due items. Set by the rules.
 local reap
 -- Refuses a call that's made under a lock that's no longer held. Set by the rules.
 local check_fence
 -- Hands over the freed lock paths. Set by the rules.
-local hand_over
+local hand_over_paths
 
 -- Discards everything that this call has read and changed so far.
-local function reset()
+local function reset_step()
     state, now, wall = nil, nil, nil
-    touched, dirty, gone_blobs, delta, wakes, settled = {}, {}, {}, {}, {}, 0
-    freed, checks_left, seeks_left = {}, WORK_PER_STEP, SEEKS_PER_STEP
-    empty_lines, claimed_tasks, refused_blobs = {}, {}, {}
-    index_is_sound = false
+    cache = {}
+    dirty = {}
+    deleted_blobs = {}
+    index_delta = {}
+    is_index_checked = false
+
+    wakes = {}
+    reaped = 0
+    claimed_tasks = {}
+    refused_blobs = {}
+
+    freed_paths = {}
+    checks_left = WORK_PER_STEP
+    seeks_left = SEEKS_PER_STEP
+    empty_queues = {}
 end
 
 -- Formats a number. Lua's own conversion only keeps 14 digits.
-local function text(number)
+local function format_int(number)
     return string.format('%d', number)
 end
 
 -- The width of a number in an index entry.
-local PADDED = 16
+local PADDED_WIDTH = 16
 
 -- Pads a number for the index, so that byte order matches numeric order.
 local function pad(number)
@@ -113,19 +125,20 @@ local function pad(number)
 end
 
 -- Returns the key of a client's replay slot for a request.
-local function ring_key(client, number)
-    return client .. '/' .. text(number % REPLAY_WINDOW)
+local function replay_slot_key(client, number)
+    return client .. '/' .. format_int(number % REPLAY_WINDOW)
 end
 
 -- Starts a call. The library lives as long as the server, so nothing may be left over from the previous call.
-local function enter(keys, arguments)
+local function begin_call(keys, arguments)
     META, HOT, INDEX, EVENTS, ROOT = unpack(keys)
     EPOCH, INSTANCE, CLIENT, REQUEST, DIGEST, ACTOR, ACTOR_NAME, BOOT_ID, BOOT_MS, OWN_WALL, WAKE_PREFIX, VERB, AGAIN,
         BODY, FENCE, KNOWN, LINK = unpack(arguments, 1, 17)
     ARGUMENTS = arguments
-    request = tonumber(REQUEST)
-    ring = ring_key(CLIENT, request)
-    before = before or locale_is_bytewise() and before_by_locale or before_by_bytes
+
+    request_number = tonumber(REQUEST)
+    replay_key = replay_slot_key(CLIENT, request_number)
+    sorts_before = sorts_before or is_locale_bytewise() and sorts_before_in_locale or sorts_before_bytewise
 end
 
 local function copy(kind, record)
@@ -133,12 +146,13 @@ local function copy(kind, record)
 end
 
 -- Returns whether two values are deeply equal.
-local function same(a, b)
+local function deep_equal(a, b)
     if type(a) ~= 'table' or type(b) ~= 'table' then
         return a == b
     end
+
     for field, value in pairs(a) do
-        if not same(value, b[field]) then
+        if not deep_equal(value, b[field]) then
             return false
         end
     end
@@ -165,7 +179,7 @@ local function refuse(refusal)
 end
 
 -- Aborts the step because it violates a policy. `about` names the cause, in cases where it isn't obvious.
-local function forbid(policy, about)
+local function refuse_policy(policy, about)
     refuse({policy = {policy = policy, about = about}})
 end
 
@@ -175,7 +189,7 @@ local function fail(message, key)
 end
 
 -- Calls Redis, and names the key in any error.
-local function ask(command, key, ...)
+local function call_redis(command, key, ...)
     local answer = redis.pcall(command, key, ...)
     if type(answer) == 'table' and answer.err then
         fail(answer.err, key)
@@ -183,11 +197,11 @@ local function ask(command, key, ...)
     return answer
 end
 
-local function stored(kind, key)
+local function storage_key(kind, key)
     return ROOT .. ':' .. kind .. ':' .. key
 end
 
-local function unreadable(name)
+local function fail_corrupt(name)
     fail('CORRUPT a stored record is unreadable', name)
 end
 
@@ -195,88 +209,92 @@ end
 local function unpack_table(bytes, name)
     local ok, unpacked = pcall(cmsgpack.unpack, bytes)
     if not ok or type(unpacked) ~= 'table' then
-        unreadable(name)
+        fail_corrupt(name)
     end
     return unpacked
 end
 
 local function read_fields(read, bytes, from)
-    return read(cmsgpack.unpack_limit(bytes, ANY_FIELDS, from))
+    return read(cmsgpack.unpack_limit(bytes, MAX_FIELDS, from))
 end
 
 -- Unpacks a record from an array of its fields. Another version may have stored more or fewer fields.
 local function unpack_record(kind, bytes, name)
-    local head, high, low = string.byte(bytes, 1, 3)
-    local count, from = nil, 1
-    if head == 220 and low then
+    local marker, high, low = string.byte(bytes, 1, 3)
+    local count
+    local from = 1
+    if marker == 220 and low then
         count, from = high * 256 + low, 3
-    elseif head and head >= 144 and head < 160 then
-        count = head - 144
+    elseif marker and marker >= 144 and marker < 160 then
+        count = marker - 144
     else
-        unreadable(name)
+        fail_corrupt(name)
     end
+
     local readers = shapes[kind].read
     local ok, record = pcall(read_fields, readers[count] or readers.any, bytes, from)
     if not ok then
-        unreadable(name)
+        fail_corrupt(name)
     end
     return record
 end
 
 local function unpack_session(bytes, name)
-    local session = sessions[bytes]
+    local session = session_cache[bytes]
     if not session then
         session = unpack_record('session', bytes, name)
-        if sessions_left == 0 then
-            sessions, sessions_left = {}, SESSIONS
+        if session_cache_room == 0 then
+            session_cache, session_cache_room = {}, SESSION_CACHE_SIZE
         end
-        sessions[bytes] = session
-        sessions_left = sessions_left - 1
+        session_cache[bytes] = session
+        session_cache_room = session_cache_room - 1
     end
     return session
 end
 
 -- Caches a stored record under a name. `bytes` is false if the record doesn't exist.
-local function note(kind, key, bytes, name)
+local function cache_record(kind, key, bytes, name)
     local record = nil
     if bytes then
         record = kind == 'session' and unpack_session(bytes, name) or unpack_record(kind, bytes, name)
     end
     local slot = {kind = kind, key = key, before = record, after = record, is_dirty = false}
-    local of_kind = touched[kind]
-    if not of_kind then
-        of_kind = {}
-        touched[kind] = of_kind
+
+    local table_cache = cache[kind]
+    if not table_cache then
+        table_cache = {}
+        cache[kind] = table_cache
     end
-    of_kind[key] = slot
+    table_cache[key] = slot
     return slot
 end
 
-local function noted(kind, key)
-    local of_kind = touched[kind]
-    return of_kind and of_kind[key]
+local function find_cached(kind, key)
+    local table_cache = cache[kind]
+    return table_cache and table_cache[key]
 end
 
-local function touch(kind, key)
-    local slot = noted(kind, key)
+local function load_record(kind, key)
+    local slot = find_cached(kind, key)
     if slot then
         return slot
     end
+
     if HOT_TABLES[kind] then
-        return note(kind, key, ask('HGET', HOT, kind .. '/' .. key), HOT)
+        return cache_record(kind, key, call_redis('HGET', HOT, kind .. '/' .. key), HOT)
     end
-    local name = stored(kind, key)
-    return note(kind, key, ask('GET', name), name)
+    local name = storage_key(kind, key)
+    return cache_record(kind, key, call_redis('GET', name), name)
 end
 
 -- Returns a record, including this step's changes. The caller must not modify it.
 local function get(kind, key)
-    return touch(kind, key).after
+    return load_record(kind, key).after
 end
 
 -- Returns a copy of a record to modify and put. It must not be modified after that.
 local function edit(kind, key)
-    return copy(kind, touch(kind, key).after)
+    return copy(kind, load_record(kind, key).after)
 end
 
 -- Joins two to seven parts into an index entry. The cases are spelled out because a variadic version is twice as slow.
@@ -296,30 +314,34 @@ local function join(a, b, c, d, e, f, g)
 end
 
 -- Returns this step's changes to one index.
-local function changes(index)
-    local of_index = delta[index]
-    if not of_index then
-        of_index = {}
-        delta[index] = of_index
+local function index_changes(index)
+    local changes = index_delta[index]
+    if not changes then
+        changes = {}
+        index_delta[index] = changes
     end
-    return of_index
+    return changes
 end
 
-local function enter_entry(index, b, c, d, e, f, g)
-    local entry, changed = join(index, b, c, d, e, f, g), changes(index)
-    changed[entry] = (changed[entry] or 0) + 1
+local function add_entry(index, b, c, d, e, f, g)
+    local entry = join(index, b, c, d, e, f, g)
+    local changes = index_changes(index)
+    changes[entry] = (changes[entry] or 0) + 1
 end
 
 local function remove_entry(index, b, c, d, e, f, g)
-    local entry, changed = join(index, b, c, d, e, f, g), changes(index)
-    changed[entry] = (changed[entry] or 0) - 1
+    local entry = join(index, b, c, d, e, f, g)
+    local changes = index_changes(index)
+    changes[entry] = (changes[entry] or 0) - 1
 end
 
-local function change(slot, record)
+local function write_record(slot, record)
     if record and record == slot.after then
         fail('a stored record was changed in place', slot.kind)
     end
-    local rule, old = derive[slot.kind], slot.after
+
+    local rule = derive[slot.kind]
+    local old = slot.after
     if rule and old then
         rule.entries(slot.key, old, remove_entry)
         if rule.count then
@@ -327,11 +349,12 @@ local function change(slot, record)
         end
     end
     if rule and record then
-        rule.entries(slot.key, record, enter_entry)
+        rule.entries(slot.key, record, add_entry)
         if rule.count then
             rule.count(record, state.counts, 1)
         end
     end
+
     slot.after = record
     if not slot.is_dirty then
         slot.is_dirty = true
@@ -340,16 +363,16 @@ local function change(slot, record)
 end
 
 local function put(kind, key, record)
-    change(touch(kind, key), record)
+    write_record(load_record(kind, key), record)
 end
 
 -- Puts a record whose key was created in this step, which saves a read.
 local function insert(kind, key, record)
-    change(noted(kind, key) or note(kind, key, false), record)
+    write_record(find_cached(kind, key) or cache_record(kind, key, false), record)
 end
 
 local function delete(kind, key)
-    change(touch(kind, key), nil)
+    write_record(load_record(kind, key), nil)
 end
 
 -- Returns whether this step has put or deleted so many records that it should leave remaining work to later steps.
@@ -359,7 +382,7 @@ end
 
 -- Deletes a blob along with its record.
 local function delete_blob(noun, id, field)
-    gone_blobs[#gone_blobs + 1] = noun .. '/' .. id .. '/' .. field
+    deleted_blobs[#deleted_blobs + 1] = noun .. '/' .. id .. '/' .. field
 end
 
 -- Returns the range of entries that start with these parts and have at least one more.
@@ -374,11 +397,14 @@ local function parts(entry)
     if e then
         return {a, b, c, d, e}
     end
-    local list, from, at = {}, 1, string.find(entry, '\0', 1, true)
-    while at do
-        list[#list + 1] = string.sub(entry, from, at - 1)
-        from = at + 1
-        at = string.find(entry, '\0', from, true)
+
+    local list = {}
+    local from = 1
+    local separator = string.find(entry, '\0', 1, true)
+    while separator do
+        list[#list + 1] = string.sub(entry, from, separator - 1)
+        from = separator + 1
+        separator = string.find(entry, '\0', from, true)
     end
     list[#list + 1] = string.sub(entry, from)
     return list
@@ -389,15 +415,19 @@ local function scan(from, to, limit)
     if limit <= 0 then
         return {}
     end
-    local changed, added, removed = changes(string.match(from, '^%Z*')), {}, 0
+
+    local changes = index_changes(string.match(from, '^%Z*'))
+    local added = {}
+    local removed = 0
     -- A prefix that the whole range shares, in cases where that's easy to determine.
-    local stem = string.sub(from, 1, -2)
-    if string.sub(to, 1, -2) ~= stem then
-        stem = ''
+    local common_prefix = string.sub(from, 1, -2)
+    if string.sub(to, 1, -2) ~= common_prefix then
+        common_prefix = ''
     end
-    for entry, sign in pairs(changed) do
-        local near = sign ~= 0 and string.sub(entry, 1, #stem) == stem
-        if near and not before(entry, from) and before(entry, to) then
+
+    for entry, sign in pairs(changes) do
+        local has_prefix = sign ~= 0 and string.sub(entry, 1, #common_prefix) == common_prefix
+        if has_prefix and not sorts_before(entry, from) and sorts_before(entry, to) then
             if sign > 0 then
                 added[#added + 1] = entry
             else
@@ -405,17 +435,21 @@ local function scan(from, to, limit)
             end
         end
     end
-    local found = ask('ZRANGEBYLEX', INDEX, '[' .. from, '(' .. to, 'LIMIT', '0', text(limit + removed))
-    index_is_sound = true
-    local entries, is_sorted = added, #added == 0
+
+    local found = call_redis('ZRANGEBYLEX', INDEX, '[' .. from, '(' .. to, 'LIMIT', '0', format_int(limit + removed))
+    is_index_checked = true
+
+    local entries = added
+    local is_sorted = #added == 0
     for _, entry in ipairs(found) do
-        if (changed[entry] or 0) == 0 then
+        if (changes[entry] or 0) == 0 then
             entries[#entries + 1] = entry
         end
     end
     if not is_sorted then
-        table.sort(entries, before)
+        table.sort(entries, sorts_before)
     end
+
     local list = {}
     for i = 1, math.min(limit, #entries) do
         list[i] = parts(entries[i])
@@ -434,41 +468,42 @@ local function scan_until(index, at, limit)
     return scan(index .. '\0', index .. '\0' .. pad(at + 1), limit)
 end
 
-local function digits(typed)
-    return string.lower((string.gsub(typed, '[-# ]', '')))
+local function normalize_id(prefix)
+    return string.lower((string.gsub(prefix, '[-# ]', '')))
 end
 
 -- Returns the key and an editable record for an ID prefix, which must be at least as long as a short ID. A key has to
 -- find its own record, even if another record's ID also starts with it.
-local function find(kind, typed)
-    typed = digits(typed)
-    local exact = #typed >= SHORT_ID and #typed <= 2 * SHORT_ID and get(kind, typed)
+local function find(kind, prefix)
+    prefix = normalize_id(prefix)
+    local exact = #prefix >= SHORT_ID and #prefix <= 2 * SHORT_ID and get(kind, prefix)
     if exact then
-        return typed, copy(kind, exact)
+        return prefix, copy(kind, exact)
     end
-    for length = SHORT_ID, math.min(#typed - 1, 2 * SHORT_ID) do
-        local key = string.sub(typed, 1, length)
+
+    for length = SHORT_ID, math.min(#prefix - 1, 2 * SHORT_ID) do
+        local key = string.sub(prefix, 1, length)
         local record = get(kind, key)
-        if record and string.sub(record.id, 1, #typed) == typed then
+        if record and string.sub(record.id, 1, #prefix) == prefix then
             return key, copy(kind, record)
         end
     end
 end
 
 -- Like find, but refuses if there's no match.
-local function resolve(kind, typed)
-    local key, record = find(kind, typed)
+local function resolve(kind, prefix)
+    local key, record = find(kind, prefix)
     if not key then
-        refuse({not_found = {noun = kind, id = digits(typed)}})
+        refuse({not_found = {noun = kind, id = normalize_id(prefix)}})
     end
     return key, record
 end
 
 -- Returns the shortest free key for a new record.
-local function free_key(kind, id)
+local function allocate_key(kind, id)
     for length = SHORT_ID, 2 * SHORT_ID do
         local key = string.sub(id, 1, length)
-        local record = touch(kind, key).after
+        local record = load_record(kind, key).after
         if not record then
             return key
         end
@@ -476,26 +511,26 @@ local function free_key(kind, id)
             break -- An ID must identify one record, because its blobs are stored under it.
         end
     end
-    forbid('id_taken')
+    refuse_policy('id_taken')
 end
 
 -- Returns what an idempotency key was first used for, or nil. Refuses if the key is reused with different content. An
 -- expired key is free, even if its record is still stored.
-local function known_under(idempotency, digest)
-    local known = idempotency and get('key', idempotency)
-    if not known or known.expires <= now then
+local function check_idempotency_key(idempotency_key, digest)
+    local existing = idempotency_key and get('key', idempotency_key)
+    if not existing or existing.expires <= now then
         return nil
     end
-    if known.digest ~= digest then
-        forbid('key_reused', idempotency)
+    if existing.digest ~= digest then
+        refuse_policy('key_reused', idempotency_key)
     end
-    return known
+    return existing
 end
 
 -- Stores what an idempotency key refers to.
-local function remember_key(idempotency, key, digest, ttl)
-    if idempotency then
-        put('key', idempotency, {key = key, digest = digest, expires = now + ttl})
+local function put_key_record(idempotency_key, key, digest, ttl)
+    if idempotency_key then
+        put('key', idempotency_key, {key = key, digest = digest, expires = now + ttl})
     end
 end
 
@@ -507,7 +542,7 @@ end
 local function next_token()
     state.token = math.max(state.token + 1, tonumber(EPOCH) * TOKENS_OF_EPOCH)
     if state.token >= TOKEN_LIMIT then
-        forbid('exhausted')
+        refuse_policy('exhausted')
     end
     return state.token
 end
@@ -519,8 +554,8 @@ local function wake(topic)
     end
 end
 
-local function ticket_of(number)
-    return CLIENT .. '-' .. text(number)
+local function ticket_for(number)
+    return CLIENT .. '-' .. format_int(number)
 end
 
 -- Converts a lease time to wall time, assuming that the clocks run steadily. For display only.

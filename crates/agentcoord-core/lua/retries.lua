@@ -1,6 +1,6 @@
 -- retries: failed and lost attempts. Mirrors src/machine/task/retry.rs.
 
-task.BACKOFF = {first = BACKOFF_FIRST, most = BACKOFF_MOST, jitter = BACKOFF_JITTER}
+task.DEFAULT_BACKOFF = {first = BACKOFF_FIRST, most = BACKOFF_MOST, jitter = BACKOFF_JITTER}
 
 -- Returns the backoff after a failed attempt. `chance`, from 0 to 1,000, selects the jitter.
 function task.pause(backoff, attempt, chance)
@@ -13,7 +13,7 @@ end
 -- Records why an attempt failed. Changes the task's record, but doesn't put it.
 function task.record_failure(key, record, reason, crashed)
     record.failed_attempts = (record.failed_attempts or 0) + 1
-    insert('failed_attempt', key .. '/' .. text(record.failed_attempts), {
+    insert('failed_attempt', key .. '/' .. format_int(record.failed_attempts), {
         at = wall, attempt = record.attempt, reason = reason, crashed = crashed, agent = record.agent,
         name = record.name,
     })
@@ -21,20 +21,23 @@ end
 
 -- Handles a task that has lost its worker. It returns to its place in the queue immediately, or is dead if this has
 -- happened too often. An unconfirmed offer doesn't count as a crash, and neither does an eviction by a person.
-function task.crash(key, why, evicted)
+function task.handle_crash(key, reason, evicted)
     local record = edit('task', key)
     if not record then
         return
     end
+
     if not record.offer then
-        task.record_failure(key, record, why, true)
+        task.record_failure(key, record, reason, true)
         record.crashes = record.crashes + (evicted and 0 or 1)
     end
     record.attempt = math.max(0, record.attempt - 1)
+
     if record.offer or record.crashes < MAX_CRASHES then
-        task.free(key, record)
-        return task.ready(key, record)
+        task.end_claim(key, record)
+        return task.make_ready(key, record)
     end
-    record.error = 'lost ' .. text(record.crashes) .. ' workers'
-    task.finish(key, record, 'dead')
+
+    record.error = 'lost ' .. format_int(record.crashes) .. ' workers'
+    task.finish_task(key, record, 'dead')
 end

@@ -1,26 +1,27 @@
 -- rules: code shared by several verbs and by reaping. Mirrors src/machine/*.rs.
 
--- Agents, as in src/machine/agent.rs
+-- Sessions, as in src/machine/session.rs
 
 local agent = {}
 
-local PASS_ON = {
-    lock = lock.drop_lock,
-    lock_ticket = lock.drop_ticket,
-    task = task.crash,
-    task_ticket = task.drop_ticket,
+local RELEASE_HOLDING = {
+    lock = lock.release_lock,
+    lock_ticket = lock.remove_waiter,
+    task = task.handle_crash,
+    task_ticket = task.remove_waiter,
 }
 
 -- Hands over as much of what an ended session held as fits in one step.
-function agent.settle(key)
+function agent.release_holdings(key)
     local session = edit('session', key)
     local holdings = scan_under(WORK_PER_STEP, 'own', key)
     for _, entry in ipairs(holdings) do
-        local pass_on = #entry == 4 and PASS_ON[entry[3]]
-        if pass_on then
-            pass_on(entry[4], session.reason, session.evicted)
+        local release = #entry == 4 and RELEASE_HOLDING[entry[3]]
+        if release then
+            release(entry[4], session.reason, session.evicted)
         end
     end
+
     if #holdings < WORK_PER_STEP then
         session.settling = nil
         put('session', key, session)
@@ -29,41 +30,44 @@ function agent.settle(key)
     return #holdings
 end
 
-function agent.finish(key, reason, evicted)
+function agent.mark_ended(key, reason, evicted)
     local session = edit('session', key)
     session.ended_at = wall
     session.reason = reason
     session.evicted = evicted
     session.settling = true
     put('session', key, session)
+
     if session.client then
         wake(session.client .. '-' .. key)
     end
 end
 
 -- Ends a session, which voids everything that refers to it. What it held is handed over a bounded amount per step.
-function agent.close(key, reason)
-    agent.finish(key, reason)
-    return agent.settle(key)
+function agent.end_session(key, reason)
+    agent.mark_ended(key, reason)
+    return agent.release_holdings(key)
 end
 
-local WHY_EXPIRED = {process = 'no heartbeat', shell = 'no call within its time to live'}
+local EXPIRY_REASONS = {process = 'no heartbeat', shell = 'no call within its time to live'}
 
 -- Handles a session that's due: extends its deadline after a heartbeat, ends it if it has expired, or continues handing
 -- over what it held.
-function agent.recheck(key)
+function agent.handle_due(key)
     local session = edit('session', key)
     if not session then
         return
     end
+
     if session.ended_at then
-        agent.settle(key)
+        agent.release_holdings(key)
         return
     end
-    if check_heartbeat(session, last_beat(key)) then
+
+    if check_heartbeat(session, last_heartbeat(key)) then
         put('session', key, session)
     else
-        agent.close(key, WHY_EXPIRED[session.kind])
+        agent.end_session(key, EXPIRY_REASONS[session.kind])
     end
 end
 
@@ -72,9 +76,9 @@ end
 local audit = {}
 
 -- Appends an entry as part of another verb's step.
-function audit.record(entry)
+function audit.append_entry(entry)
     state.audit = state.audit + 1
-    put('audit', text(state.audit), {entry = entry, at = wall})
+    put('audit', format_int(state.audit), {entry = entry, at = wall})
     return state.audit
 end
 
@@ -82,7 +86,7 @@ end
 
 local approval = {}
 
-function approval.answer(key, record)
+function approval.status_reply(key, record)
     return {key = key, status = record.status, duplicate = false}
 end
 
@@ -97,7 +101,7 @@ end
 
 -- Refuses changes once the approval is decided or past its deadline. A step only processes a few due items, so an
 -- expired approval may still be stored as pending.
-function approval.pending(key, record)
+function approval.require_pending(key, record)
     local status = approval.is_overdue(record) and 'expired' or record.status
     if status ~= 'pending' then
         refuse({wrong_state = {noun = 'approval', id = key, actual = status, expected = 'pending'}})
@@ -119,53 +123,55 @@ function approval.expire(key)
     end
 end
 
--- Reaping, as in src/machine/mod.rs and src/machine/step.rs
+-- Reaping, as in src/machine/reap.rs
 
 -- Deletes an inactive client's replay slots.
-local function forget(client)
+local function delete_client(client)
     local fields = {}
     for slot = 0, REPLAY_WINDOW - 1 do
-        fields[#fields + 1] = 'ring/' .. client .. '/' .. text(slot)
+        fields[#fields + 1] = 'ring/' .. client .. '/' .. format_int(slot)
     end
-    for at, bytes in ipairs(ask('HMGET', HOT, unpack(fields))) do
+
+    for i, bytes in ipairs(call_redis('HMGET', HOT, unpack(fields))) do
         if bytes then
-            delete('ring', client .. '/' .. text(at - 1))
+            delete('ring', client .. '/' .. format_int(i - 1))
         end
     end
     delete('client', client)
 end
 
-local DUE = {
-    session = agent.recheck,
-    lock = lock.overdue,
-    lock_ticket = lock.give_up,
-    handover = lock.resume,
-    task = task.overdue,
-    task_ticket = task.give_up,
+local DUE_HANDLERS = {
+    session = agent.handle_due,
+    lock = lock.handle_due,
+    lock_ticket = lock.time_out_waiter,
+    handover = lock.resume_handover,
+    task = task.handle_due,
+    task_ticket = task.time_out_waiter,
     dependency = task.update_dependents,
     approval = approval.expire,
-    client = forget,
+    client = delete_client,
     key = function(key)
         delete('key', key)
     end,
 }
 
 -- Returns up to `limit` items to process: first those that are due, then the records that can be deleted.
-local function due(limit)
+local function due_entries(limit)
     local entries = {}
-    local function take(index, at)
+    local function collect(index, at)
         for _, entry in ipairs(scan_until(index, at, limit - #entries)) do
             entries[#entries + 1] = entry
         end
     end
+
     if state.next_due <= now then
-        take('due', now)
+        collect('due', now)
     end
     if state.next_calendar <= wall then
-        take('cal', wall)
+        collect('cal', wall)
     end
     if state.next_due <= now then
-        take('idle', now)
+        collect('idle', now)
     end
     return entries
 end
@@ -173,33 +179,35 @@ end
 -- Returns whether an entry is still in the index. Processing one item can remove or move another. For example, ending a
 -- session affects the deadlines of what it held.
 local function is_indexed(entry)
-    return (changes(entry[1])[table.concat(entry, '\0')] or 0) >= 0
+    return (index_changes(entry[1])[table.concat(entry, '\0')] or 0) >= 0
 end
 
 reap = function(limit)
-    for _, entry in ipairs(due(limit)) do
+    for _, entry in ipairs(due_entries(limit)) do
         -- Each changed record slows down the step's scans, so leave the rest to later steps.
         if is_full() then
             break
         end
-        local settle = #entry == 4 and DUE[entry[3]]
-        if settle and is_indexed(entry) then
-            settled = settled + 1
-            settle(entry[4])
+
+        local handle = #entry == 4 and DUE_HANDLERS[entry[3]]
+        if handle and is_indexed(entry) then
+            reaped = reaped + 1
+            handle(entry[4])
         end
     end
-    hand_over()
+    hand_over_paths()
 end
 
 -- Returns the reply to another of this client's requests, or nil. If that request hasn't arrived yet, voids it so that
 -- it will do nothing when it does.
-local function reply_or_void(number)
-    local key = ring_key(CLIENT, number)
+local function find_reply_or_void(number)
+    local key = replay_slot_key(CLIENT, number)
     local slot = get('ring', key)
     if slot and slot.request == number and slot.answer ~= '' then
         local done = unpack_table(slot.answer, 'replay slot').done
         return done and done.reply
     end
+
     if not slot or slot.request < number then
         put('ring', key, {request = number, digest = '', answer = ''})
     end

@@ -5,23 +5,30 @@ local last_state = {}
 
 -- Advances the state's lease clock and last token to the current time. Neither ever goes backward. See src/time.rs.
 local function advance()
-    local clock, epoch, boot = state.clock, tonumber(EPOCH), tonumber(BOOT_MS)
-    local same_epoch, same_boot = clock.epoch == epoch, clock.boot_id == BOOT_ID
-    local passed = 0
+    local clock = state.clock
+    local epoch = tonumber(EPOCH)
+    local boot = tonumber(BOOT_MS)
+    local same_epoch = clock.epoch == epoch
+    local same_boot = clock.boot_id == BOOT_ID
+
+    local elapsed = 0
     if same_boot and clock.epoch > 0 then
-        passed = math.max(0, boot - clock.boot)
+        elapsed = math.max(0, boot - clock.boot)
     elseif clock.epoch > 0 then
-        local agreed = math.max(tonumber(OWN_WALL) - clock.wall, WALL_STEP_LIMIT)
-        passed = math.min(math.max(0, wall - clock.wall), agreed)
+        local max_elapsed = math.max(tonumber(OWN_WALL) - clock.wall, WALL_STEP_LIMIT)
+        elapsed = math.min(math.max(0, wall - clock.wall), max_elapsed)
     end
+
     state.token = math.max(state.token, clock.epoch * TOKENS_OF_EPOCH)
-    local later = (math.floor(state.token / TOKENS_OF_MS) + math.min(passed, TOKEN_LEAP)) * TOKENS_OF_MS
-    state.token = math.max(state.token, math.min(later, TOKENS_OF_TIME))
-    local step = same_epoch and passed or 0
-    local time, gap = clock.now + step, same_epoch and same_boot and WALL_STEP_LIMIT or WALL_GAP_LIMIT
+    local time_token = (math.floor(state.token / TOKENS_OF_MS) + math.min(elapsed, TOKEN_LEAP)) * TOKENS_OF_MS
+    state.token = math.max(state.token, math.min(time_token, TOKENS_OF_TIME))
+
+    local elapsed_in_epoch = same_epoch and elapsed or 0
+    local time = clock.now + elapsed_in_epoch
+    local max_gap = same_epoch and same_boot and WALL_STEP_LIMIT or WALL_GAP_LIMIT
     state.clock = {
         now = time, wall = wall, boot_id = BOOT_ID, boot = same_boot and math.max(boot, clock.boot) or boot,
-        sure = clock.sure == 0 and wall or math.min(wall, clock.sure + step + gap),
+        sure = clock.sure == 0 and wall or math.min(wall, clock.sure + elapsed_in_epoch + max_gap),
         epoch = epoch,
         reconnect_until = (same_epoch or clock.epoch == 0) and clock.reconnect_until or time + RECONNECT,
     }
@@ -33,19 +40,19 @@ local function offer_until()
 end
 
 -- Extends a lock or task offer while clients may be reconnecting. Returns whether it did.
-local function is_prolonged(record)
-    local prolongs = record.offer and state.clock.reconnect_until > now
-    if prolongs then
+local function extend_offer(record)
+    local should_extend = record.offer and state.clock.reconnect_until > now
+    if should_extend then
         record.offer = state.clock.reconnect_until
     end
-    return prolongs
+    return should_extend
 end
 
 -- Builds the counters from their array, in the order of src/table.rs. Like the rest of the state, they're spelled out
 -- for speed.
-local function counters(
-    blocked, scheduled, pending, claimed, in_progress, completed, failed, cancelled, dead, sessions, locks, lock_waiters,
-    subtrees, task_waiters, dependencies, threads, approvals, demanding, resolved, decided, ended
+local function build_counters(
+    blocked, scheduled, pending, claimed, in_progress, completed, failed, cancelled, dead, sessions, locks,
+    lock_waiters, subtrees, task_waiters, dependencies, threads, approvals, demanding, resolved, decided, ended
 )
     return {
         blocked = blocked or 0, scheduled = scheduled or 0, pending = pending or 0, claimed = claimed or 0,
@@ -58,16 +65,17 @@ local function counters(
 end
 
 local function unpack_state(bytes)
-    local known = last_state
+    local cached = last_state
     last_state = {} -- The step is going to change it.
-    if known.bytes == bytes then
-        return known.state
+    if cached.bytes == bytes then
+        return cached.state
     end
+
     local csn, token, seq, audit, sealed, clock, next_due, next_calendar, counts = unpack(unpack_table(bytes, HOT))
     local clock_now, clock_wall, boot_id, boot, sure, epoch, reconnect_until = unpack(clock)
     return {
         csn = csn, token = token, seq = seq, audit = audit, sealed = sealed, next_due = next_due,
-        next_calendar = next_calendar, counts = counters(unpack(counts)),
+        next_calendar = next_calendar, counts = build_counters(unpack(counts)),
         clock = {
             now = clock_now, wall = clock_wall, boot_id = boot_id, boot = boot, sure = sure, epoch = epoch,
             reconnect_until = reconnect_until,
@@ -76,7 +84,8 @@ local function unpack_state(bytes)
 end
 
 local function pack_state()
-    local clock, counts = state.clock, state.counts
+    local clock = state.clock
+    local counts = state.counts
     last_state = {state = state, bytes = cmsgpack.pack({
         state.csn, state.token, state.seq, state.audit, state.sealed,
         {clock.now, clock.wall, clock.boot_id, clock.boot, clock.sure, clock.epoch, clock.reconnect_until},
@@ -91,10 +100,10 @@ local function pack_state()
     return last_state.bytes
 end
 
-local function first_state()
+local function initial_state()
     return {
         csn = 0, token = 0, seq = 0, audit = 0, sealed = 0, next_due = NEVER, next_calendar = NEVER,
-        counts = counters(),
+        counts = build_counters(),
         clock = {now = 0, wall = 0, boot_id = '', boot = 0, sure = 0, epoch = 0, reconnect_until = 0},
     }
 end

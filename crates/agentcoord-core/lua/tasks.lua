@@ -3,10 +3,11 @@
 local task = {}
 
 -- Releases a claim and its owner's locks. The task keeps its place in the queue.
-function task.free(key, record)
+function task.end_claim(key, record)
     if record.session and record.token then
-        lock.end_claim(record.session, key, record.token)
+        lock.release_claim_locks(record.session, key, record.token)
     end
+
     record.session = nil
     record.agent = nil
     record.name = nil
@@ -18,15 +19,18 @@ function task.free(key, record)
 end
 
 -- Moves a task to a terminal state. It keeps its last holder's name, but the claim is released and nothing more is due.
-function task.finish(key, record, status)
-    local name, agent = record.name, record.agent
-    task.free(key, record)
+function task.finish_task(key, record, status)
+    local name = record.name
+    local agent = record.agent
+    task.end_claim(key, record)
     record.name = name
     record.agent = agent
+
     record.search = nil
     record.retry_at = nil
     record.status = status
     record.completed_at = wall
+
     put('task', key, record)
     task.update_dependents(key)
 end
@@ -34,21 +38,23 @@ end
 -- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its
 -- start time or backing off, and otherwise ready.
 function task.enqueue(key, record)
-    local too_early = record.not_before and record.not_before > wall and record.not_before
-    local resting = record.retry_at and record.retry_at > now and not too_early and record.retry_at
-    record.retry_at = resting or nil
+    local start_at = record.not_before and record.not_before > wall and record.not_before
+    local retry_at = record.retry_at and record.retry_at > now and not start_at and record.retry_at
+    record.retry_at = retry_at or nil
+
     if record.waits_for then
         record.status = 'blocked'
-    elseif too_early or resting then
+    elseif start_at or retry_at then
         record.status = 'scheduled'
         -- The leader is asleep until the earliest deadline that it knew about.
-        if (too_early and too_early < state.next_calendar) or (resting and resting < state.next_due) then
+        if (start_at and start_at < state.next_calendar) or (retry_at and retry_at < state.next_due) then
             wake('leader')
         end
     else
-        task.ready(key, record)
+        task.make_ready(key, record)
         return 'pending'
     end
+
     local status = record.status
     put('task', key, record)
     return status
@@ -67,7 +73,7 @@ end
 function task.put_edited(key, record)
     local status = record.status
     if status == 'pending' then
-        task.ready(key, record)
+        task.make_ready(key, record)
     else
         put('task', key, record)
     end
@@ -79,25 +85,25 @@ function task.wrong_state(key, record, expected)
 end
 
 -- Returns the holder of a task. A finished task keeps the name of its last holder, but has no holder.
-function task.holder(record)
+function task.holder_name(record)
     return record.session and record.name
 end
 
 -- Returns the task if this exact claim by the actor still holds it. Otherwise returns a refusal as the third value.
-function task.owned_by(actor, typed, token)
-    local key, record = find('task', typed)
+function task.require_claim_by(actor, id, token)
+    local key, record = find('task', id)
     if not key then
-        return nil, nil, {not_found = {noun = 'task', id = digits(typed)}}
+        return nil, nil, {not_found = {noun = 'task', id = normalize_id(id)}}
     end
     if record.token ~= token or record.session ~= actor.id then
-        return nil, nil, {stale = {noun = 'task', id = key, owner = task.holder(record), current = record.token}}
+        return nil, nil, {stale = {noun = 'task', id = key, owner = task.holder_name(record), current = record.token}}
     end
     return key, record
 end
 
 -- Returns the task if this exact claim by the acting session still holds it.
-function task.owned(typed, token)
-    local key, record, refusal = task.owned_by(acting(), typed, token)
+function task.require_claim(id, token)
+    local key, record, refusal = task.require_claim_by(require_actor(), id, token)
     if refusal then
         refuse(refusal)
     end
@@ -106,26 +112,29 @@ end
 
 -- Handles a task that's due: its claim or offer has expired, its start time has come, or it still has to be offered to
 -- more waiting claims.
-function task.overdue(key)
+function task.handle_due(key)
     local record = edit('task', key)
     if not record then
         return
     end
+
     if record.search then
-        return task.hand_over(key, record)
+        return task.hand_over_task(key, record)
     end
     if record.status == 'scheduled' then
         task.enqueue(key, record)
         return
     end
-    if is_prolonged(record) then
+
+    if extend_offer(record) then
         return put('task', key, record)
     end
+
     if record.offer and record.ticket then
-        task.miss(record.ticket)
+        task.suspend_waiter(record.ticket)
     elseif record.ticket then
         -- The holder is notified under its claim's ticket.
         wake(record.ticket)
     end
-    task.crash(key, 'its lease ended')
+    task.handle_crash(key, 'its lease ended')
 end

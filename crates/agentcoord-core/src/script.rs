@@ -12,13 +12,13 @@ use std::sync::OnceLock;
 
 use crate::verbs::with_all_verbs;
 
-macro_rules! texts {
+macro_rules! include_lua {
     ($($file:literal),+ $(,)?) => { [$(include_str!(concat!("../lua/", $file, ".lua"))),+] };
 }
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The record shapes are inserted after the prelude.
-const SHARED: [&str; 19] = texts![
+const SHARED_FILES: [&str; 19] = include_lua![
     "order",
     "prelude",
     "state",
@@ -41,7 +41,7 @@ const SHARED: [&str; 19] = texts![
 ];
 /// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]
-const OF_FRAME: usize = 4;
+const FRAME_FILE_COUNT: usize = 4;
 
 /// The script that writes a namespace's meta record if it doesn't have one.
 pub const FOUND: &str = include_str!("../lua/namespace/found.lua");
@@ -74,7 +74,7 @@ impl Script {
     /// Returns the name of the script's function in the [`library`]. Each version of the library uses different names.
     #[must_use]
     pub fn function(&self) -> String {
-        self.function_in(&library().name)
+        self.function_name_in(&library().name)
     }
 
     /// Returns the verb as a script for EVAL. That's much slower than the [`library`], but it works on a server that's
@@ -82,24 +82,27 @@ impl Script {
     #[must_use]
     pub fn standalone(&self) -> String {
         let flags = if self.allow_oom { " flags=allow-oom" } else { "" };
-        let (shared, body) = (shared_source(), self.body);
+        let shared = shared_source();
+        let body = self.body;
+
         // The body needs its own function, because the shared code uses nearly all the locals that Lua allows in one.
-        format!("#!lua{flags}\n{shared}\nenter(KEYS, ARGV)\nreturn (function()\n{body}end)()\n")
+        format!("#!lua{flags}\n{shared}\nbegin_call(KEYS, ARGV)\nreturn (function()\n{body}end)()\n")
     }
 
-    fn function_in(&self, library: &str) -> String {
+    fn function_name_in(&self, library: &str) -> String {
         format!("{library}_{}", self.name.replace('/', "_"))
     }
 
     /// Returns a verb's script, or `None` if this version doesn't know the verb.
     #[must_use]
+    // RENAME: for_verb
     pub fn of(verb: &str) -> Option<&'static Self> {
         ALL.iter().find(|script| script.name == verb)
     }
 }
 
 /// The placeholder for the library's name in its source, until the name is known.
-const UNNAMED: &str = "@library@";
+const NAME_PLACEHOLDER: &str = "@library@";
 
 /// The library of all verbs.
 #[derive(Clone, Debug)]
@@ -112,8 +115,8 @@ pub struct Library {
 
 fn shared_source() -> String {
     // The shapes fill in a table from the prelude, and the rules use them to read records.
-    let [order, prelude, rules @ ..] = SHARED;
-    format!("{order}{prelude}{}{}", shapes::text(), rules.concat())
+    let [order, prelude, rules @ ..] = SHARED_FILES;
+    format!("{order}{prelude}{}{}", shapes::generate(), rules.concat())
 }
 
 /// Returns the library, assembling it on first use.
@@ -121,22 +124,24 @@ fn shared_source() -> String {
 pub fn library() -> &'static Library {
     static LIBRARY: OnceLock<Library> = OnceLock::new();
     LIBRARY.get_or_init(|| {
-        let mut source = format!("#!lua name={UNNAMED}\n{}", shared_source());
+        let mut source = format!("#!lua name={NAME_PLACEHOLDER}\n{}", shared_source());
+
         for script in ALL {
-            let function = script.function_in(UNNAMED);
+            let function = script.function_name_in(NAME_PLACEHOLDER);
             let flags = if script.allow_oom { "'allow-oom'" } else { "" };
-            // The library outlives a call, so each function starts with `enter` to clear whatever the previous call
-            // left.
+            // The library outlives a call, so each function starts with `begin_call` to clear whatever the previous
+            // call left.
             source.push_str(&format!(
                 "\nredis.register_function{{function_name = '{function}', flags = {{{flags}}}, \
-                 callback = function(keys, arguments)\nenter(keys, arguments)\n{}end}}\n",
+                 callback = function(keys, arguments)\nbegin_call(keys, arguments)\n{}end}}\n",
                 script.body
             ));
         }
+
         // The digest also covers the flags, so a server that has the same code with different flags reloads it.
         let name = format!("agentcoord_{}", &crate::op::sha256(source.as_bytes())[..12]);
         Library {
-            source: source.replace(UNNAMED, &name),
+            source: source.replace(NAME_PLACEHOLDER, &name),
             name,
         }
     })
@@ -161,7 +166,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::Path;
 
-    use serde::de::value::Error as Captured;
+    use serde::de::value::Error as ValueError;
     use serde::de::{DeserializeOwned, Deserializer, Visitor};
     use serde::forward_to_deserialize_any;
 
@@ -171,23 +176,23 @@ mod tests {
     use crate::table::Table;
     use crate::{limits, record, time};
 
-    /// A deserializer that only notes which fields a struct asks for.
-    struct Fields<'a>(&'a mut Vec<&'static str>);
+    /// A deserializer that only records which fields a struct asks for.
+    struct FieldRecorder<'a>(&'a mut Vec<&'static str>);
 
-    impl<'de> Deserializer<'de> for Fields<'_> {
-        type Error = Captured;
+    impl<'de> Deserializer<'de> for FieldRecorder<'_> {
+        type Error = ValueError;
 
         fn deserialize_struct<V: Visitor<'de>>(
             self,
             _name: &'static str,
             fields: &'static [&'static str],
             _visitor: V,
-        ) -> Result<V::Value, Captured> {
+        ) -> Result<V::Value, ValueError> {
             self.0.extend(fields);
             Err(serde::de::Error::custom("only the names were wanted"))
         }
 
-        fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, Captured> {
+        fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, ValueError> {
             Err(serde::de::Error::custom("not a struct"))
         }
 
@@ -197,43 +202,40 @@ mod tests {
         }
     }
 
-    fn fields_of<T: DeserializeOwned>() -> Vec<&'static str> {
+    fn field_names<T: DeserializeOwned>() -> Vec<&'static str> {
         let mut fields = Vec::new();
-        let captured = T::deserialize(Fields(&mut fields));
+        let captured = T::deserialize(FieldRecorder(&mut fields));
         assert!(captured.is_err());
         fields
     }
 
     /// Every verb with the fields of its body.
-    fn verbs() -> Vec<(&'static str, Vec<&'static str>)> {
+    fn list_verbs() -> Vec<(&'static str, Vec<&'static str>)> {
         macro_rules! list {
             ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
-                vec![$((<crate::$noun::$request>::NAME, fields_of::<crate::$noun::$request>())),+]
+                vec![$((<crate::$noun::$request>::NAME, field_names::<crate::$noun::$request>())),+]
             };
         }
         let mut verbs = with_all_verbs!(list);
 
         // Serde doesn't list the fields of a struct that flattens another.
         for (_, fields) in verbs.iter_mut().filter(|(name, _)| *name == Register::NAME) {
-            *fields = [fields_of::<Register>(), vec!["is_generated"]].concat();
+            *fields = [field_names::<Register>(), vec!["is_generated"]].concat();
         }
         verbs
     }
 
-    fn files() -> Vec<String> {
+    fn list_script_files() -> Vec<String> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("lua");
+        let list_dir = |dir: &Path| {
+            std::fs::read_dir(dir)
+                .expect("a directory")
+                .map(|entry| entry.expect("an entry").path())
+        };
+
         let mut names = Vec::new();
-        for noun in std::fs::read_dir(&root)
-            .expect("lua/")
-            .map(|e| e.expect("an entry").path())
-        {
-            if !noun.is_dir() || noun.ends_with("namespace") {
-                continue;
-            }
-            for file in std::fs::read_dir(&noun)
-                .expect("a noun")
-                .map(|e| e.expect("an entry").path())
-            {
+        for noun in list_dir(&root).filter(|path| path.is_dir() && !path.ends_with("namespace")) {
+            for file in list_dir(&noun) {
                 let relative = file.strip_prefix(&root).expect("below lua/").with_extension("");
                 names.push(relative.to_str().expect("ASCII").to_owned());
             }
@@ -241,40 +243,46 @@ mod tests {
         names
     }
 
-    /// The fields that the header `-- op {a, b}` lists.
+    /// The fields that the header `-- request {a, b}` lists.
     fn header_fields(script: &Script) -> Vec<&'static str> {
-        let (_, rest) = script.body.split_once("-- op {").expect("a line `-- op {..}`");
+        let (_, rest) = script
+            .body
+            .split_once("-- request {")
+            .expect("a line `-- request {..}`");
         let (fields, _) = rest.split_once('}').expect("a closing brace");
         identifiers(fields).collect()
     }
 
+    fn strip_comment(line: &str) -> &str {
+        line.split("--").next().unwrap_or_default()
+    }
+
     fn identifiers(text: &str) -> impl Iterator<Item = &str> {
         text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
-            .filter(|w| !w.is_empty())
+            .filter(|word| !word.is_empty())
     }
 
     #[test]
     fn scripts_files_and_verbs_match_one_to_one() {
-        let scripts: BTreeSet<String> = ALL.iter().map(|s| s.name.to_owned()).collect();
-        let files: BTreeSet<String> = files().into_iter().collect();
-        let verbs: BTreeSet<String> = verbs().into_iter().map(|(name, _)| name.to_owned()).collect();
+        let scripts: BTreeSet<String> = ALL.iter().map(|script| script.name.to_owned()).collect();
+        let files: BTreeSet<String> = list_script_files().into_iter().collect();
+        let verbs: BTreeSet<String> = list_verbs().into_iter().map(|(name, _)| name.to_owned()).collect();
+
         assert_eq!(scripts, files);
         assert_eq!(scripts, verbs);
         assert_eq!(scripts.len(), ALL.len());
     }
 
     #[test]
-    fn header_lists_the_fields_that_travel_and_the_body_uses_no_others() {
-        for (name, fields) in verbs() {
+    fn header_lists_the_request_fields_and_the_body_uses_no_others() {
+        for (name, fields) in list_verbs() {
             let script = Script::of(name).expect(name);
             assert_eq!(header_fields(script), fields, "{name}");
-            for (at, _) in script.body.match_indices("op.") {
-                let word_before = script.body[..at]
-                    .chars()
-                    .next_back()
-                    .is_some_and(|c| c.is_ascii_alphanumeric());
-                let used = identifiers(&script.body[at + 3..]).next().unwrap_or_default();
-                assert!(word_before || fields.contains(&used), "{name} uses op.{used}");
+
+            let code = script.body.lines().map(strip_comment).collect::<Vec<_>>().join("\n");
+            for rest in code.split("request.").skip(1) {
+                let used = identifiers(rest).next().unwrap_or_default();
+                assert!(fields.contains(&used), "{name} uses request.{used}");
             }
         }
     }
@@ -288,7 +296,7 @@ mod tests {
                 script.name
             );
             assert!(
-                script.body.lines().any(|l| l.starts_with("-- returns ")),
+                script.body.lines().any(|line| line.starts_with("-- returns ")),
                 "{}",
                 script.name
             );
@@ -297,7 +305,11 @@ mod tests {
 
     #[test]
     fn bodies_take_keys_and_arguments_by_name_only() {
-        for text in ALL.iter().map(|s| s.body).chain(SHARED.into_iter().skip(OF_FRAME)) {
+        for text in ALL
+            .iter()
+            .map(|script| script.body)
+            .chain(SHARED_FILES.into_iter().skip(FRAME_FILE_COUNT))
+        {
             for forbidden in ["KEYS", "ARGV", "redis.call", "redis.pcall", "cjson", "tostring"] {
                 assert!(
                     !text.contains(forbidden),
@@ -306,8 +318,9 @@ mod tests {
                 );
             }
         }
-        let outside = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK];
-        for text in SHARED.into_iter().take(OF_FRAME).chain(outside) {
+
+        let namespace_scripts = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK];
+        for text in SHARED_FILES.into_iter().take(FRAME_FILE_COUNT).chain(namespace_scripts) {
             for forbidden in ["KEYS[", "'KEYS'", "'SCAN'", "cjson", "tostring"] {
                 assert!(!text.contains(forbidden), "{forbidden}");
             }
@@ -315,11 +328,11 @@ mod tests {
     }
 
     #[test]
-    fn the_probe_asks_for_every_command_that_scripts_run() {
-        for text in SHARED {
-            for call in ["redis.call('", "redis.pcall('", "ask('", "call_many('"] {
-                for (at, _) in text.match_indices(call) {
-                    let command = identifiers(&text[at + call.len()..])
+    fn probe_checks_every_command_that_scripts_run() {
+        for text in SHARED_FILES {
+            for call in ["redis.call('", "redis.pcall('", "call_redis('", "call_in_chunks('"] {
+                for (position, _) in text.match_indices(call) {
+                    let command = identifiers(&text[position + call.len()..])
                         .next()
                         .unwrap_or_default()
                         .to_lowercase();
@@ -345,21 +358,21 @@ mod tests {
         }
     }
 
-    /// Lua refuses a function with more than 200 locals, and the shared texts are one function.
+    /// Lua refuses a function with more than 200 locals, and the shared files are one function.
     #[test]
-    fn shared_texts_have_fewer_locals_than_lua_allows() {
+    fn shared_files_have_fewer_locals_than_lua_allows() {
         let locals = |line: &str| match line.strip_prefix("local ") {
             Some(rest) if rest.starts_with("function ") => 1,
             Some(rest) => identifiers(rest.split(" = ").next().unwrap_or_default()).count(),
             None => 0,
         };
-        let count: usize = SHARED.into_iter().flat_map(str::lines).map(locals).sum();
+
+        let count: usize = SHARED_FILES.into_iter().flat_map(str::lines).map(locals).sum();
         assert!((1..200).contains(&count), "{count} locals");
     }
 
     #[test]
     fn lua_limits_match_rust_limits() {
-        let session_id = crate::ids::SHORT_ID as u64;
         for (name, value) in [
             ("OFFER", limits::OFFER),
             ("RECONNECT", limits::RECONNECT),
@@ -388,7 +401,7 @@ mod tests {
             ("OWNER_DEPTH", limits::OWNER_DEPTH as u64),
             ("LOCK_EDGES", limits::LOCK_EDGES as u64),
             ("LOCK_ENTRIES", limits::LOCK_ENTRIES as u64),
-            ("SHORT_ID", session_id),
+            ("SHORT_ID", crate::ids::SHORT_ID as u64),
             ("WALL_STEP_LIMIT", time::WALL_STEP_LIMIT),
             ("WALL_GAP_LIMIT", time::WALL_GAP_LIMIT),
             ("NEVER", time::NEVER),
@@ -413,12 +426,13 @@ mod tests {
 
     #[test]
     fn arrays_have_the_fields_of_their_records_in_order() {
-        let counts = fields_of::<record::Counts>();
-        assert_eq!(words_between("local function counters(", ")"), counts);
+        let counts = field_names::<record::Counts>();
+        assert_eq!(words_between("local function build_counters(", ")"), counts);
         let packed = words_between("            counts.blocked", "}")
             .join(" ")
             .replace("counts ", "");
         assert_eq!(packed, counts[1..].join(" "));
+
         let hot: Vec<String> = Table::ALL
             .into_iter()
             .filter(|table| table.is_hot())
@@ -430,6 +444,7 @@ mod tests {
                 .contains(&format!("\nlocal HOT_TABLES = {{{}}}\n", hot.join(", "))),
             "{hot:?}"
         );
+
         for table in Table::ALL {
             assert_eq!(
                 library()
@@ -440,69 +455,75 @@ mod tests {
                 "{table:?}"
             );
         }
-        let state = fields_of::<record::State>().join(", ");
+
+        let state = field_names::<record::State>().join(", ");
         assert!(
             library()
                 .source
                 .contains(&format!("local {state} = unpack(unpack_table(bytes, HOT))")),
             "{state}"
         );
-        let clock = format!("clock.{}", fields_of::<time::LeaseClock>().join(", clock."));
+
+        let clock = format!("clock.{}", field_names::<time::LeaseClock>().join(", clock."));
         assert!(
             library().source.contains(&format!("\n        {{{clock}}},\n")),
             "{clock}"
         );
+
         let event = [
             "csn", "at", "client", "request", "actor", "verb", "wakes", "images", "texts", "gone",
         ];
-        assert_eq!(fields_of::<record::Event>(), event, "append_event lists these");
+        assert_eq!(field_names::<record::Event>(), event, "append_event lists these");
         assert_eq!(
-            fields_of::<record::Image>(),
+            field_names::<record::Image>(),
             ["table", "key", "record"],
             "commit lists these"
         );
     }
 
-    /// A check of the text, not a parser: it knows declarations, and assignments that stand outside of braces.
+    /// This only matches text. It recognizes declarations, and assignments outside of table constructors.
     #[test]
     fn scripts_assign_to_declared_locals_only() {
-        {
-            let source = &library().source;
-            let mut declared: BTreeSet<&str> = BTreeSet::new();
-            let mut depth = 0i32;
-            for line in source.lines().map(|l| l.split("--").next().unwrap_or_default()) {
-                let inside = depth;
-                depth += line.matches('{').count() as i32 - line.matches('}').count() as i32;
-                let statement = line.trim();
-                if let Some(rest) = statement
-                    .strip_prefix("local function ")
-                    .or(statement.strip_prefix("local "))
-                {
-                    declared.extend(identifiers(rest.split(" = ").next().unwrap_or_default()));
-                    continue;
-                }
-                if let Some(name) = statement.strip_prefix("function ") {
-                    let (table, _) = name.split_once('.').unwrap_or_else(|| panic!("global function {name}"));
-                    assert!(declared.contains(table), "{statement}");
-                    declared.extend(identifiers(name));
-                    continue;
-                }
-                if let Some((_, parameters)) = statement.split_once("function(") {
-                    declared.extend(identifiers(parameters.split(')').next().unwrap_or_default()));
-                }
-                let Some((target, _)) = statement.split_once(" = ") else {
-                    continue;
-                };
-                let plain = target
-                    .split(", ")
-                    .all(|t| t.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
-                if inside == 0 && plain {
-                    for name in target.split(", ") {
-                        assert!(declared.contains(name), "global {name} in `{statement}`");
-                    }
+        let source = &library().source;
+        let mut declared: BTreeSet<&str> = BTreeSet::new();
+        let mut depth = 0i32;
+
+        for line in source.lines().map(strip_comment) {
+            let depth_before = depth;
+            depth += line.matches('{').count() as i32 - line.matches('}').count() as i32;
+
+            let statement = line.trim();
+            if let Some(rest) = statement
+                .strip_prefix("local function ")
+                .or(statement.strip_prefix("local "))
+            {
+                declared.extend(identifiers(rest.split(" = ").next().unwrap_or_default()));
+                continue;
+            }
+
+            if let Some(name) = statement.strip_prefix("function ") {
+                let (table, _) = name.split_once('.').unwrap_or_else(|| panic!("global function {name}"));
+                assert!(declared.contains(table), "{statement}");
+                declared.extend(identifiers(name));
+                continue;
+            }
+
+            if let Some((_, parameters)) = statement.split_once("function(") {
+                declared.extend(identifiers(parameters.split(')').next().unwrap_or_default()));
+            }
+
+            let Some((target, _)) = statement.split_once(" = ") else {
+                continue;
+            };
+            let is_plain = target
+                .split(", ")
+                .all(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+            if depth_before == 0 && is_plain {
+                for name in target.split(", ") {
+                    assert!(declared.contains(name), "global {name} in `{statement}`");
                 }
             }
-            assert_eq!(depth, 0, "braces");
         }
+        assert_eq!(depth, 0, "braces");
     }
 }

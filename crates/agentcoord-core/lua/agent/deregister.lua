@@ -1,8 +1,8 @@
 -- agent/deregister: ends the acting session, releasing its locks, requeuing its tasks and cancelling its waits.
--- op {reason}
+-- request {reason}
 -- returns {settled}
 
-return step(function(op)
-    local actor = acting()
-    return {settled = agent.close(actor.id, op.reason or 'deregistered')}
+return run_step(function(request)
+    local actor = require_actor()
+    return {settled = agent.end_session(actor.id, request.reason or 'deregistered')}
 end)

@@ -1,19 +1,20 @@
 -- agent/leave: snoozes an agent, so that no progress is expected from it for a while.
--- op {agent, time}
+-- request {agent, time}
 -- returns {ttl}
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR ~= 'human' then
-        forbid('humans_only')
+        refuse_policy('humans_only')
     end
-    local key, record = resolve('agent', op.agent)
+
+    local key, record = resolve('agent', request.agent)
     local session = live_session(record.session) and edit('session', record.session)
     if not session then
         refuse({wrong_state = {noun = 'agent', id = key, actual = 'gone', expected = 'live'}})
     end
 
-    remember_key('leave/' .. key, key, '', op.time)
-    session.busy_until = now + op.time
+    put_key_record('leave/' .. key, key, '', request.time)
+    session.busy_until = now + request.time
     put('session', record.session, session)
     return {ttl = session.ttl}
 end)

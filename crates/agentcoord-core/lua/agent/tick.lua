@@ -1,9 +1,9 @@
 -- agent/tick: processes due items and does nothing else.
--- op {most}
+-- request {most}
 -- returns {settled, next_in?}
 
-return step(function(op)
-    reap(op.most - REAP_PER_STEP)
-    local next_due = math.min(frame.first_time('due'), frame.first_time('idle'))
-    return {settled = settled, next_in = next_due < NEVER and math.max(0, next_due - now) or nil}
+return run_step(function(request)
+    reap(request.most - REAP_PER_STEP)
+    local next_due = math.min(frame.earliest_time('due'), frame.earliest_time('idle'))
+    return {settled = reaped, next_in = next_due < NEVER and math.max(0, next_due - now) or nil}
 end)

@@ -1,12 +1,13 @@
 -- approval/vote: records a person's vote, and decides the approval once there are enough votes.
--- op {approval, verdict, digest, note, signature, audit}
+-- request {approval, verdict, digest, note, signature, audit}
 -- returns {key, status, duplicate}
 
 -- Adds a vote. Returns all votes, and how many of them have the same verdict.
-local function with_vote(votes, vote)
-    local list, agreeing = {}, 1
-    for at, other in ipairs(votes) do
-        list[at] = other
+local function add_vote(votes, vote)
+    local list = {}
+    local agreeing = 1
+    for i, other in ipairs(votes) do
+        list[i] = other
         if other.verdict == vote.verdict then
             agreeing = agreeing + 1
         end
@@ -16,7 +17,7 @@ local function with_vote(votes, vote)
 end
 
 -- Returns whether a list names a person, directly or in a field.
-local function names(list, person, field)
+local function has_name(list, person, field)
     for _, item in ipairs(list) do
         if approval.same_name(field and item[field] or item, person) then
             return true
@@ -25,37 +26,41 @@ local function names(list, person, field)
     return false
 end
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR ~= 'human' then
-        forbid('humans_only')
+        refuse_policy('humans_only')
     end
+
     local by = 'human:' .. ACTOR_NAME
-    local key, record = resolve('approval', op.approval)
+    local key, record = resolve('approval', request.approval)
     if approval.same_name(record.requested_by, by) then
-        forbid('own_request')
+        refuse_policy('own_request')
     end
-    if record.status == 'pending' and names(record.votes, by, 'by') then
-        forbid('already_voted')
+    if record.status == 'pending' and has_name(record.votes, by, 'by') then
+        refuse_policy('already_voted')
     end
-    approval.pending(key, record)
-    if #record.eligible > 0 and not names(record.eligible, ACTOR_NAME) then
-        forbid('not_eligible')
+
+    approval.require_pending(key, record)
+    if #record.eligible > 0 and not has_name(record.eligible, ACTOR_NAME) then
+        refuse_policy('not_eligible')
     end
-    if record.signed and not op.signature then
-        forbid('unsigned')
+    if record.signed and not request.signature then
+        refuse_policy('unsigned')
     end
-    if op.digest and op.digest ~= record.digest then
-        forbid('digest_mismatch')
+    if request.digest and request.digest ~= record.digest then
+        refuse_policy('digest_mismatch')
     end
-    local vote = {by = by, verdict = op.verdict, note = op.note, at = wall, signature = op.signature}
+
+    local vote = {by = by, verdict = request.verdict, note = request.note, at = wall, signature = request.signature}
     local agreeing
-    record.votes, agreeing = with_vote(record.votes, vote)
-    if op.verdict == 'reject' and agreeing >= record.rejections then
+    record.votes, agreeing = add_vote(record.votes, vote)
+    if request.verdict == 'reject' and agreeing >= record.rejections then
         approval.decide(key, record, 'rejected')
-    elseif op.verdict == 'approve' and agreeing >= record.quorum then
+    elseif request.verdict == 'approve' and agreeing >= record.quorum then
         approval.decide(key, record, 'approved')
     end
+
     put('approval', key, record)
-    audit.record(op.audit)
-    return approval.answer(key, record)
+    audit.append_entry(request.audit)
+    return approval.status_reply(key, record)
 end)

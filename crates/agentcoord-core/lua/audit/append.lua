@@ -1,10 +1,10 @@
 -- audit/append: appends an entry, with its bytes unchanged.
--- op {entry}
+-- request {entry}
 -- returns {seq}
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR == 'session' then
-        acting()
+        require_actor()
     end
-    return {seq = audit.record(op.entry)}
+    return {seq = audit.append_entry(request.entry)}
 end)

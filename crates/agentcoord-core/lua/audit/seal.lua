@@ -1,22 +1,24 @@
 -- audit/seal: stores seals that follow on from the last ones and belong to existing entries.
--- op {after, hashes, labels}
+-- request {after, hashes, labels}
 -- returns {sealed}
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR == 'session' then
-        forbid('sealed_by_no_agent')
+        refuse_policy('sealed_by_no_agent')
     end
+
     local sealed = state.sealed
-    local upto = op.after + #op.hashes / HASH_DIGITS
-    if op.after == sealed and upto <= state.audit then
-        local key = text(math.floor(op.after / SEAL_RUN) + 1)
+    local last_sealed = request.after + #request.hashes / HASH_DIGITS
+    if request.after == sealed and last_sealed <= state.audit then
+        local key = format_int(math.floor(request.after / SEAL_RUN) + 1)
         local seal = get('seal', key)
         put('seal', key, {
-            hashes = (seal and seal.hashes or '') .. op.hashes,
-            labels = (seal and seal.labels or '') .. op.labels,
+            hashes = (seal and seal.hashes or '') .. request.hashes,
+            labels = (seal and seal.labels or '') .. request.labels,
         })
-        sealed = upto
+        sealed = last_sealed
     end
+
     state.sealed = sealed
     return {sealed = sealed}
 end)

@@ -1,25 +1,28 @@
 -- board/open: opens a thread, optionally with a first message.
--- op {id, title, priority, tags, link, message, to, mentions, key, digest}
+-- request {id, title, priority, tags, link, message, to, mentions, key, digest}
 -- returns {thread, messages, duplicate, away}
 
-return step(function(op)
-    local author = principal()
-    local idempotency = op.key and 'thread/' .. op.key
-    local posted = board.posted_before(idempotency, op.digest)
+return run_step(function(request)
+    local author = require_principal()
+    local idempotency_key = request.key and 'thread/' .. request.key
+    local posted = board.find_earlier_post(idempotency_key, request.digest)
     if posted then
         return posted
     end
-    local named = board.addressed(op.to, op.mentions)
-    local key = free_key('thread', op.id)
+
+    local addressees = board.resolve_addressees(request.to, request.mentions)
+    local key = allocate_key('thread', request.id)
     local thread = {
-        id = op.id, seq = next_seq(), title = op.title, status = 'active', priority = op.priority, tags = op.tags,
-        posted_by = author, posted_at = wall, count = 0, link = op.link,
-        audience = board.takes_part(author) and {author} or nil,
+        id = request.id, seq = next_seq(), title = request.title, status = 'active', priority = request.priority,
+        tags = request.tags, posted_by = author, posted_at = wall, count = 0, link = request.link,
+        audience = board.has_inbox(author) and {author} or nil,
     }
+
     local away = {}
-    if op.message then
-        away = board.append(key, thread, op.message, author, named)
+    if request.message then
+        away = board.append_message(key, thread, request.message, author, addressees)
     end
-    remember_key(idempotency, key .. '/' .. text(thread.count), op.digest, KEY_TTL)
-    return board.put(key, thread, away)
+
+    put_key_record(idempotency_key, key .. '/' .. format_int(thread.count), request.digest, KEY_TTL)
+    return board.put_thread(key, thread, away)
 end)

@@ -1,18 +1,20 @@
 -- board/post: appends a message to a thread.
--- op {thread, message, to, mentions, status, key, digest}
+-- request {thread, message, to, mentions, status, key, digest}
 -- returns {thread, messages, duplicate, away}
 
-return step(function(op)
-    local author = principal()
-    local idempotency = op.key and 'message/' .. op.key
-    local posted = board.posted_before(idempotency, op.digest)
+return run_step(function(request)
+    local author = require_principal()
+    local idempotency_key = request.key and 'message/' .. request.key
+    local posted = board.find_earlier_post(idempotency_key, request.digest)
     if posted then
         return posted
     end
-    local key, thread = resolve('thread', op.thread)
-    local named = board.addressed(op.to, op.mentions)
-    local away = board.append(key, thread, op.message, author, named)
-    board.move_to(thread, op.status)
-    remember_key(idempotency, key .. '/' .. text(thread.count), op.digest, KEY_TTL)
-    return board.put(key, thread, away)
+
+    local key, thread = resolve('thread', request.thread)
+    local addressees = board.resolve_addressees(request.to, request.mentions)
+    local away = board.append_message(key, thread, request.message, author, addressees)
+    board.set_status(thread, request.status)
+
+    put_key_record(idempotency_key, key .. '/' .. format_int(thread.count), request.digest, KEY_TTL)
+    return board.put_thread(key, thread, away)
 end)

@@ -1,12 +1,13 @@
 -- board/update: changes a thread's state, priority or tags.
--- op {thread, status, priority, tags}
+-- request {thread, status, priority, tags}
 -- returns {thread, messages, duplicate, away}
 
-return step(function(op)
-    principal()
-    local key, thread = resolve('thread', op.thread)
-    board.move_to(thread, op.status)
-    thread.priority = op.priority or thread.priority
-    thread.tags = op.tags or thread.tags
-    return board.put(key, thread, {})
+return run_step(function(request)
+    require_principal()
+    local key, thread = resolve('thread', request.thread)
+
+    board.set_status(thread, request.status)
+    thread.priority = request.priority or thread.priority
+    thread.tags = request.tags or thread.tags
+    return board.put_thread(key, thread, {})
 end)

@@ -1,11 +1,11 @@
 -- history/prune: deletes finished records that exceed the age or count limit, oldest first, as many as fit in one step.
--- op {older_than, keep}
+-- request {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
 -- This is defined in src/limits.rs; a test compares them.
 local PRUNE_READS = 512
 
-local function forget_texts(noun, record, fields)
+local function delete_blobs(noun, record, fields)
     for _, field in ipairs(fields) do
         if record['has_' .. field] then
             delete_blob(noun, record.id, field)
@@ -15,17 +15,17 @@ end
 
 -- Deletes an approval's idempotency key if it still refers to that approval. The verdict can no longer be consumed, so
 -- a repeated request asks for a new one.
-local function forget_key(record, key)
-    local idempotency = record.key and 'approval/' .. record.key
-    local known = idempotency and get('key', idempotency)
-    if known and known.key == key then
-        delete('key', idempotency)
+local function delete_idempotency_key(record, key)
+    local idempotency_key = record.key and 'approval/' .. record.key
+    local existing = idempotency_key and get('key', idempotency_key)
+    if existing and existing.key == key then
+        delete('key', idempotency_key)
     end
 end
 
 -- Deletes a task's dependencies and failure reasons, then the task. Its idempotency key stays until it expires, so that
 -- a repeated request doesn't recreate a task that's already done.
-local function forget_task(key, pass)
+local function delete_task(key, pass)
     local record = edit('task', key)
     if not record then
         return true
@@ -34,22 +34,25 @@ local function forget_task(key, pass)
         -- Some dependents haven't been updated with its outcome yet.
         return false
     end
+
     for _, entry in ipairs(scan_under(WORK_PER_STEP, 'needs', key)) do
         delete('dependency', entry[#entry])
-        pass.again = pass.again or pass.kept > 0
+        pass.must_repeat = pass.must_repeat or pass.kept > 0
     end
     while record.failed_attempts and not is_full() do
-        delete('failed_attempt', key .. '/' .. text(record.failed_attempts))
+        delete('failed_attempt', key .. '/' .. format_int(record.failed_attempts))
         record.failed_attempts = record.failed_attempts > 1 and record.failed_attempts - 1 or nil
     end
+
     if is_full() then
         put('task', key, record)
         return false
     end
+
     if record.has_description then
         delete_blob('task', record.id, record.text or 'description')
     end
-    forget_texts('task', record, {'payload', 'result'})
+    delete_blobs('task', record, {'payload', 'result'})
     delete('task', key)
     return true
 end
@@ -59,7 +62,7 @@ local function has_mail(name)
 end
 
 -- Deletes what was only kept because an inbox had messages: an agent without a session, and its read mark.
-local function forget_recipient(address, pruned)
+local function delete_recipient(address, pruned)
     local name = string.match(address, '^agent:(.*)$')
     if not name or has_mail(name) then
         return
@@ -67,9 +70,9 @@ local function forget_recipient(address, pruned)
 
     local entry = scan_under(1, 'name', name)[1]
     local key = entry and entry[#entry]
-    local agent = key and get('agent', key)
-    if agent then
-        if scan_under(1, 'live', key)[1] or get('session', agent.session) then
+    local record = key and get('agent', key)
+    if record then
+        if scan_under(1, 'live', key)[1] or get('session', record.session) then
             return
         end
         delete('agent', key)
@@ -79,17 +82,18 @@ local function forget_recipient(address, pruned)
 end
 
 -- Deletes a thread's messages, newest first, then the thread. The thread keeps count of the remaining messages.
-local function forget_thread(key, pruned)
+local function delete_thread(key, pruned)
     local thread = edit('thread', key)
     if not thread then
         return true
     end
+
     while thread.count > 0 and not is_full() do
-        local message = key .. '/' .. text(thread.count)
-        local record = get('message', message)
+        local message_key = key .. '/' .. format_int(thread.count)
+        local record = get('message', message_key)
         if record then
             delete_blob('message', record.id, 'text')
-            delete('message', message)
+            delete('message', message_key)
         end
         thread.count = thread.count - 1
     end
@@ -97,18 +101,19 @@ local function forget_thread(key, pruned)
         put('thread', key, thread)
         return false
     end
+
     delete('thread', key)
     for _, address in ipairs(thread.audience or {}) do
-        forget_recipient(address, pruned)
+        delete_recipient(address, pruned)
     end
     return true
 end
 
-local function forget_approval(key)
+local function delete_approval(key)
     local record = get('approval', key)
     if record then
-        forget_texts('approval', record, {'payload', 'diff'})
-        forget_key(record, key)
+        delete_blobs('approval', record, {'payload', 'diff'})
+        delete_idempotency_key(record, key)
         delete('approval', key)
     end
     return true
@@ -116,17 +121,18 @@ end
 
 -- Deletes a session, and also its agent if this was the agent's last session. A conversation can be resumed, so
 -- its agent stays for as long as it has messages.
-local function forget_session(key, pruned)
+local function delete_session(key, pruned)
     local session = get('session', key)
     if not session then
         return true
     end
     delete('session', key)
+
     local record = get('agent', session.agent)
     local is_last = record and record.session == key and not scan_under(1, 'live', session.agent)[1]
     if is_last and (record.key == '' or not has_mail(record.name)) then
         delete('agent', session.agent)
-        forget_recipient('agent:' .. session.name, pruned)
+        delete_recipient('agent:' .. session.name, pruned)
         pruned.agents = pruned.agents + 1
     end
     return true
@@ -137,6 +143,7 @@ local function is_needed(dependents)
     if #dependents > DEPENDENCIES then
         return true
     end
+
     for _, entry in ipairs(dependents) do
         local dependent = get('task', string.match(entry[4], '/(.*)$'))
         if dependent and dependent.status ~= 'completed' then
@@ -152,29 +159,31 @@ local PASS_KEY = 'history/prune'
 local function load_pass()
     local saved = get('key', PASS_KEY)
     if not saved then
-        return {kept = 0, again = false}
+        return {kept = 0, must_repeat = false}
     end
-    local kept, again = string.match(saved.digest, '^(%d+)/(.*)$')
-    return {last_kept = saved.key, kept = tonumber(kept or '0'), again = again == '1'}
+    local kept, must_repeat = string.match(saved.digest, '^(%d+)/(.*)$')
+    return {last_kept = saved.key, kept = tonumber(kept or '0'), must_repeat = must_repeat == '1'}
 end
 
 local function save_pass(pass)
     if pass.last_kept then
-        remember_key(PASS_KEY, pass.last_kept, text(pass.kept) .. (pass.again and '/1' or '/0'), KEY_TTL)
+        put_key_record(PASS_KEY, pass.last_kept, format_int(pass.kept) .. (pass.must_repeat and '/1' or '/0'), KEY_TTL)
     end
 end
 
 -- Continues the current pass, or starts one. Returns whether there's more to do.
-local function prune_tasks(spares, pruned)
-    local pass, reads = load_pass(), 0
+local function prune_tasks(keeps, pruned)
+    local pass = load_pass()
+    local reads = 0
     local from, to = under('final', 'task')
     if pass.last_kept then
         from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
     end
 
     for _, entry in ipairs(scan(from, to, PRUNE_READS + 1)) do
-        local at, key = entry[3], entry[4]
-        if spares(at, finals('task', state.counts) - pass.kept) then
+        local finished_at = entry[3]
+        local key = entry[4]
+        if keeps(finished_at, finals('task', state.counts) - pass.kept) then
             break
         end
         if is_full() or reads >= PRUNE_READS then
@@ -185,9 +194,9 @@ local function prune_tasks(spares, pruned)
         local dependents = scan_under(DEPENDENCIES + 1, 'dep', key)
         reads = reads + 1 + #dependents
         if is_needed(dependents) then
-            pass.last_kept = at .. '/' .. key
+            pass.last_kept = finished_at .. '/' .. key
             pass.kept = pass.kept + 1
-        elseif forget_task(key, pass) then
+        elseif delete_task(key, pass) then
             pruned.tasks = pruned.tasks + 1
         else
             save_pass(pass)
@@ -198,32 +207,33 @@ local function prune_tasks(spares, pruned)
     if get('key', PASS_KEY) then
         delete('key', PASS_KEY)
     end
-    return pass.again
+    return pass.must_repeat
 end
 
 local NOUNS = {
-    {table = 'thread', counter = 'threads', forget = forget_thread},
-    {table = 'approval', counter = 'approvals', forget = forget_approval},
-    {table = 'session', counter = 'sessions', forget = forget_session},
+    {table = 'thread', counter = 'threads', delete = delete_thread},
+    {table = 'approval', counter = 'approvals', delete = delete_approval},
+    {table = 'session', counter = 'sessions', delete = delete_session},
 }
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR == 'session' then
-        forbid('humans_only')
+        refuse_policy('humans_only')
     end
-    local old = math.max(0, state.clock.sure - op.older_than)
-    local function spares(at, count)
-        return tonumber(at) > old and count <= op.keep
+
+    local finished_by = math.max(0, state.clock.sure - request.older_than)
+    local function keeps(finished_at, count)
+        return tonumber(finished_at) > finished_by and count <= request.keep
     end
 
     local pruned = {tasks = 0, threads = 0, approvals = 0, sessions = 0, agents = 0, more = false}
     for _, noun in ipairs(NOUNS) do
         for _, entry in ipairs(scan_under(WORK_PER_STEP + 1, 'final', noun.table)) do
             local key = entry[4]
-            if spares(entry[3], finals(noun.table, state.counts)) then
+            if keeps(entry[3], finals(noun.table, state.counts)) then
                 break
             end
-            if is_full() or not noun.forget(key, pruned) then
+            if is_full() or not noun.delete(key, pruned) then
                 pruned.more = true
                 return pruned
             end
@@ -231,6 +241,6 @@ return step(function(op)
         end
     end
 
-    pruned.more = prune_tasks(spares, pruned)
+    pruned.more = prune_tasks(keeps, pruned)
     return pruned
 end)

@@ -1,16 +1,16 @@
 -- history/record: logs an outcome and counts its repeats. The record's `key` holds the text, and `digest` the count.
--- op {subject, text, fold}
+-- request {subject, text, fold}
 -- returns {count}
 
 -- These are defined in src/limits.rs; a test compares them.
 local OUTCOME_TTL = 3600000
 local OUTCOME_REPEATS = 20
 
-return step(function(op)
-    local key = 'outcome/' .. op.subject
+return run_step(function(request)
+    local key = 'outcome/' .. request.subject
     local latest = get('key', key)
     local repeats = 0
-    if op.fold and latest and latest.expires > now and latest.key == op.text then
+    if request.fold and latest and latest.expires > now and latest.key == request.text then
         repeats = tonumber(latest.digest) or 0
     end
 
@@ -19,6 +19,6 @@ return step(function(op)
         return {count = repeats}
     end
 
-    remember_key(key, op.text, text(repeats + 1), OUTCOME_TTL)
+    put_key_record(key, request.text, format_int(repeats + 1), OUTCOME_TTL)
     return {count = repeats + 1}
 end)

@@ -1,22 +1,24 @@
 -- lock/release: releases a lock, or some of its paths, and unblocks waiters.
--- op {number, paths}
+-- request {number, paths}
 -- returns {paths}
 
 -- Looks up an automatic lock by ID, whoever holds it. Only the holding session may act on an explicit lock.
-local function automatic(id)
-    local record = edit('lock', text(id))
+local function require_automatic_lock(id)
+    local record = edit('lock', format_int(id))
     if not record then
-        refuse({stale = {noun = 'lock', id = text(id)}})
+        refuse({stale = {noun = 'lock', id = format_int(id)}})
     end
     if not record.checkout then
-        forbid('no_session')
+        refuse_policy('no_session')
     end
     return record
 end
 
-return step(function(op)
-    local record = ACTOR == 'system' and automatic(op.number) or lock.owned(acting(), op.number)
-    return {paths = lock.take_away(text(op.number), record, function(path)
-        return #op.paths == 0 or contains(op.paths, path)
+return run_step(function(request)
+    local record = ACTOR == 'system' and require_automatic_lock(request.number)
+        or lock.require_own_lock(require_actor(), request.number)
+
+    return {paths = lock.remove_paths(format_int(request.number), record, function(path)
+        return #request.paths == 0 or contains(request.paths, path)
     end)}
 end)

@@ -1,10 +1,10 @@
 -- lock/renew: changes or removes a lock's deadline.
--- op {number, ttl}
+-- request {number, ttl}
 -- returns {number, token, paths, mode, ticket, deadline_at?, reacquired}
 
-return step(function(op)
-    local record = lock.owned(acting(), op.number)
-    record.deadline = op.ttl and now + op.ttl
-    put('lock', text(op.number), record)
-    return lock.granted(record, false)
+return run_step(function(request)
+    local record = lock.require_own_lock(require_actor(), request.number)
+    record.deadline = request.ttl and now + request.ttl
+    put('lock', format_int(request.number), record)
+    return lock.describe_grant(record, false)
 end)

@@ -1,16 +1,18 @@
 -- lock/revoke: removes a path from every lock on it. Only a person may do this.
--- op {path, reason, audit}
+-- request {path, reason, audit}
 -- returns {grants}
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR ~= 'human' then
-        forbid('revoke_humans_only')
+        refuse_policy('revoke_humans_only')
     end
-    local news = 'human:' .. ACTOR_NAME .. ' revoked the lock on ' .. op.path .. ': ' .. op.reason
-    local revoked = lock.take_path(op.path, state.token, news)
+
+    local notice = 'human:' .. ACTOR_NAME .. ' revoked the lock on ' .. request.path .. ': ' .. request.reason
+    local revoked = lock.revoke_path(request.path, state.token, notice)
     if #revoked == 0 then
-        refuse({not_found = {noun = 'lock', id = op.path}})
+        refuse({not_found = {noun = 'lock', id = request.path}})
     end
-    audit.record(op.audit)
+
+    audit.append_entry(request.audit)
     return {grants = revoked}
 end)

@@ -1,7 +1,7 @@
 -- lock/wait: waits until paths are free, without taking them.
--- op {paths, mode, lane, intent, wait}
+-- request {paths, mode, lane, intent, wait}
 -- returns free | queued {ticket, tick_in?} | contended {conflicts} | deadlock {cycle}
 
-return step(function(op)
-    return lock.take_or_wait(op, 'waiting')
+return run_step(function(request)
+    return lock.acquire_or_enqueue(request, 'waiting')
 end)

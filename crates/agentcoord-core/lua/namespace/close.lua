@@ -6,19 +6,21 @@
 local META = unpack(KEYS)
 local EPOCH, INSTANCE, OWNER, SCHEMA, ATTEMPT = unpack(ARGV)
 
-local names = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
-local found = redis.call('HMGET', META, unpack(names))
+local fields = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
+local meta = redis.call('HMGET', META, unpack(fields))
 local is_empty = redis.call('EXISTS', META) == 0
-local is_ours = found[4] == OWNER and found[2] == INSTANCE and tonumber(found[1] or '0') < tonumber(EPOCH)
+local is_ours = meta[4] == OWNER and meta[2] == INSTANCE and tonumber(meta[1] or '0') < tonumber(EPOCH)
+
 if is_empty or is_ours then
     redis.call('HSET', META, 'epoch', EPOCH, 'instance', INSTANCE, 'owner', OWNER, 'schema', SCHEMA, 'closed', '1',
         'attempt', ATTEMPT)
     if is_empty then
         redis.call('HSET', META, 'generation', '0')
     end
-    found = redis.call('HMGET', META, unpack(names))
+    meta = redis.call('HMGET', META, unpack(fields))
 end
-for at = 1, #names do
-    found[at] = found[at] or ''
+
+for i = 1, #fields do
+    meta[i] = meta[i] or ''
 end
-return found
+return meta

@@ -9,8 +9,9 @@ if redis.call('EXISTS', META) == 0 then
     redis.call('HSET', META, 'epoch', EPOCH, 'instance', INSTANCE, 'generation', GENERATION, 'owner', OWNER,
         'schema', SCHEMA, 'run', RUN)
 end
-local found = redis.call('HMGET', META, 'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run')
-for at = 1, 7 do
-    found[at] = found[at] or ''
+
+local meta = redis.call('HMGET', META, 'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run')
+for i = 1, 7 do
+    meta[i] = meta[i] or ''
 end
-return found
+return meta

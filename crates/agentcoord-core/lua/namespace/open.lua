@@ -7,16 +7,18 @@
 local META, HOT = unpack(KEYS)
 local EPOCH, ATTEMPT, GENERATION, RUN_ID, BEGUN = unpack(ARGV)
 
-local names = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
-local found = redis.call('HMGET', META, 'epoch', 'closed', 'attempt')
-local is_whole = redis.call('HGET', HOT, BEGUN)
-if found[1] == EPOCH and found[2] == '1' and found[3] == ATTEMPT and is_whole then
+local fields = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
+local meta = redis.call('HMGET', META, 'epoch', 'closed', 'attempt')
+local is_complete = redis.call('HGET', HOT, BEGUN)
+
+if meta[1] == EPOCH and meta[2] == '1' and meta[3] == ATTEMPT and is_complete then
     redis.call('HSET', META, 'generation', GENERATION, 'run', RUN_ID)
     redis.call('HDEL', META, 'closed', 'attempt')
     redis.call('HDEL', HOT, BEGUN)
 end
-found = redis.call('HMGET', META, unpack(names))
-for at = 1, #names do
-    found[at] = found[at] or ''
+
+meta = redis.call('HMGET', META, unpack(fields))
+for i = 1, #fields do
+    meta[i] = meta[i] or ''
 end
-return found
+return meta

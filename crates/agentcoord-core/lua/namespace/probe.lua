@@ -27,6 +27,7 @@ local needed = {
     {'function', 'load', 't'},
     {'publish', WAKE_PREFIX .. 'k', 'm'},
 }
+
 local forbidden = {}
 for _, command in ipairs(needed) do
     if not redis.acl_check_cmd(unpack(command)) then

@@ -6,13 +6,14 @@
 local META = unpack(KEYS)
 local INSTANCE, FROM, TO, GENERATION, OWNER, RUN = unpack(ARGV)
 
-local names = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
-local found = redis.call('HMGET', META, unpack(names))
-if found[2] == INSTANCE and found[1] == FROM and tonumber(TO) > tonumber(FROM) then
+local fields = {'epoch', 'instance', 'generation', 'owner', 'schema', 'closed', 'run'}
+local meta = redis.call('HMGET', META, unpack(fields))
+if meta[2] == INSTANCE and meta[1] == FROM and tonumber(TO) > tonumber(FROM) then
     redis.call('HSET', META, 'epoch', TO, 'generation', GENERATION, 'owner', OWNER, 'run', RUN)
-    found[1], found[3], found[4], found[7] = TO, GENERATION, OWNER, RUN
+    meta[1], meta[3], meta[4], meta[7] = TO, GENERATION, OWNER, RUN
 end
-for at = 1, #names do
-    found[at] = found[at] or ''
+
+for i = 1, #fields do
+    meta[i] = meta[i] or ''
 end
-return found
+return meta

@@ -11,6 +11,7 @@ local instance, leaving = unpack(redis.call('HMGET', META, 'instance', 'leaving'
 if instance ~= INSTANCE then
     return -1
 end
+
 if leaving ~= '1' then
     if COPY ~= '1' and (redis.call('HGET', HOT, 'state') or '') ~= SEEN then
         return -1

@@ -1,19 +1,21 @@
 -- request/void: resolves a request that won't be retried. Either it has already run, or it never will.
--- op {client, request}
+-- request {client, request}
 -- returns {settled}
 
-return step(function(op)
+return run_step(function(request)
     if ACTOR ~= 'system' then
-        forbid('system_only')
+        refuse_policy('system_only')
     end
-    local key = ring_key(op.client, op.request)
+
+    local key = replay_slot_key(request.client, request.request)
     local slot = get('ring', key)
-    if slot and slot.request >= op.request then
+    if slot and slot.request >= request.request then
         return {settled = true}
     end
-    put('ring', key, {request = op.request, digest = '', answer = ''})
-    if not get('client', op.client) then
-        put('client', op.client, {expires = now + 2 * REPLAY_TTL})
+
+    put('ring', key, {request = request.request, digest = '', answer = ''})
+    if not get('client', request.client) then
+        put('client', request.client, {expires = now + 2 * REPLAY_TTL})
     end
     return {settled = false}
 end)

@@ -1,16 +1,18 @@
 -- task/cancel: cancels a task, even a claimed one, or gives up on one that has failed.
--- op {key, reason}
+-- request {key, reason}
 -- returns {key, status}
 
-return step(function(op)
-    local by = principal()
-    local key, record = resolve('task', op.key)
+return run_step(function(request)
+    local by = require_principal()
+    local key, record = resolve('task', request.key)
     if record.status == 'completed' or record.status == 'cancelled' then
         task.wrong_state(key, record, 'blocked, scheduled, pending, claimed, in_progress, failed or dead')
     end
-    record.error = 'cancelled by ' .. by .. (op.reason and ': ' .. op.reason or '')
-    local ticket, offered = record.ticket, record.offer ~= nil
-    task.finish(key, record, 'cancelled')
-    task.tell(ticket, offered)
+
+    record.error = 'cancelled by ' .. by .. (request.reason and ': ' .. request.reason or '')
+    local ticket = record.ticket
+    local is_offer = record.offer ~= nil
+    task.finish_task(key, record, 'cancelled')
+    task.notify_claim(ticket, is_offer)
     return {key = key, status = 'cancelled'}
 end)

@@ -1,43 +1,47 @@
 -- task/claim: claims a specific task or the best match, or waits for one.
--- op {id, tags, lease, fallback, wait}
+-- request {id, tags, lease, fallback, wait}
 -- returns claimed {key, attempt, token} | queued {ticket, tick_in?} | nothing {pending}
 
-local function claim_named(op, actor)
-    local key, record = resolve('task', op.id)
-    local holder = task.holder(record)
+local function claim_by_id(request, actor)
+    local key, record = resolve('task', request.id)
+    local holder = task.holder_name(record)
     if holder then
         refuse({held = {noun = 'task', id = key, holder = holder}})
     end
     if record.status ~= 'pending' then
         refuse({wrong_state = {noun = 'task', id = key, actual = record.status, expected = 'pending'}})
     end
-    local lacking = task.lacking(actor.session.capabilities or {}, record.requires)
-    if lacking then
-        forbid('not_capable', record.requires[lacking])
+
+    local missing = task.find_missing_capability(actor.session.capabilities or {}, record.requires)
+    if missing then
+        refuse_policy('not_capable', record.requires[missing])
     end
-    return {claimed = task.assign(actor, key, record, op)}
+    return {claimed = task.assign_to_actor(actor, key, record, request)}
 end
 
 -- Claims the best matching task, or else waits for one.
-local function claim_next(op, actor)
+local function claim_next(request, actor)
     local capabilities = actor.session.capabilities or {}
-    local key = (task.choose(actor, op.tags, capabilities, 1) or forbid('too_complex'))[1]
+    local keys = task.choose_tasks(actor, request.tags, capabilities, 1) or refuse_policy('too_complex')
+    local key = keys[1]
     if key then
-        return {claimed = task.assign(actor, key, edit('task', key), op)}
-    elseif op.wait == 0 then
+        return {claimed = task.assign_to_actor(actor, key, edit('task', key), request)}
+    elseif request.wait == 0 then
         return {nothing = {pending = math.max(0, state.counts.pending)}}
     end
-    local ticket = ticket_of(request)
+
+    local ticket = ticket_for(request_number)
     local waiter = {
-        seq = next_seq(), session = actor.id, agent = actor.session.agent, name = actor.session.name, tags = op.tags,
-        capabilities = capabilities, since = wall, lease = op.lease, deadline = op.wait and now + op.wait,
-        fallback = op.fallback,
+        seq = next_seq(), session = actor.id, agent = actor.session.agent, name = actor.session.name,
+        tags = request.tags, capabilities = capabilities, since = wall, lease = request.lease,
+        deadline = request.wait and now + request.wait, fallback = request.fallback,
     }
+
     put('task_ticket', ticket, waiter)
-    return task.queued(ticket, waiter)
+    return task.queued_reply(ticket, waiter)
 end
 
-return step(function(op)
-    local actor = acting()
-    return op.id and claim_named(op, actor) or claim_next(op, actor)
+return run_step(function(request)
+    local actor = require_actor()
+    return request.id and claim_by_id(request, actor) or claim_next(request, actor)
 end)

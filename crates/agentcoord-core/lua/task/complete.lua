@@ -1,8 +1,8 @@
 -- task/complete: completes a task. `id` names the result and must be the task's.
--- op {key, id, token, has_result}
+-- request {key, id, token, has_result}
 -- returns {key, status}
 
-return step(function(op)
-    local answer, refusal = task.complete(acting(), op)
+return run_step(function(request)
+    local answer, refusal = task.complete_task(require_actor(), request)
     return answer or refuse(refusal)
 end)

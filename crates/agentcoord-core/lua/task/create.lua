@@ -1,30 +1,37 @@
 -- task/create: adds tasks. Each goes to the longest-waiting matching claim, or is queued if there is none.
--- op {tasks}
+-- request {tasks}
 -- returns {items = {{key, duplicate} ..}}
 
-local function create_one(new, created_by)
-    local idempotency = new.key and 'task/' .. new.key
-    local known = known_under(idempotency, new.digest)
-    if known then
-        return {key = known.key, duplicate = true}
+local function create_task(new, created_by)
+    local idempotency_key = new.key and 'task/' .. new.key
+    local existing = check_idempotency_key(idempotency_key, new.digest)
+    if existing then
+        return {key = existing.key, duplicate = true}
     end
-    local key = free_key('task', new.id)
+
+    local key = allocate_key('task', new.id)
     local record = copy('task', new)
-    record.status, record.attempt, record.crashes = 'pending', 0, 0
-    record.seq, record.created_by, record.created_at = next_seq(), created_by, wall
-    record.has_description, record.has_payload = new.has_description or nil, new.has_payload or nil
+    record.status = 'pending'
+    record.attempt = 0
+    record.crashes = 0
+    record.seq = next_seq()
+    record.created_by = created_by
+    record.created_at = wall
+    record.has_description = new.has_description or nil
+    record.has_payload = new.has_payload or nil
     record.has_dependencies = #new.depends_on > 0 or nil
-    remember_key(idempotency, key, new.digest, KEY_TTL)
-    task.link(key, record, new.depends_on)
+
+    put_key_record(idempotency_key, key, new.digest, KEY_TTL)
+    task.link_dependencies(key, record, new.depends_on)
     task.enqueue(key, record)
     return {key = key, duplicate = false}
 end
 
-return step(function(op)
-    local created_by = principal()
+return run_step(function(request)
+    local created_by = require_principal()
     local items = {}
-    for at, new in ipairs(op.tasks) do
-        items[at] = create_one(new, created_by)
+    for i, new in ipairs(request.tasks) do
+        items[i] = create_task(new, created_by)
     end
     return {items = items}
 end)

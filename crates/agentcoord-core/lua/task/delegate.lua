@@ -1,15 +1,15 @@
 -- task/delegate: moves a claim to another session, which holds it on the agent's behalf.
--- op {key, token, to, lease, note}
+-- request {key, token, to, lease, note}
 -- returns {key, status}
 
-return step(function(op)
-    local key, record = task.owned(op.key, op.token)
-    require_session(op.to)
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+    require_session(request.to)
 
-    lock.end_claim(record.session, key, record.token)
-    record.session = op.to
-    record.deadline = op.lease and now + op.lease
-    record.note = op.note
+    lock.release_claim_locks(record.session, key, record.token)
+    record.session = request.to
+    record.deadline = request.lease and now + request.lease
+    record.note = request.note
 
     put('task', key, record)
     return {key = key, status = record.status}

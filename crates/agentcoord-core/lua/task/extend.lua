@@ -1,10 +1,10 @@
 -- task/extend: changes a claim's deadline.
--- op {key, token, lease}
+-- request {key, token, lease}
 -- returns {key, status}
 
-return step(function(op)
-    local key, record = task.owned(op.key, op.token)
-    record.deadline = now + op.lease
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+    record.deadline = now + request.lease
     put('task', key, record)
     return {key = key, status = record.status}
 end)

@@ -1,8 +1,8 @@
 -- task/fail: reports a failed attempt. The task is retried after a delay if it has attempts left and a retry may help.
--- op {key, token, reason, retry, chance, audit}
+-- request {key, token, reason, retry, chance, audit}
 -- returns {key, status}
 
-return step(function(op)
-    local answer, refusal = task.fail(acting(), op)
+return run_step(function(request)
+    local answer, refusal = task.fail_task(require_actor(), request)
     return answer or refuse(refusal)
 end)

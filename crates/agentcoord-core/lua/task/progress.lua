@@ -1,12 +1,14 @@
 -- task/progress: reports progress.
--- op {key, token, note, percent}
+-- request {key, token, note, percent}
 -- returns {key, status}
 
-return step(function(op)
-    local key, record = task.owned(op.key, op.token)
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+
     record.status = 'in_progress'
-    record.note = op.note or record.note
-    record.percent = op.percent or record.percent
+    record.note = request.note or record.note
+    record.percent = request.percent or record.percent
+
     put('task', key, record)
     return {key = key, status = record.status}
 end)

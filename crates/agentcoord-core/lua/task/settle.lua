@@ -1,14 +1,15 @@
 -- task/settle: completes a task that no agent has started, because the work was done elsewhere.
--- op {key, note}
+-- request {key, note}
 -- returns {key, status}
 
-return step(function(op)
-    principal()
-    local key, record = resolve('task', op.key)
+return run_step(function(request)
+    require_principal()
+    local key, record = resolve('task', request.key)
     if record.status ~= 'blocked' and record.status ~= 'scheduled' and record.status ~= 'pending' then
         task.wrong_state(key, record, 'blocked, scheduled or pending')
     end
-    record.note = op.note or record.note
-    task.finish(key, record, 'completed')
+
+    record.note = request.note or record.note
+    task.finish_task(key, record, 'completed')
     return {key = key, status = 'completed'}
 end)

@@ -1,14 +1,14 @@
 -- task/snooze: returns a task to its place in the queue after a delay. The attempt doesn't count.
--- op {key, token, delay, reason}
+-- request {key, token, delay, reason}
 -- returns {key, status}
 
-return step(function(op)
-    local key, record = task.owned(op.key, op.token)
-    task.free(key, record)
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+    task.end_claim(key, record)
 
     record.attempt = math.max(0, record.attempt - 1)
-    record.retry_at = now + op.delay
-    record.note = op.reason
+    record.retry_at = now + request.delay
+    record.note = request.reason
     record.percent = nil
 
     return {key = key, status = task.enqueue(key, record)}

@@ -1,9 +1,9 @@
 -- task/start: reports that work has begun.
--- op {key, token}
+-- request {key, token}
 -- returns {key, status}
 
-return step(function(op)
-    local key, record = task.owned(op.key, op.token)
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
     record.status = 'in_progress'
     put('task', key, record)
     return {key = key, status = record.status}

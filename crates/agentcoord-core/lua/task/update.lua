@@ -1,17 +1,19 @@
 -- task/update: changes a task's details. A pending task may then match different waiting claims.
--- op {key, id, title, tags, issue, text}
+-- request {key, id, title, tags, issue, text}
 -- returns {key, status}
 
-return step(function(op)
-    principal()
-    local key, record = resolve('task', op.key)
+return run_step(function(request)
+    require_principal()
+    local key, record = resolve('task', request.key)
     -- The description is stored under the ID.
-    if record.id ~= op.id then
-        refuse({not_found = {noun = 'task', id = op.id}})
+    if record.id ~= request.id then
+        refuse({not_found = {noun = 'task', id = request.id}})
     end
 
-    record.title, record.tags, record.issue = op.title, op.tags, op.issue
-    task.replace_description(record, op.text)
+    record.title = request.title
+    record.tags = request.tags
+    record.issue = request.issue
+    task.replace_description(record, request.text)
 
     return task.put_edited(key, record)
 end)

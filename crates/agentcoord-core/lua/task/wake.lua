@@ -1,13 +1,14 @@
 -- task/wake: returns a task that's snoozed or waiting for a retry to the queue at once.
--- op {key}
+-- request {key}
 -- returns {key, status}
 
-return step(function(op)
-    principal()
-    local key, record = resolve('task', op.key)
+return run_step(function(request)
+    require_principal()
+    local key, record = resolve('task', request.key)
     if record.status ~= 'scheduled' then
         task.wrong_state(key, record, 'scheduled')
     end
+
     record.retry_at = nil
     record.note = nil
     return {key = key, status = task.enqueue(key, record)}

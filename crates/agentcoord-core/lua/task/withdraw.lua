@@ -1,37 +1,40 @@
 -- task/withdraw: undoes a claim that its caller has abandoned, or voids one that arrives late.
--- op {request, confirm}
+-- request {request, confirm}
 -- returns {key?}
 
 -- Returns the task that a claim or confirm request was granted.
-local function key_of(number)
-    local reply = reply_or_void(number)
+local function find_claimed_key(number)
+    local reply = find_reply_or_void(number)
     local claim = reply and reply.claimed
     return claim and claim.key
 end
 
 -- Puts a task that was claimed under this ticket back into its queue, as if it had not been claimed.
-local function give_back(key, ticket)
+local function return_to_queue(key, ticket)
     local record = key and edit('task', key)
     if not record or record.ticket ~= ticket then
         return nil
     end
-    task.free(key, record)
+
+    task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)
-    task.ready(key, record)
+    task.make_ready(key, record)
     return key
 end
 
-return step(function(op)
-    local ticket = ticket_of(op.request)
-    local back = nil
-    if op.confirm then
-        back = give_back(key_of(op.confirm), ticket)
+return run_step(function(request)
+    local ticket = ticket_for(request.request)
+
+    local returned_key = nil
+    if request.confirm then
+        returned_key = return_to_queue(find_claimed_key(request.confirm), ticket)
     end
-    back = give_back(key_of(op.request), ticket) or back
+    returned_key = return_to_queue(find_claimed_key(request.request), ticket) or returned_key
+
     local waiter = get('task_ticket', ticket)
     if waiter then
         delete('task_ticket', ticket)
-        back = give_back(waiter.offered, ticket) or back
+        returned_key = return_to_queue(waiter.offered, ticket) or returned_key
     end
-    return {key = back}
+    return {key = returned_key}
 end)

@@ -7,50 +7,59 @@ use crate::table::{Record, head};
 /// Generates the code that fills in the prelude's `shapes` table. Each kind of record gets `read`, `copy` and `pack`.
 /// `read` has a variant for the usual number of stored fields and one for any number, and each takes the position where
 /// reading stopped, followed by the fields.
-pub(super) fn text() -> String {
+pub(super) fn generate() -> String {
     macro_rules! shapes {
-        ($($record:ty),+ $(,)?) => { [$(shape::<$record>()),+].concat() };
+        ($($record:ty),+ $(,)?) => { [$(generate_shape::<$record>()),+].concat() };
     }
     with_all_records!(shapes)
 }
 
-fn shape<R: Record>() -> String {
-    let (all, usual) = (R::FIELDS, &R::FIELDS[..R::USUAL]);
-    let rare: Vec<String> = R::FIELDS[R::USUAL..]
-        .iter()
-        .map(|field| format!("r.{field} ~= nil"))
-        .collect();
-    let mut text = format!("\nshapes.{} = {{read = {{}}}}\n", R::TABLE.name());
-    let mut define = |what: &str, body: &str| text.push_str(&format!("shapes.{}.{what} = {body}\n", R::TABLE.name()));
-    let reader = |fields: &[&str]| format!("function(_, {}) return {} end", fields.join(", "), table(fields, ""));
-    define("read.any", &reader(all));
+fn generate_shape<R: Record>() -> String {
+    let table = R::TABLE.name();
+    let (usual, rare) = R::FIELDS.split_at(R::USUAL);
+
+    let mut code = format!("\nshapes.{table} = {{read = {{}}}}\n");
+    let mut define = |name: &str, function: String| code.push_str(&format!("shapes.{table}.{name} = {function}\n"));
+
+    define("read.any", read_function(R::FIELDS));
     if !rare.is_empty() {
-        define(&format!("read[{}]", usual.len()), &reader(usual));
+        define(&format!("read[{}]", usual.len()), read_function(usual));
     }
-    // As in Rust, the rare fields are left out only when all of them are absent.
-    let either = |of: &dyn Fn(&[&str]) -> String| {
-        if rare.is_empty() {
-            return format!("function(r) return {} end", of(all));
-        }
-        format!(
-            "function(r) if {} then return {} end return {} end",
-            rare.join(" or "),
-            of(all),
-            of(usual)
-        )
-    };
-    define("copy", &either(&|fields| table(fields, "r.")));
-    define("pack", &either(&packed));
-    text
+    define("copy", record_function::<R>(|fields| table_constructor(fields, "r.")));
+    define("pack", record_function::<R>(pack_expression));
+    code
+}
+
+fn read_function(fields: &[&str]) -> String {
+    let parameters = fields.join(", ");
+    format!("function(_, {parameters}) return {} end", table_constructor(fields, ""))
+}
+
+/// Generates a function that returns an expression over a record's fields. As in Rust, the rare fields are left out
+/// only when all of them are absent.
+fn record_function<R: Record>(expression: fn(&[&str]) -> String) -> String {
+    let (usual, rare) = R::FIELDS.split_at(R::USUAL);
+    let with_all = expression(R::FIELDS);
+    if rare.is_empty() {
+        return format!("function(r) return {with_all} end");
+    }
+
+    let conditions: Vec<String> = rare.iter().map(|field| format!("r.{field} ~= nil")).collect();
+    let has_rare = conditions.join(" or ");
+    let with_usual = expression(usual);
+    format!("function(r) if {has_rare} then return {with_all} end return {with_usual} end")
 }
 
 /// Generates a table constructor, which lets Lua allocate the table at the right size.
-fn table(fields: &[&str], from: &str) -> String {
-    let fields: Vec<String> = fields.iter().map(|field| format!("{field} = {from}{field}")).collect();
+fn table_constructor(fields: &[&str], prefix: &str) -> String {
+    let fields: Vec<String> = fields
+        .iter()
+        .map(|field| format!("{field} = {prefix}{field}"))
+        .collect();
     format!("{{{}}}", fields.join(", "))
 }
 
-fn packed(fields: &[&str]) -> String {
-    let begin: String = head(fields.len()).iter().map(|byte| format!("\\{byte:03}")).collect();
-    format!("'{begin}' .. cmsgpack.pack(r.{})", fields.join(", r."))
+fn pack_expression(fields: &[&str]) -> String {
+    let header: String = head(fields.len()).iter().map(|byte| format!("\\{byte:03}")).collect();
+    format!("'{header}' .. cmsgpack.pack(r.{})", fields.join(", r."))
 }
