@@ -18,7 +18,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The record shapes are inserted after the prelude.
-const SHARED_FILES: [&str; 19] = include_lua![
+const SHARED_FILES: [&str; 20] = include_lua![
     "order",
     "prelude",
     "state",
@@ -29,6 +29,7 @@ const SHARED_FILES: [&str; 19] = include_lua![
     "overlaps",
     "blockers",
     "locks",
+    "handover",
     "deadlocks",
     "tasks",
     "choice",
