@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use crate::check;
+use crate::content_digest::{DigestField, content_digest};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::limits;
@@ -58,6 +59,16 @@ impl ThreadPriority {
     }
 }
 
+impl DigestField for ThreadPriority {
+    fn write_to(&self, out: &mut String) {
+        out.push_str(match self {
+            Self::High => "High",
+            Self::Normal => "Normal",
+            Self::Low => "Low",
+        });
+    }
+}
+
 impl ThreadStatus {
     /// All values.
     pub const ALL: &'static [Self] = &[Self::Active, Self::Waiting, Self::Resolved];
@@ -65,6 +76,16 @@ impl ThreadStatus {
     /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
         check::word("status", word, Self::ALL, Self::word)
+    }
+}
+
+impl DigestField for ThreadStatus {
+    fn write_to(&self, out: &mut String) {
+        out.push_str(match self {
+            Self::Active => "Active",
+            Self::Waiting => "Waiting",
+            Self::Resolved => "Resolved",
+        });
     }
 }
 
@@ -125,7 +146,14 @@ impl OpenThread {
     /// Computes the digest, which is required if there's a key. Don't modify the request afterward.
     #[must_use]
     pub fn seal(mut self) -> Self {
-        self.digest = digest(&(&self.title, self.priority, &self.tags, &self.link, &self.to, &self.text));
+        self.digest = content_digest(&[
+            &self.title,
+            &self.priority,
+            &self.tags,
+            &self.link,
+            &self.to,
+            &self.text,
+        ]);
         self
     }
 }
@@ -203,7 +231,7 @@ impl PostMessage {
     /// Computes the digest, which is required if there's a key. Don't modify the request afterward.
     #[must_use]
     pub fn seal(mut self) -> Self {
-        self.digest = digest(&(&self.thread, &self.to, self.status, &self.text));
+        self.digest = content_digest(&[&self.thread, &self.to, &self.status, &self.text]);
         self
     }
 }
@@ -237,11 +265,6 @@ fn message_blob(id: Option<&Id>, text: Option<&str>) -> Vec<Blob> {
         .map(|(id, text)| Blob::new("message", id, "text", text.as_bytes()))
         .into_iter()
         .collect()
-}
-
-fn digest(content: &impl std::fmt::Debug) -> String {
-    // Digests are only compared for a day, so it does little harm if a release changes this `Debug` output.
-    crate::op::sha256(format!("{content:?}").as_bytes())[..16].to_owned()
 }
 
 fn key(key: Option<&str>, digest: &str) -> Result<()> {
@@ -460,4 +483,46 @@ pub trait Board: Send + Sync {
     /// # Behavior
     /// - `search_finds_titles_tags_and_texts`
     async fn search(&self, search: &Search) -> Result<Page<Hit>>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn thread_digests_are_stable() {
+        assert_eq!(OpenThread::new("Release", None).seal().digest, "af130deab31fe6d0");
+
+        for (priority, digest) in [
+            (ThreadPriority::High, "bbee0a2ce5933b48"),
+            (ThreadPriority::Normal, "e0dc5c8db9bfcb77"),
+            (ThreadPriority::Low, "90815dbabed25d06"),
+        ] {
+            let request = OpenThread {
+                priority,
+                tags: vec!["ci".into(), "docs".into()],
+                link: Some("src/".into()),
+                to: vec!["role:qa".into()],
+                ..OpenThread::new("Release", Some("It's \"done\".\n".into()))
+            };
+            assert_eq!(request.seal().digest, digest, "{priority:?}");
+        }
+    }
+
+    #[test]
+    fn message_digests_are_stable() {
+        for (status, digest) in [
+            (None, "cf98d3a9cd5a865f"),
+            (Some(ThreadStatus::Active), "d3a88896de337ac3"),
+            (Some(ThreadStatus::Waiting), "ae92b639af50ff4a"),
+            (Some(ThreadStatus::Resolved), "8155ae77829a1ac4"),
+        ] {
+            let request = PostMessage {
+                to: vec!["ada".into()],
+                status,
+                ..PostMessage::new("3225ab01", "Thanks")
+            };
+            assert_eq!(request.seal().digest, digest, "{status:?}");
+        }
+    }
 }

@@ -11,6 +11,7 @@ pub mod approval;
 pub mod audit;
 pub mod board;
 mod check;
+mod content_digest;
 pub mod engine;
 pub mod error;
 pub mod failpoint;

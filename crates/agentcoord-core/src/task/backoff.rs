@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::content_digest::DigestField;
 use crate::error::Result;
 use crate::time::millis;
 use crate::{check, limits};
@@ -35,6 +36,13 @@ impl Default for Backoff {
 impl From<Duration> for Backoff {
     fn from(first: Duration) -> Self {
         Self::from_pause(millis(first))
+    }
+}
+
+impl DigestField for Backoff {
+    fn write_to(&self, out: &mut String) {
+        let Self { first, most, jitter } = self;
+        out.push_str(&format!("Backoff {{ first: {first}, most: {most}, jitter: {jitter} }}"));
     }
 }
 

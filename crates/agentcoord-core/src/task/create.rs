@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Backoff, Issue, TaskRecord, sorted};
+use crate::content_digest::content_digest;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::lock::LockPath;
@@ -122,23 +123,18 @@ impl NewTask {
         }
         self.has_description = self.description.is_some();
         self.has_payload = self.payload.is_some();
-        // Digests are only compared for a day, so it does little harm if a release changes this `Debug` output.
-        let content = format!(
-            "{:?}",
-            (
-                &self.title,
-                self.priority,
-                &self.tags,
-                &self.requires,
-                self.max_attempts,
-                self.lease,
-                self.backoff,
-                &self.depends_on,
-                &self.description,
-                &self.payload
-            )
-        );
-        self.digest = crate::op::sha256(content.as_bytes())[..16].to_owned();
+        self.digest = content_digest(&[
+            &self.title,
+            &u64::from(self.priority),
+            &self.tags,
+            &self.requires,
+            &u64::from(self.max_attempts),
+            &self.lease,
+            &self.backoff,
+            &self.depends_on,
+            &self.description,
+            &self.payload,
+        ]);
         self
     }
 
@@ -332,5 +328,24 @@ mod tests {
         assert_eq!(chunk(&vec![with(3); 100]), 85);
         assert_eq!(chunk(&[with(257), with(0)]), 1, "it is refused on its own");
         assert_eq!(chunk(&[with(256), with(0), with(1)]), 2);
+    }
+
+    #[test]
+    fn task_digests_are_stable() {
+        assert_eq!(NewTask::titled("Build").seal().digest, "06c713d4a83d7612");
+
+        let task = NewTask {
+            lease: Some(60_000),
+            backoff: Some(Backoff::default()),
+            payload: Some(r#"{"a":1}"#.into()),
+            ..NewTask::titled("Build")
+        };
+        let task = task
+            .priority(5)
+            .tag("ci")
+            .requires("gpu")
+            .depends_on("3225ab01")
+            .description("Run make");
+        assert_eq!(task.seal().digest, "23c3356f7076243d");
     }
 }
