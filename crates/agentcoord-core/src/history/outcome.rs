@@ -83,12 +83,70 @@ impl StoredOutcome {
         format!("{KEY_PREFIX}{subject}")
     }
 
-    /// The record's `key` field holds the text, and its `digest` field holds the count.
+    /// Returns whether the outcome is too old for a new one to count as a repeat.
+    pub(crate) fn is_expired(&self, now: LeaseMs) -> bool {
+        self.expires_at() <= now
+    }
+
+    fn expires_at(&self) -> LeaseMs {
+        self.logged_at + limits::OUTCOME_TTL
+    }
+}
+
+/// The stored form. An outcome borrows the record of an idempotency key, whose field names don't fit it:
+///
+/// | `KeyRecord` | Holds |
+/// |---|---|
+/// | `key` | the text |
+/// | `digest` | the count, in decimal |
+/// | `expires` | `logged_at` plus [`OUTCOME_TTL`](limits::OUTCOME_TTL) |
+///
+/// No other Rust code depends on this layout. `lua/history/record.lua` writes the same one.
+impl StoredOutcome {
     pub(crate) fn from_record(record: KeyRecord) -> Self {
         Self {
             text: record.key,
             count: record.digest.parse().unwrap_or_default(),
             logged_at: record.expires.saturating_sub(limits::OUTCOME_TTL),
         }
+    }
+
+    pub(crate) fn into_record(self) -> KeyRecord {
+        KeyRecord {
+            expires: self.expires_at(),
+            digest: self.count.to_string(),
+            key: self.text,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table::Shape;
+
+    fn outcome() -> StoredOutcome {
+        StoredOutcome {
+            text: "denied".into(),
+            count: 12,
+            logged_at: 1_000,
+        }
+    }
+
+    #[test]
+    fn stored_bytes_are_stable() {
+        let bytes = outcome().into_record().stored().expect("encodes");
+        assert_eq!(bytes, b"\x93\xa6denied\xa212\xce\x00\x36\xf2\x68");
+
+        let record = decode(&bytes, "outcome").expect("decodes");
+        assert_eq!(StoredOutcome::from_record(record), outcome());
+    }
+
+    #[test]
+    fn outcome_expires_with_its_record() {
+        let expires = outcome().into_record().expires;
+
+        assert!(!outcome().is_expired(expires - 1));
+        assert!(outcome().is_expired(expires));
     }
 }
