@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb, sha256};
+use crate::string_enum::words;
 use crate::table::Keyed;
 use crate::time::WallMs;
-use crate::words::words;
 use crate::{check, limits};
 
 words! {

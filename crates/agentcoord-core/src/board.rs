@@ -13,9 +13,9 @@ use crate::ids::{Id, IdPrefix};
 use crate::limits;
 use crate::op::{Blob, Verb};
 use crate::page::Page;
+use crate::string_enum::words;
 use crate::table::Keyed;
 use crate::time::WallMs;
-use crate::words::words;
 
 pub use record::{InboxRecord, MessageRecord, ThreadRecord};
 

@@ -11,9 +11,9 @@ use crate::error::Result;
 use crate::ids::{Csn, Epoch, Id, Ticket};
 use crate::op::Call;
 use crate::record::{Event, State};
+use crate::string_enum::words;
 use crate::table::{Entry, Range, Table};
 use crate::time::Reading;
-use crate::words::words;
 
 words! {
     /// The kind of backend.

@@ -39,11 +39,11 @@ pub mod request;
 pub mod script;
 pub mod snapshot;
 pub mod store;
+mod string_enum;
 pub mod table;
 pub mod task;
 pub mod time;
 mod verbs;
-mod words;
 
 /// Makes an `async fn` return a boxed future, so that its body is compiled once.
 ///

@@ -8,7 +8,7 @@
 use std::fmt;
 use std::ops::Deref;
 
-use crate::words::words;
+use crate::string_enum::words;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

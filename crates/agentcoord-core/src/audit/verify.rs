@@ -6,7 +6,7 @@ use std::fmt;
 use super::chain::{Hash, Head};
 use super::label;
 use super::record::{AuditRecord, Extent};
-use crate::words::words;
+use crate::string_enum::words;
 
 /// What's stored at one position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub use self::noun::Noun;
 use self::wording::{describe_invalid, describe_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
-use crate::words::words;
+use crate::string_enum::words;
 
 /// The result type of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -10,7 +10,7 @@ mod decide;
 pub use decide::{Engines, Goal, Known, Next, Probed, Question, Refusal, decide};
 
 use crate::ids::{Epoch, Id};
-use crate::words::words;
+use crate::string_enum::words;
 
 macro_rules! numbered {
     ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $number:literal $word:literal,)+ }) => {

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{TaskRecord, TaskStatus};
+use crate::string_enum::words;
 use crate::table::{Counts, Entry, Keyed, Record, Table, index, record};
-use crate::words::words;
 
 words! {
     /// The state of a dependency, which follows the status of the task being waited for.

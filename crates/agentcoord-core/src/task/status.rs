@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check;
 use crate::error::Result;
-use crate::words::words;
+use crate::string_enum::words;
 
 words! {
     /// The status of a task.

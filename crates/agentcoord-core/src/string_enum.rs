@@ -20,7 +20,7 @@ macro_rules! words {
             }
         }
 
-        $crate::words::words!(@ $name $($all)? $($variant)+);
+        $crate::string_enum::words!(@ $name $($all)? $($variant)+);
     };
     (@ $name:ident ALL $($variant:ident)+) => {
         impl $name {
