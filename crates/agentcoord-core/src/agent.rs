@@ -83,12 +83,12 @@ impl Verb for Register {
     fn validate(&self) -> Result<()> {
         check::name("name", &self.name)?;
         check::name("role", &self.role)?;
-        check::note("key", &self.key, limits::KEY_BYTES)?;
-        check::note_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
+        check::text("key", &self.key, limits::KEY_BYTES)?;
+        check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
         check::names("capabilities", &self.capabilities, limits::CLAIM_TAGS)?;
-        check::note("host", &self.host, limits::TITLE_BYTES)?;
+        check::text("host", &self.host, limits::TITLE_BYTES)?;
         check::duration("ttl", Some(self.ttl))?;
-        check::note_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)
+        check::text_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)
     }
 }
 
@@ -200,8 +200,8 @@ impl Verb for UpdateAgent {
     type Reply = Beat;
 
     fn validate(&self) -> Result<()> {
-        check::note_opt("status", self.status.as_deref(), limits::NOTE_BYTES)?;
-        check::note_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
+        check::text_opt("status", self.status.as_deref(), limits::NOTE_BYTES)?;
+        check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
         check::range("busy_for", self.busy_for.unwrap_or(0), 0, limits::DURATION)
     }
 }
@@ -222,7 +222,7 @@ impl Verb for Deregister {
     type Reply = Deregistered;
 
     fn validate(&self) -> Result<()> {
-        check::note_opt("reason", self.reason.as_deref(), limits::NOTE_BYTES)
+        check::text_opt("reason", self.reason.as_deref(), limits::NOTE_BYTES)
     }
 }
 
@@ -271,11 +271,12 @@ impl Verb for EvictAgent {
                 ));
             }
         }
+
         if self.reason.trim().is_empty() {
             return Err(Error::invalid("reason", "", "a reason for the eviction"));
         }
-        check::note("reason", &self.reason, limits::NOTE_BYTES)?;
-        check::note("audit", &self.audit, limits::BLOB_BYTES)
+        check::text("reason", &self.reason, limits::NOTE_BYTES)?;
+        check::text("audit", &self.audit, limits::BLOB_BYTES)
     }
 }
 
@@ -467,33 +468,36 @@ pub struct Suspect {
 impl Suspect {
     /// Returns a suspect if the agent has gone `threshold` milliseconds without a heartbeat or without progress.
     #[must_use]
-    pub fn of(agent: &Agent, threshold: u64) -> Option<Self> {
-        let suspect = |verdict, evidence| {
-            Some(Self {
-                agent: agent.clone(),
-                verdict,
-                evidence,
-            })
+    pub fn detect(agent: &Agent, threshold: u64) -> Option<Self> {
+        let suspect = |verdict, evidence| Self {
+            agent: agent.clone(),
+            verdict,
+            evidence,
         };
-        let seconds = |ms: u64| format!("{} s", ms / 1_000);
-        let process = agent.kind == SessionKind::Process;
-        let quiet = matches!(agent.state, AgentState::Silent | AgentState::Gone) || agent.heartbeat_age >= threshold;
-        if process && quiet {
-            return suspect(
-                Suspicion::Silent,
-                format!("no heartbeat for {}", seconds(agent.heartbeat_age)),
-            );
+
+        let is_silent =
+            matches!(agent.state, AgentState::Silent | AgentState::Gone) || agent.heartbeat_age >= threshold;
+        if agent.kind == SessionKind::Process && is_silent {
+            let evidence = format!("no heartbeat for {} s", agent.heartbeat_age / 1_000);
+            return Some(suspect(Suspicion::Silent, evidence));
         }
+
         // An agent with no locks or tasks has nothing to be stuck on, and isn't holding anyone up.
-        let nowhere = agent.locks.len() + agent.tasks == 0;
-        let excused = nowhere || agent.waiting_for.is_some() || agent.busy_for.is_some();
-        if excused || agent.progress_age < threshold {
+        let holds_nothing = agent.locks.is_empty() && agent.tasks == 0;
+        let is_exempt = holds_nothing || agent.waiting_for.is_some() || agent.busy_for.is_some();
+        if is_exempt || agent.progress_age < threshold {
             return None;
         }
-        suspect(
-            Suspicion::Stuck,
-            format!("no progress for {}", seconds(agent.progress_age)),
-        )
+
+        let evidence = format!("no progress for {} s", agent.progress_age / 1_000);
+        Some(suspect(Suspicion::Stuck, evidence))
+    }
+
+    /// The former name of [`Suspect::detect`].
+    #[deprecated(note = "renamed to `detect`")]
+    #[must_use]
+    pub fn of(agent: &Agent, threshold: u64) -> Option<Self> {
+        Self::detect(agent, threshold)
     }
 }
 

@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb, sha256};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 use crate::table::Keyed;
 use crate::time::WallMs;
 use crate::{check, limits};
 
-words! {
+string_enum! {
     /// The status of an approval. All but `Pending` are terminal, and a timeout is distinct from a rejection.
     #[derive(PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -109,9 +109,10 @@ impl RequestApproval {
     pub fn seal(mut self) -> Self {
         self.has_payload = self.payload.is_some();
         self.has_diff = self.diff.is_some();
+
         let policy = (self.quorum, self.rejections, self.eligible.as_slice());
-        let (payload, diff) = (self.payload.as_deref(), self.diff.as_deref());
-        self.digest = digest((&self.action_type, &self.description), payload, diff, policy);
+        let action = (self.action_type.as_str(), self.description.as_str());
+        self.digest = digest(action, self.payload.as_deref(), self.diff.as_deref(), policy);
         self
     }
 }
@@ -127,21 +128,25 @@ pub fn digest(
     diff: Option<&str>,
     policy: (u32, u32, &[String]),
 ) -> String {
+    let (action_type, description) = action;
     let (quorum, rejections, eligible) = policy;
+
     let mut bytes = Vec::new();
-    for part in [Some(action.0), Some(action.1), payload, diff] {
-        push(&mut bytes, part);
+    for part in [Some(action_type), Some(description), payload, diff] {
+        push_with_length(&mut bytes, part);
     }
     bytes.extend_from_slice(&quorum.to_be_bytes());
     bytes.extend_from_slice(&rejections.to_be_bytes());
     for name in eligible {
-        push(&mut bytes, Some(name));
+        push_with_length(&mut bytes, Some(name));
     }
+
     sha256(&bytes)
 }
 
-fn push(bytes: &mut Vec<u8>, text: Option<&str>) {
-    bytes.extend_from_slice(&text.map_or(u64::MAX, |t| t.len() as u64).to_be_bytes());
+fn push_with_length(bytes: &mut Vec<u8>, text: Option<&str>) {
+    let length = text.map_or(u64::MAX, |text| text.len() as u64);
+    bytes.extend_from_slice(&length.to_be_bytes());
     bytes.extend_from_slice(text.unwrap_or_default().as_bytes());
 }
 
@@ -151,13 +156,15 @@ impl Verb for RequestApproval {
 
     fn validate(&self) -> Result<()> {
         check::name("action_type", &self.action_type)?;
-        check::line("description", &self.description, limits::NOTE_BYTES)?;
+        check::nonblank_text("description", &self.description, limits::NOTE_BYTES)?;
         check::range("quorum", self.quorum.into(), 1, limits::VOTERS as u64)?;
         check::range("rejections", self.rejections.into(), 1, limits::VOTERS as u64)?;
+
         check::count("eligible", &self.eligible, limits::VOTERS)?;
-        self.eligible
-            .iter()
-            .try_for_each(|name| check::person("eligible", name))?;
+        for name in &self.eligible {
+            check::person("eligible", name)?;
+        }
+
         // Such a request could never be approved. A person who is listed twice still has one vote.
         let voters: BTreeSet<String> = self.eligible.iter().map(|name| name.to_ascii_lowercase()).collect();
         if !voters.is_empty() && (self.quorum as usize) > voters.len() {
@@ -167,17 +174,19 @@ impl Verb for RequestApproval {
                 format!("no more than the number of eligible voters ({})", voters.len()),
             ));
         }
+
         check::duration("timeout", Some(self.expires_in))?;
-        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+        check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         if self.digest.len() != 64 {
             return Err(Error::invalid("digest", &self.digest, "a sealed request"));
         }
+
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))?;
         check::blob("diff", self.diff.as_deref().map(str::as_bytes))
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        Blob::of_texts("approval", &self.id, [("payload", &self.payload), ("diff", &self.diff)])
+        Blob::from_text_fields("approval", &self.id, [("payload", &self.payload), ("diff", &self.diff)])
     }
 }
 
@@ -239,15 +248,18 @@ impl Verb for CastVote {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("approval", &self.approval)?;
-        check::note_opt("note", self.note.as_deref(), limits::NOTE_BYTES)?;
-        if self.verdict == Verdict::Reject && self.note.as_deref().is_none_or(|n| n.trim().is_empty()) {
+
+        check::text_opt("note", self.note.as_deref(), limits::NOTE_BYTES)?;
+        if self.verdict == Verdict::Reject && self.note.as_deref().is_none_or(|note| note.trim().is_empty()) {
             return Err(Error::invalid("reason", "", "a reason for the rejection"));
         }
-        check::note_opt("signature", self.signature.as_deref(), limits::SIGNATURE_BYTES)?;
+
+        check::text_opt("signature", self.signature.as_deref(), limits::SIGNATURE_BYTES)?;
         if self.signature.is_some() && self.digest.is_none() {
             return Err(Error::invalid("digest", "", "the digest of the signed action"));
         }
-        check::note("audit", &self.audit, limits::BLOB_BYTES)
+
+        check::text("audit", &self.audit, limits::BLOB_BYTES)
     }
 }
 
@@ -287,8 +299,8 @@ impl Verb for ConsumeApproval {
     type Reply = Consumed;
 
     fn validate(&self) -> Result<()> {
-        IdPrefix::parse("approval", &self.approval).map(drop)?;
-        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)
+        IdPrefix::parse("approval", &self.approval)?;
+        check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)
     }
 }
 
@@ -336,6 +348,7 @@ impl ApprovalDetail {
             eligible,
             ..
         } = &self.approval.record;
+
         let policy = (*quorum, *rejections, eligible.as_slice());
         digest(
             (action_type, description),

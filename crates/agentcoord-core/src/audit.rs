@@ -37,7 +37,7 @@ impl Verb for AppendAudit {
     type Reply = Appended;
 
     fn validate(&self) -> Result<()> {
-        check::line("entry", &self.entry, limits::BLOB_BYTES)
+        check::nonblank_text("entry", &self.entry, limits::BLOB_BYTES)
     }
 }
 
@@ -70,21 +70,23 @@ impl Verb for SealAudit {
     type Reply = Sealed;
 
     fn validate(&self) -> Result<()> {
-        let room = limits::SEAL_RUN - self.after % limits::SEAL_RUN;
-        let whole = self.hashes.len().is_multiple_of(chain::HASH_DIGITS) && self.hashes.bytes().all(chain::is_digit);
-        if !whole || !(1..=room).contains(&self.count()) {
+        let max_hashes = limits::SEAL_RUN - self.after % limits::SEAL_RUN;
+        let is_well_formed =
+            self.hashes.len().is_multiple_of(chain::HASH_DIGITS) && self.hashes.bytes().all(chain::is_hex_digit);
+        if !is_well_formed || !(1..=max_hashes).contains(&self.count()) {
             let given = format!("{} digits after entry {}", self.hashes.len(), self.after);
-            let allowed = format!("1 to {room} hashes of {} lowercase hex digits", chain::HASH_DIGITS);
+            let allowed = format!(
+                "1 to {max_hashes} hashes of {} lowercase hex digits",
+                chain::HASH_DIGITS
+            );
             return Err(Error::invalid("hashes", given, allowed));
         }
-        let digits = label::LABEL_DIGITS * self.count() as usize;
-        if self.labels.len() != digits || !self.labels.bytes().all(chain::is_digit) {
+
+        let label_digits = label::LABEL_DIGITS * self.count() as usize;
+        if self.labels.len() != label_digits || !self.labels.bytes().all(chain::is_hex_digit) {
             let given = format!("{} digits", self.labels.len());
-            return Err(Error::invalid(
-                "labels",
-                given,
-                format!("{digits} lowercase hex digits"),
-            ));
+            let allowed = format!("{label_digits} lowercase hex digits");
+            return Err(Error::invalid("labels", given, allowed));
         }
         Ok(())
     }

@@ -13,13 +13,13 @@ use crate::ids::{Id, IdPrefix};
 use crate::limits;
 use crate::op::{Blob, Verb};
 use crate::page::Page;
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 use crate::table::Keyed;
 use crate::time::WallMs;
 
 pub use record::{InboxRecord, MessageRecord, ThreadRecord};
 
-words! {
+string_enum! {
     /// How urgent a thread is.
     #[derive(Default, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -34,7 +34,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The state of a thread.
     #[derive(Default, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -55,7 +55,7 @@ impl ThreadPriority {
 
     /// Parses a priority. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
-        check::word("priority", word, Self::ALL, Self::word)
+        check::parse_variant("priority", word, Self::ALL, Self::word)
     }
 }
 
@@ -75,7 +75,7 @@ impl ThreadStatus {
 
     /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
-        check::word("status", word, Self::ALL, Self::word)
+        check::parse_variant("status", word, Self::ALL, Self::word)
     }
 }
 
@@ -163,9 +163,10 @@ impl Verb for OpenThread {
     type Reply = Posted;
 
     fn validate(&self) -> Result<()> {
-        check::line("title", &self.title, limits::TITLE_BYTES)?;
+        check::nonblank_text("title", &self.title, limits::TITLE_BYTES)?;
         check::names("tags", &self.tags, limits::TAGS)?;
-        check::note_opt("link", self.link.as_deref(), limits::PATH_BYTES)?;
+        check::text_opt("link", self.link.as_deref(), limits::PATH_BYTES)?;
+
         address::validate(&self.to)?;
         if self.text.is_none() && !self.to.is_empty() {
             return Err(Error::invalid(
@@ -174,8 +175,9 @@ impl Verb for OpenThread {
                 "a message to send to these recipients",
             ));
         }
-        key(self.key.as_deref(), &self.digest)?;
-        message(self.text.as_deref())
+
+        check_idempotency_key(self.key.as_deref(), &self.digest)?;
+        check_message(self.text.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {
@@ -243,8 +245,8 @@ impl Verb for PostMessage {
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("thread", &self.thread)?;
         address::validate(&self.to)?;
-        key(self.key.as_deref(), &self.digest)?;
-        message(Some(&self.text))
+        check_idempotency_key(self.key.as_deref(), &self.digest)?;
+        check_message(Some(&self.text))
     }
 
     fn blobs(&self) -> Vec<Blob> {
@@ -252,24 +254,24 @@ impl Verb for PostMessage {
     }
 }
 
-fn message(text: Option<&str>) -> Result<()> {
-    match text {
-        Some(t) if t.trim().is_empty() => Err(Error::invalid("message", t, "some text")),
-        Some(t) => check::blob("message", Some(t.as_bytes())),
-        None => Ok(()),
+fn check_message(text: Option<&str>) -> Result<()> {
+    let Some(text) = text else { return Ok(()) };
+    if text.trim().is_empty() {
+        return Err(Error::invalid("message", text, "some text"));
     }
+    check::blob("message", Some(text.as_bytes()))
 }
 
 fn message_blob(id: Option<&Id>, text: Option<&str>) -> Vec<Blob> {
-    id.zip(text)
-        .map(|(id, text)| Blob::new("message", id, "text", text.as_bytes()))
-        .into_iter()
-        .collect()
+    match (id, text) {
+        (Some(id), Some(text)) => vec![Blob::new("message", id, "text", text.as_bytes())],
+        _ => Vec::new(),
+    }
 }
 
-fn key(key: Option<&str>, digest: &str) -> Result<()> {
+fn check_idempotency_key(key: Option<&str>, digest: &str) -> Result<()> {
     let Some(key) = key else { return Ok(()) };
-    check::line("key", key, limits::KEY_BYTES)?;
+    check::nonblank_text("key", key, limits::KEY_BYTES)?;
     if digest.is_empty() {
         return Err(Error::invalid("digest", digest, "a sealed request"));
     }

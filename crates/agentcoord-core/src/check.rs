@@ -6,94 +6,96 @@ use crate::limits;
 
 /// Validates a name, role, tag, capability or type. It must be non-empty, with no invisible characters and no
 /// surrounding whitespace.
-pub(crate) fn name(field: &'static str, text: &str) -> Result<()> {
-    if text.is_empty() || text.len() > limits::NAME_BYTES || text.trim() != text || text.chars().any(char::is_control) {
+pub(crate) fn name(field: &'static str, value: &str) -> Result<()> {
+    if value.is_empty()
+        || value.len() > limits::NAME_BYTES
+        || value.trim() != value
+        || value.chars().any(char::is_control)
+    {
         let allowed = format!(
             "1 to {} bytes, with no control characters and no leading or trailing spaces",
             limits::NAME_BYTES
         );
-        return Err(Error::invalid(field, text, allowed));
+        return Err(Error::invalid(field, value, allowed));
     }
-    if text.chars().any(is_invisible) {
-        let shown: String = text.chars().flat_map(char::escape_unicode).collect();
+
+    if value.chars().any(is_invisible) {
+        let shown: String = value.chars().flat_map(char::escape_unicode).collect();
         return Err(Error::invalid(field, shown, "visible characters only"));
     }
     Ok(())
 }
 
 /// Validates a person's name. It can't have a kind prefix, because `human:eve` would be a second way to spell `eve`.
-pub(crate) fn person(field: &'static str, text: &str) -> Result<()> {
-    name(field, text)?;
-    match text.split_once(':') {
-        Some((kind, _))
-            if ["human", "agent"]
-                .iter()
-                .any(|known| kind.trim().eq_ignore_ascii_case(known)) =>
-        {
-            Err(Error::invalid(
-                field,
-                text,
-                "a person's name, without a `human:` or `agent:` prefix",
-            ))
-        }
-        _ => Ok(()),
+pub(crate) fn person(field: &'static str, value: &str) -> Result<()> {
+    name(field, value)?;
+
+    let is_kind = |prefix: &str| {
+        ["human", "agent"]
+            .iter()
+            .any(|kind| prefix.trim().eq_ignore_ascii_case(kind))
+    };
+    if value.split_once(':').is_some_and(|(prefix, _)| is_kind(prefix)) {
+        let allowed = "a person's name, without a `human:` or `agent:` prefix";
+        return Err(Error::invalid(field, value, allowed));
     }
+    Ok(())
 }
 
-/// Checks that a list has at most `most` items.
-pub(crate) fn count(field: &'static str, list: &[String], most: usize) -> Result<()> {
-    if list.len() > most {
+/// Checks that a list has at most `max` items.
+pub(crate) fn count(field: &'static str, list: &[String], max: usize) -> Result<()> {
+    if list.len() > max {
         return Err(Error::invalid(
             field,
             format!("{} items", list.len()),
-            format!("at most {most}"),
+            format!("at most {max}"),
         ));
     }
     Ok(())
 }
 
-/// Validates a list of at most `most` names.
-pub(crate) fn names(field: &'static str, list: &[String], most: usize) -> Result<()> {
-    count(field, list, most)?;
-    list.iter().try_for_each(|text| name(field, text))
+/// Validates a list of at most `max` names.
+pub(crate) fn names(field: &'static str, list: &[String], max: usize) -> Result<()> {
+    count(field, list, max)?;
+    list.iter().try_for_each(|value| name(field, value))
 }
 
-/// Validates text that can't be empty.
-pub(crate) fn line(field: &'static str, text: &str, most: usize) -> Result<()> {
-    if text.trim().is_empty() {
-        return Err(Error::invalid(field, text, "some text"));
+/// Validates text that can't be empty or only whitespace.
+pub(crate) fn nonblank_text(field: &'static str, value: &str, max: usize) -> Result<()> {
+    if value.trim().is_empty() {
+        return Err(Error::invalid(field, value, "some text"));
     }
-    note(field, text, most)
+    text(field, value, max)
 }
 
-pub(crate) fn line_opt(field: &'static str, text: Option<&str>, most: usize) -> Result<()> {
-    text.map_or(Ok(()), |t| line(field, t, most))
+pub(crate) fn nonblank_text_opt(field: &'static str, value: Option<&str>, max: usize) -> Result<()> {
+    value.map_or(Ok(()), |value| nonblank_text(field, value, max))
 }
 
 /// Validates text that may be empty or span several lines.
-pub(crate) fn note(field: &'static str, text: &str, most: usize) -> Result<()> {
-    if text.len() > most {
+pub(crate) fn text(field: &'static str, value: &str, max: usize) -> Result<()> {
+    if value.len() > max {
         return Err(Error::invalid(
             field,
-            format!("{} bytes", text.len()),
-            format!("at most {most} bytes of UTF-8"),
+            format!("{} bytes", value.len()),
+            format!("at most {max} bytes of UTF-8"),
         ));
     }
-    if text.contains('\0') {
-        return Err(Error::invalid(field, text, "text without NUL characters"));
+    if value.contains('\0') {
+        return Err(Error::invalid(field, value, "text without NUL characters"));
     }
     Ok(())
 }
 
-pub(crate) fn note_opt(field: &'static str, text: Option<&str>, most: usize) -> Result<()> {
-    text.map_or(Ok(()), |t| note(field, t, most))
+pub(crate) fn text_opt(field: &'static str, value: Option<&str>, max: usize) -> Result<()> {
+    value.map_or(Ok(()), |value| text(field, value, max))
 }
 
 pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     match bytes {
-        Some(b) if b.len() > limits::BLOB_BYTES => Err(Error::invalid(
+        Some(bytes) if bytes.len() > limits::BLOB_BYTES => Err(Error::invalid(
             field,
-            format!("{} bytes", b.len()),
+            format!("{} bytes", bytes.len()),
             format!("at most {} bytes of UTF-8", limits::BLOB_BYTES),
         )),
         _ => Ok(()),
@@ -113,11 +115,18 @@ pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
 }
 
 /// Parses an enum value from its name. The error lists the valid names.
-pub(crate) fn word<T: Copy>(field: &'static str, given: &str, all: &[T], word: fn(T) -> &'static str) -> Result<T> {
-    all.iter().copied().find(|value| word(*value) == given).ok_or_else(|| {
-        let words: Vec<_> = all.iter().map(|value| word(*value)).collect();
-        Error::invalid(field, given, format!("one of {}", words.join(", ")))
-    })
+pub(crate) fn parse_variant<T: Copy>(
+    field: &'static str,
+    given: &str,
+    variants: &[T],
+    to_name: fn(T) -> &'static str,
+) -> Result<T> {
+    if let Some(&variant) = variants.iter().find(|&&variant| to_name(variant) == given) {
+        return Ok(variant);
+    }
+
+    let names: Vec<_> = variants.iter().copied().map(to_name).collect();
+    Err(Error::invalid(field, given, format!("one of {}", names.join(", "))))
 }
 
 pub(crate) fn range(field: &'static str, value: u64, low: u64, high: u64) -> Result<()> {

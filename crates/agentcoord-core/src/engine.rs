@@ -11,11 +11,11 @@ use crate::error::Result;
 use crate::ids::{Csn, Epoch, Id, Ticket};
 use crate::op::Call;
 use crate::record::{Event, State};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 use crate::table::{Entry, Range, Table};
 use crate::time::Reading;
 
-words! {
+string_enum! {
     /// The kind of backend.
     EngineKind::word {
         /// This process's memory.
@@ -104,7 +104,7 @@ impl Channel {
 
     /// Returns the channel that a topic belongs to, or `None` for a topic introduced by a newer version.
     #[must_use]
-    pub fn of(topic: &str) -> Option<Self> {
+    pub fn from_topic(topic: &str) -> Option<Self> {
         match topic.split_once('/') {
             Some(("approval", key)) => Some(Self::Approval(key.to_owned())),
             Some(("inbox", address)) => Some(Self::Inbox(address.to_owned())),
@@ -115,12 +115,26 @@ impl Channel {
             None => Ticket::from(topic.to_owned()).client().parse().ok().map(Self::Client),
         }
     }
+
+    /// The former name of [`Channel::from_topic`].
+    #[deprecated(note = "renamed to `from_topic`")]
+    #[must_use]
+    pub fn of(topic: &str) -> Option<Self> {
+        Self::from_topic(topic)
+    }
 }
 
 /// Returns the topic that notifies a client when a session it registered ends.
 #[must_use]
-pub fn end_of(session: &str, client: &Id) -> String {
+pub fn session_end_topic(session: &str, client: &Id) -> String {
     format!("{client}-{session}")
+}
+
+/// The former name of [`session_end_topic`].
+#[deprecated(note = "renamed to `session_end_topic`")]
+#[must_use]
+pub fn end_of(session: &str, client: &Id) -> String {
+    session_end_topic(session, client)
 }
 
 /// A callback that receives wake-ups. It must not block, because it's called from threads that have other work to do.

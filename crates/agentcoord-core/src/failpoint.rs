@@ -39,8 +39,8 @@ pub fn hook(hook: fn(&'static str)) {
 }
 
 /// Reports that a failpoint has been reached.
-pub fn reached(place: &'static str) {
+pub fn reached(name: &'static str) {
     if let Some(hook) = HOOK.get() {
-        hook(place);
+        hook(name);
     }
 }

@@ -62,9 +62,10 @@ impl Earlier {
     /// # Errors
     /// `Corrupt` if the shared state can't be decoded.
     pub fn csn(&self) -> Result<Csn> {
-        self.state
-            .as_ref()
-            .map_or(Ok(Csn(0)), |state| Ok(first::State::decode(state)?.csn()))
+        match &self.state {
+            Some(state) => Ok(first::State::decode(state)?.csn()),
+            None => Ok(Csn(0)),
+        }
     }
 
     /// Applies the next events, and returns the blobs that they stored or deleted. `blobs` holds the known blobs, by
@@ -83,13 +84,12 @@ impl Earlier {
                     self.records.insert((table, key), record.into_vec());
                 }
             }
-            let known = |name| {
-                blobs.get(&name).map(|bytes| Blob {
-                    name,
-                    bytes: bytes.clone(),
-                })
-            };
-            texts.stored.extend(event.texts.into_iter().filter_map(known));
+
+            for name in event.texts {
+                if let Some(bytes) = blobs.get(&name).cloned() {
+                    texts.stored.push(Blob { name, bytes });
+                }
+            }
             texts.gone.extend(event.gone);
             self.state = Some(logged.state.clone());
         }
@@ -104,6 +104,7 @@ impl Earlier {
         let Some(state) = &self.state else {
             return Ok(Snapshot::default());
         };
+
         let state = first::State::decode(state)?;
         let (state, records) = first::upgrade(state, self.records)?;
         Ok(Snapshot {

@@ -64,10 +64,10 @@ impl fmt::Display for Id {
 impl FromStr for Id {
     type Err = Error;
 
-    fn from_str(s: &str) -> Result<Self> {
-        uuid::Uuid::try_parse(s)
-            .map(|u| Self(u.simple().to_string()))
-            .map_err(|_| Error::invalid("id", s, "a UUID, as 32 hex digits with or without hyphens"))
+    fn from_str(text: &str) -> Result<Self> {
+        uuid::Uuid::try_parse(text)
+            .map(|uuid| Self(uuid.simple().to_string()))
+            .map_err(|_| Error::invalid("id", text, "a UUID, as 32 hex digits with or without hyphens"))
     }
 }
 
@@ -77,6 +77,7 @@ impl FromStr for Id {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdPrefix(String);
 
+// RENAME: is_ignored_in_id
 pub(crate) fn is_filler(c: char) -> bool {
     matches!(c, '-' | '#' | ' ')
 }
@@ -89,6 +90,7 @@ impl IdPrefix {
             .filter(|c| !is_filler(*c))
             .map(|c| c.to_ascii_lowercase())
             .collect();
+
         if digits.is_empty() || digits.len() > 32 || !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
             return Err(Error::invalid(
                 field,
@@ -138,8 +140,8 @@ impl Ticket {
 }
 
 impl From<String> for Ticket {
-    fn from(s: String) -> Self {
-        Self(s)
+    fn from(text: String) -> Self {
+        Self(text)
     }
 }
 
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn prefix_refuses_what_is_not_hex() {
+    fn prefix_must_be_hex() {
         assert!(IdPrefix::parse("id", "xyz").is_err());
         assert!(IdPrefix::parse("id", "").is_err());
         for typed in ["3F9A", "#3f9a", " 3f9a ", "3f-9a"] {

@@ -30,6 +30,7 @@ pub enum LockMode {
 }
 
 /// The index entry kind for a request that waits without acquiring. It sorts before the kinds for holders and waiters.
+// RENAME: WATCHER_KIND
 pub(crate) const ONLOOKING: &str = "f";
 
 /// The state of a request that waits for paths to become free without acquiring them. See [`WaitLock`].
@@ -44,6 +45,7 @@ pub enum Look {
 
 impl LockMode {
     // Index entry kinds. Scanning a path returns them in the order `f`, `h`, `hs`, `w`, `ws`.
+    // RENAME: holder_kind
     pub(crate) fn holding(self) -> &'static str {
         match self {
             Self::Exclusive => "h",
@@ -51,6 +53,7 @@ impl LockMode {
         }
     }
 
+    // RENAME: waiter_kind
     pub(crate) fn waiting(self) -> &'static str {
         match self {
             Self::Exclusive => "w",
@@ -134,8 +137,10 @@ impl Verb for AcquireLock {
         if !self.paths.is_sorted_by(|a, b| a < b) {
             return Err(Error::invalid("paths", "a list", "sorted paths without duplicates"));
         }
-        check::note_opt("intent", self.intent.as_deref(), limits::NOTE_BYTES)?;
+
+        check::text_opt("intent", self.intent.as_deref(), limits::NOTE_BYTES)?;
         check::duration("ttl", self.ttl)?;
+
         // The rules only compare checkouts for holders, so an automatic lock must never become a waiter.
         if self.checkout.is_some() && self.wait != Some(0) {
             let given = self.wait.map_or_else(|| "no limit".to_owned(), |wait| wait.to_string());
@@ -266,43 +271,25 @@ impl WaitLock {
 }
 
 impl From<AcquireLock> for WaitLock {
-    fn from(
-        AcquireLock {
-            paths,
-            mode,
-            lane,
-            intent,
-            wait,
-            ttl: _,
-            checkout: _,
-        }: AcquireLock,
-    ) -> Self {
+    fn from(request: AcquireLock) -> Self {
         Self {
-            paths,
-            mode,
-            lane,
-            intent,
-            wait,
+            paths: request.paths,
+            mode: request.mode,
+            lane: request.lane,
+            intent: request.intent,
+            wait: request.wait,
         }
     }
 }
 
 impl From<WaitLock> for AcquireLock {
-    fn from(
-        WaitLock {
-            paths,
-            mode,
-            lane,
-            intent,
-            wait,
-        }: WaitLock,
-    ) -> Self {
+    fn from(request: WaitLock) -> Self {
         Self {
-            paths,
-            mode,
-            lane,
-            intent,
-            wait,
+            paths: request.paths,
+            mode: request.mode,
+            lane: request.lane,
+            intent: request.intent,
+            wait: request.wait,
             ttl: None,
             checkout: None,
         }
@@ -437,7 +424,7 @@ impl Verb for RevokeLock {
     type Reply = Revoked;
 
     fn validate(&self) -> Result<()> {
-        check::note("reason", &self.reason, limits::NOTE_BYTES)?;
+        check::text("reason", &self.reason, limits::NOTE_BYTES)?;
         check::blob("audit", Some(self.audit.as_bytes()))
     }
 }

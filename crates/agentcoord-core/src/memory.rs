@@ -147,6 +147,7 @@ impl Engine for MemoryEngine {
                 self.epoch, call.epoch
             )));
         }
+
         // A step only writes at the end, and map writes can't fail, so there's never anything to roll back.
         let Stepped { answer, wakes } = machine::run(&mut *self.rows(), &call, &self.clock.read())?;
         if !wakes.is_empty() {
@@ -178,7 +179,7 @@ impl Engine for MemoryEngine {
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         let rows = self.rows();
-        let first = rows.events.partition_point(|e| e.csn <= after);
+        let first = rows.events.partition_point(|event| event.csn <= after);
         Ok(rows.events[first..].iter().take(limit).cloned().collect())
     }
 }

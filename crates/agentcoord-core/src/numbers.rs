@@ -89,11 +89,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_rise_within_an_epoch_and_into_the_next() {
+    fn tokens_increase_within_and_across_epochs() {
         let first = Token(0).next(Epoch(7)).expect("fits");
         assert_eq!(first, Token::first(Epoch(7)));
         assert_eq!(first.next(Epoch(7)), Some(Token(first.0 + 1)));
         assert_eq!(first.next(Epoch(8)), Some(Token::first(Epoch(8))));
+
         let beyond = Token(Token::first(Epoch(9)).0 + 3);
         assert_eq!(
             beyond.next(Epoch(8)),
@@ -103,25 +104,30 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_is_set_back_gives_only_tokens_above_those_that_it_has_lost() {
-        let (epoch, kept) = (Epoch(7), Token::first(Epoch(7)));
-        // It gives tokens at different times, the last ones 400 ms after the state that it comes back with.
-        let mut lost = kept;
+    fn rolled_back_backend_never_reissues_a_token() {
+        let epoch = Epoch(7);
+        let restored = Token::first(epoch);
+
+        // The backend issues tokens for 400 ms, and then loses them all.
+        let mut lost = restored;
         for ms in [0, 1, 99, 0, 300] {
             lost = (0..50).fold(lost.after(ms), |token, _| token.next(epoch).expect("it fits"));
         }
-        let again = kept.after(401).next(epoch).expect("it fits");
-        assert!(again > lost, "{again} {lost}");
+
+        let next = restored.after(401).next(epoch).expect("it fits");
+        assert!(next > lost, "{next} {lost}");
     }
 
     #[test]
-    fn time_alone_never_uses_up_the_tokens() {
-        let (mut token, epoch) = (Token::first(Epoch(7)), Epoch(7));
+    fn time_alone_never_exhausts_the_tokens() {
+        let epoch = Epoch(7);
+        let mut token = Token::first(epoch);
         assert_eq!(
             token.after(u64::MAX),
             token.after(TOKEN_LEAP),
-            "a clock that was wrong by ages"
+            "a huge clock jump is capped"
         );
+
         for _ in 0..100 {
             let next = token.after(u64::MAX).next(epoch).expect("there are tokens left");
             assert!(next > token);

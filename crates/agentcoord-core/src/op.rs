@@ -91,7 +91,11 @@ impl Blob {
     }
 
     /// Creates a blob for each of the given text fields that's set.
-    pub(crate) fn of_texts<const N: usize>(noun: &str, id: &Id, fields: [(&str, &Option<String>); N]) -> Vec<Self> {
+    pub(crate) fn from_text_fields<const N: usize>(
+        noun: &str,
+        id: &Id,
+        fields: [(&str, &Option<String>); N],
+    ) -> Vec<Self> {
         fields
             .into_iter()
             .filter_map(|(field, text)| Some(Self::new(noun, id, field, text.as_deref()?)))
@@ -141,6 +145,7 @@ impl Call {
             check::person("by", name)?;
         }
         op.body.validate()?;
+
         let body = encode(&op.body)?;
         let blobs = op.body.blobs();
         Ok(Self {
@@ -150,7 +155,7 @@ impl Call {
             request: op.request,
             actor: op.actor.clone(),
             fence: op.fence,
-            digest: digest(V::NAME, &body, &blobs),
+            digest: request_digest(V::NAME, &body, &blobs),
             body,
             blobs,
             again: false,
@@ -159,7 +164,7 @@ impl Call {
 }
 
 /// Computes [`Call::digest`].
-fn digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
+fn request_digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
     let mut hash = Sha256::new();
     hash.update(verb);
     hash.update(body);
@@ -190,11 +195,19 @@ pub enum Answer<R> {
 
 /// The first byte of a response that carries extra data, which is an array of the response, a value and a list. All
 /// other responses are maps.
-const WITH_MORE: u8 = 0x93;
+const ATTACHMENT_MARKER: u8 = 0x93;
 
 /// Appends an encoded value and a list of encoded values to a response. They're passed to [`Verb::attach`].
+// RENAME: with_attachment
 pub(crate) fn with_more(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> {
-    [&[WITH_MORE][..], answer, value, &head(list.len()), &list.concat()].concat()
+    [
+        &[ATTACHMENT_MARKER][..],
+        answer,
+        value,
+        &head(list.len()),
+        &list.concat(),
+    ]
+    .concat()
 }
 
 impl<R: DeserializeOwned> Answer<R> {
@@ -203,10 +216,10 @@ impl<R: DeserializeOwned> Answer<R> {
     #[inline(never)]
     pub fn read<'a>(bytes: &'a [u8], what: &str) -> Result<(Self, &'a [u8])> {
         let decoded = match bytes.split_first() {
-            Some((&WITH_MORE, parts)) => decode_prefix(parts),
+            Some((&ATTACHMENT_MARKER, parts)) => decode_prefix(parts),
             _ => decode_prefix(bytes).map(|(answer, _)| (answer, &[][..])),
         };
-        decoded.map_err(|e| Error::corrupt(what, e))
+        decoded.map_err(|error| Error::corrupt(what, error))
     }
 }
 
@@ -223,14 +236,14 @@ pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
 /// Encodes a value as MessagePack with field names. Request bodies and responses use this format.
 #[inline(never)]
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
-    rmp_serde::to_vec_named(value).map_err(|e| Error::backend("could not encode a value", e))
+    rmp_serde::to_vec_named(value).map_err(|error| Error::backend("could not encode a value", error))
 }
 
 /// Encodes a value as MessagePack with positional fields. The state and events use this format, because nearly every
 /// step encodes them. For records, see [`Shape`](crate::table::Shape).
 #[inline(never)]
 pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
-    rmp_serde::to_vec(value).map_err(|e| Error::backend("could not encode a value", e))
+    rmp_serde::to_vec(value).map_err(|error| Error::backend("could not encode a value", error))
 }
 
 /// Decodes either MessagePack format. `what` identifies the value in error messages.
@@ -245,7 +258,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
 /// Formats bytes as lowercase hex.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Returns the SHA-256 of `bytes`, as 64 lowercase hex digits.

@@ -59,6 +59,7 @@ impl Lane {
     }
 
     /// Returns the task's short ID and the claim's token, if this lane belongs to a claim.
+    // RENAME: parse_claim
     pub(crate) fn claim(&self) -> Option<(&str, Token)> {
         let (task, token) = self.0.split('/').next()?.split_once(':')?;
         let token = token.parse().ok()?;
@@ -97,30 +98,35 @@ impl FromStr for Owner {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let refuse = || Error::invalid("owner", text, "a session ID, a slash and an optional lane");
-        let (session, lane) = text.split_once('/').ok_or_else(refuse)?;
+        let invalid = || Error::invalid("owner", text, "a session ID, a slash and an optional lane");
+        let (session, lane) = text.split_once('/').ok_or_else(invalid)?;
+
         let is_lane = lane.is_empty() || (lane.ends_with('/') && !lane.contains("//") && !lane.starts_with('/'));
         if !is_lane || lane.chars().any(char::is_control) {
-            return Err(refuse());
+            return Err(invalid());
         }
+
         Ok(Self {
-            session: session.parse().map_err(|_| refuse())?,
+            session: session.parse().map_err(|_| invalid())?,
             lane: Lane(lane.to_owned()),
         })
     }
 }
 
 /// Returns a path's ancestors starting from the root, followed by the path itself.
+// RENAME: ancestors_and_self
 pub(crate) fn lineage(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..=at])
 }
 
 /// Strips the guards from a path, leaving a session, claim or lane.
+// RENAME: strip_guards
 pub(crate) fn lane_of(path: &str) -> &str {
     path.find("/#").map_or(path, |at| &path[..=at])
 }
 
 /// Returns the sessions in a path, skipping claims, lanes and guards.
+// RENAME: session_ids
 pub(crate) fn sessions(path: &str) -> impl Iterator<Item = &str> {
     path.split('/')
         .filter(|part| part.len() == 32 && !part.contains([':', '.', '#']))
@@ -133,16 +139,16 @@ mod tests {
     const SESSION: &str = "3f9a1c22000040008000000000000001";
 
     #[test]
-    fn owners_above_are_prefixes() {
+    fn ancestors_are_prefixes() {
         let path = format!("{SESSION}/3225ab01:77/#3/");
-        let above: Vec<&str> = lineage(&path).collect();
-        assert_eq!(above, [&path[..33], &path[..45], &path[..]]);
-        assert_eq!(lane_of(&path), above[1]);
+        let ancestors: Vec<&str> = lineage(&path).collect();
+        assert_eq!(ancestors, [&path[..33], &path[..45], &path[..]]);
+        assert_eq!(lane_of(&path), ancestors[1]);
         assert_eq!(sessions(&path).collect::<Vec<_>>(), [SESSION]);
     }
 
     #[test]
-    fn text_of_an_owner_names_it_again() {
+    fn owner_round_trips_through_text() {
         for lane in [
             Lane::default(),
             Lane::of_claim("3225ab01", Token(77)),
@@ -152,8 +158,9 @@ mod tests {
                 session: SESSION.parse().expect("an id"),
                 lane,
             };
-            assert_eq!(owner.to_string().parse::<Owner>().expect("its text"), owner);
+            assert_eq!(owner.to_string().parse::<Owner>().expect("a valid owner"), owner);
         }
+
         for text in [
             "",
             "x/",
@@ -170,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_lane_of_a_claim_names_a_claim() {
+    fn only_claim_lanes_parse_as_claims() {
         assert_eq!(
             Lane::of_claim("3225ab01", Token(77)).guard(1).claim(),
             Some(("3225ab01", Token(77)))

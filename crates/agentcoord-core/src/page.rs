@@ -3,9 +3,9 @@
 use crate::error::{Error, Result};
 use crate::table::Entry;
 
-/// A cursor encodes the length of a run of zeros as one digit in this base, so a run can be at most `MOST_ZEROS` long.
-const ZEROS_BASE: u32 = 36;
-const MOST_ZEROS: usize = 35;
+/// A cursor encodes the length of a run of zeros as one digit in this base, which limits a run to `MAX_ZERO_RUN`.
+const ZERO_RUN_RADIX: u32 = 36;
+const MAX_ZERO_RUN: usize = 35;
 
 /// A page of a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,41 +19,59 @@ pub struct Page<T> {
 /// Encodes the position where a listing stopped as a string that needs no shell quoting. `:` separates the parts, and
 /// other special bytes are percent-encoded. Padded numbers have many zeros, so runs of them are compressed: `+c` stands
 /// for 12 zeros.
-pub(crate) fn cursor(entry: &Entry) -> String {
-    let (mut text, mut rest) = (String::new(), &entry.0[..]);
-    while let Some((first, after)) = rest.split_first() {
-        let zeros = rest.iter().take(MOST_ZEROS).take_while(|byte| **byte == b'0').count();
-        rest = after;
+pub(crate) fn encode_cursor(entry: &Entry) -> String {
+    let mut cursor = String::new();
+    let mut rest = &entry.0[..];
+
+    while let Some(&byte) = rest.first() {
         // The short form takes two characters, so it only pays off for three or more zeros.
-        match char::from_digit(zeros as u32, ZEROS_BASE).filter(|_| zeros > 2) {
-            Some(number) => {
-                text.extend(['+', number]);
-                rest = &rest[zeros - 1..];
-            }
-            None if *first == 0 => text.push(':'),
-            None if first.is_ascii_alphanumeric() || b"-_".contains(first) => text.push(char::from(*first)),
-            None => text.push_str(&format!("%{first:02x}")),
+        let zeros = rest.iter().take(MAX_ZERO_RUN).take_while(|byte| **byte == b'0').count();
+        if zeros > 2
+            && let Some(length) = char::from_digit(zeros as u32, ZERO_RUN_RADIX)
+        {
+            cursor.extend(['+', length]);
+            rest = &rest[zeros..];
+            continue;
         }
+
+        match char::from(byte) {
+            '\0' => cursor.push(':'),
+            c if is_unescaped(c) => cursor.push(c),
+            _ => cursor.push_str(&format!("%{byte:02x}")),
+        }
+        rest = &rest[1..];
     }
-    text
+    cursor
 }
 
-pub(crate) fn entry_of(cursor: &str) -> Result<Entry> {
+/// The inverse of [`encode_cursor`].
+pub(crate) fn decode_cursor(cursor: &str) -> Result<Entry> {
     let mut bytes = Vec::new();
-    let mut rest = cursor.chars();
-    while let Some(first) = rest.next() {
-        let mut digit = |base| rest.next().and_then(|c| c.to_digit(base));
-        let known = match first {
-            ':' => Some(vec![0]),
-            '+' => digit(ZEROS_BASE).map(|zeros| vec![b'0'; zeros as usize]),
-            '%' => digit(16)
-                .zip(digit(16))
-                .map(|(high, low)| vec![(high * 16 + low) as u8]),
-            other => (other.is_ascii_alphanumeric() || "-_".contains(other)).then(|| vec![other as u8]),
+    let mut chars = cursor.chars();
+
+    while let Some(c) = chars.next() {
+        let mut next_digit = |radix| {
+            let digit = chars.next().and_then(|c| c.to_digit(radix));
+            digit.ok_or_else(|| invalid_cursor(cursor))
         };
-        bytes.extend(known.ok_or_else(|| Error::invalid("cursor", cursor, "a cursor from an earlier page"))?);
+
+        match c {
+            ':' => bytes.push(0),
+            '+' => bytes.extend(std::iter::repeat_n(b'0', next_digit(ZERO_RUN_RADIX)? as usize)),
+            '%' => bytes.push((next_digit(16)? * 16 + next_digit(16)?) as u8),
+            c if is_unescaped(c) => bytes.push(c as u8),
+            _ => return Err(invalid_cursor(cursor)),
+        }
     }
     Ok(Entry(bytes))
+}
+
+pub(crate) fn invalid_cursor(cursor: &str) -> Error {
+    Error::invalid("cursor", cursor, "a cursor from an earlier page")
+}
+
+fn is_unescaped(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '-' | '_')
 }
 
 #[cfg(test)]
@@ -62,17 +80,19 @@ mod tests {
     use crate::table::{index, pad};
 
     #[test]
-    fn cursor_is_short_and_names_its_place() {
-        let place = index::status("completed", &format!("2{}", pad(412)), "84b05625");
-        assert_eq!(cursor(&place), "status:completed:2+d412:84b05625");
+    fn cursor_is_compact_and_round_trips() {
+        let entry = index::status("completed", &format!("2{}", pad(412)), "84b05625");
+        assert_eq!(encode_cursor(&entry), "status:completed:2+d412:84b05625");
+
         for entry in [
-            place,
+            entry,
             Entry::of(&["tagged", "a b/\u{e4}+~:%", &"0".repeat(80), "00", ""]),
         ] {
-            assert_eq!(entry_of(&cursor(&entry)).expect("readable"), entry);
+            assert_eq!(decode_cursor(&encode_cursor(&entry)).expect("readable"), entry);
         }
+
         for bad in ["+", "~c", "%2", "a b", "é"] {
-            assert!(entry_of(bad).is_err(), "{bad}");
+            assert!(decode_cursor(bad).is_err(), "{bad}");
         }
     }
 }

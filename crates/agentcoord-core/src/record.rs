@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn record_of_another_version_may_have_more_fields_or_fewer_optional_ones() {
+    fn decoding_tolerates_extra_and_missing_optional_fields() {
         let failed_attempt = |name| FailedAttemptRecord {
             at: 7,
             attempt: 2,
@@ -167,12 +167,14 @@ mod tests {
             let bytes = [&crate::table::head(length), fields].concat();
             crate::op::decode::<FailedAttemptRecord>(&bytes, "failed_attempt")
         };
+
         let stored = failed_attempt(Some("ada".into())).stored().expect("encodes");
         let fields = &stored[1..];
         assert_eq!(
             read(&[fields, b"\x81\xa3new\x01"].concat(), 7).expect("one more"),
             failed_attempt(Some("ada".into()))
         );
+
         let shorter = &fields[..fields.len() - b"\xa3ada".len()];
         assert_eq!(read(shorter, 5).expect("one less"), failed_attempt(None));
         assert!(read(&fields[..2], 2).is_err(), "the reason is required");

@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::ids::Csn;
 use crate::machine::rows::Rows;
 use crate::op::{Blob, decode};
-use crate::record::{Event, State};
+use crate::record::{Event, Image, State};
 use crate::snapshot::entries_of;
 use crate::table::Entry;
 
@@ -62,8 +62,15 @@ pub struct Gap {
 impl Gap {
     /// Returns the gap that caused an error, if that was the cause.
     #[must_use]
-    pub fn behind(error: &Error) -> Option<Self> {
+    pub fn from_error(error: &Error) -> Option<Self> {
         std::error::Error::source(error)?.downcast_ref().copied()
+    }
+
+    /// The former name of [`Gap::from_error`].
+    #[deprecated(note = "renamed to `from_error`")]
+    #[must_use]
+    pub fn behind(error: &Error) -> Option<Self> {
+        Self::from_error(error)
     }
 }
 
@@ -75,6 +82,7 @@ impl Gap {
 pub fn continuation<T>(last: Csn, found: BTreeMap<Csn, T>) -> std::result::Result<Vec<T>, Gap> {
     let mut next = last.0 + 1;
     let mut events = Vec::new();
+
     for (csn, event) in found {
         if csn <= last {
             continue;
@@ -103,6 +111,7 @@ pub fn apply(
 ) -> Result<()> {
     let event = logged.event()?;
     let state: State = decode(&logged.state, &format!("the state after event {}", logged.csn))?;
+
     let last = rows.state()?.csn;
     // An event only has the records that its step changed, so applying one after a gap would silently leave other
     // records out of date.
@@ -112,28 +121,9 @@ pub fn apply(
             format!("the replica's last event is {last}"),
         ));
     }
+
     for image in &event.images {
-        // The counters come with the state, so only index entries are derived here.
-        let mut delta: BTreeMap<Entry, i8> = BTreeMap::new();
-        let before = rows.get(image.table, &image.key)?;
-        let after = (!image.record.is_empty()).then_some(&image.record);
-        for (record, sign) in [(before.as_ref(), -1), (after, 1)] {
-            let Some(record) = record else { continue };
-            for entry in entries_of(image.table, &image.key, record)? {
-                *delta.entry(entry).or_default() += sign;
-            }
-        }
-        match after {
-            Some(record) => rows.put(image.table, &image.key, record)?,
-            None => rows.delete(image.table, &image.key)?,
-        }
-        for (entry, sign) in delta {
-            match sign {
-                1.. => rows.enter(&entry)?,
-                0 => {}
-                ..0 => rows.remove(&entry)?,
-            }
-        }
+        apply_image(rows, image)?;
     }
     for name in &event.texts {
         if let Some(bytes) = blob(name)? {
@@ -146,9 +136,37 @@ pub fn apply(
     for name in &event.gone {
         rows.delete_blob(name)?;
     }
+
     // Keep the same event numbers, so that followers can continue after a failover to SQLite.
     rows.append(&event)?;
     rows.set_state(&state)
+}
+
+/// Writes one record and updates its index entries. The counters come with the state, so they aren't derived here.
+fn apply_image(rows: &mut dyn Rows, image: &Image) -> Result<()> {
+    let before = rows.get(image.table, &image.key)?;
+    let after = (!image.record.is_empty()).then_some(&image.record);
+
+    let mut delta: BTreeMap<Entry, i8> = BTreeMap::new();
+    for (record, sign) in [(before.as_ref(), -1), (after, 1)] {
+        let Some(record) = record else { continue };
+        for entry in entries_of(image.table, &image.key, record)? {
+            *delta.entry(entry).or_default() += sign;
+        }
+    }
+
+    match after {
+        Some(record) => rows.put(image.table, &image.key, record)?,
+        None => rows.delete(image.table, &image.key)?,
+    }
+    for (entry, sign) in delta {
+        match sign {
+            1.. => rows.enter(&entry)?,
+            0 => {}
+            ..0 => rows.remove(&entry)?,
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -156,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn continuation_skips_what_is_known_and_names_a_gap() {
+    fn continuation_skips_known_events_and_reports_gaps() {
         let found = |csns: &[u64]| csns.iter().map(|n| (Csn(*n), *n)).collect::<BTreeMap<_, _>>();
         assert_eq!(continuation(Csn(2), found(&[1, 2, 3, 4])), Ok(vec![3, 4]));
         assert_eq!(continuation(Csn(2), found(&[1])), Ok(Vec::new()));

@@ -39,16 +39,18 @@ record! {
     /// A user-supplied idempotency key, with the record it refers to and the digest of the original request.
     ///
     /// Every release knows how to store and expire these records, so they also hold other small, expiring facts: an
-    /// agent's snooze, and the progress of a prune.
+    /// agent's snooze, the progress of a prune, and [outcomes](crate::history::StoredOutcome).
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
 }
 
 impl KeyRecord {
+    // RENAME: task_key
     pub(crate) fn of_task(key: &str) -> String {
         format!("task/{key}")
     }
 
     /// Returns the key of the record that expires when this agent's snooze runs out.
+    // RENAME: snooze_key
     pub(crate) fn of_leave(agent: &str) -> String {
         format!("leave/{agent}")
     }
@@ -102,13 +104,15 @@ impl Shape for RingRecord {
     /// Encodes the reply as a string, like the scripts do, because Lua in Redis can't decode MessagePack's binary type.
     fn stored(&self) -> Result<Vec<u8>> {
         let mut bytes = encode_compact(self)?;
-        let head = match self.answer.len() {
+
+        let header_len = match self.answer.len() {
             0..=0xff => 2,
             0x100..=0xffff => 3,
             _ => 5,
         };
         // The reply is the last field, so we can locate its header by counting back from the end.
-        let at = bytes.len() - self.answer.len() - head;
+        let at = bytes.len() - self.answer.len() - header_len;
+
         // Turn `bin 8`, `bin 16` and `bin 32` into `str 8`, `str 16` and `str 32`, whose headers are the same size.
         bytes[at] = match bytes[at] {
             0xc4 => 0xd9,
@@ -130,8 +134,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answer_in_a_replay_slot_is_stored_as_a_string() {
-        for (length, head) in [
+    fn replay_slot_stores_its_reply_as_a_string() {
+        for (length, marker) in [
             (0, 0xd9),
             (3, 0xd9),
             (255, 0xd9),
@@ -144,8 +148,9 @@ mod tests {
                 digest: "d".repeat(16),
                 answer: vec![0xff; length],
             };
+
             let stored = slot.stored().expect("encodes");
-            assert_eq!(stored[1 + 1 + 17], head, "{length}");
+            assert_eq!(stored[1 + 1 + 17], marker, "{length}");
             assert_eq!(crate::op::decode::<RingRecord>(&stored, "slot").expect("decodes"), slot);
         }
     }

@@ -40,9 +40,17 @@ impl Derived {
     /// Returns `Corrupt` if the record can't be decoded.
     pub fn add(&mut self, table: Table, key: &str, record: &[u8]) -> Result<()> {
         let mut entries = Vec::new();
-        derive(table, key, record, &mut entries, &mut self.counts)?;
+        derive_record(table, key, record, &mut entries, &mut self.counts)?;
         self.entries.extend(entries);
         Ok(())
+    }
+
+    /// Returns the time of the first entry in an index that's sorted by time.
+    fn earliest_deadline(&self, index: &str) -> u64 {
+        let first = self.entries.iter().find(|entry| entry.parts().first() == Some(&index));
+        first
+            .and_then(|entry| entry.parts().get(1)?.parse().ok())
+            .unwrap_or(NEVER)
     }
 }
 
@@ -52,11 +60,11 @@ impl Derived {
 /// Returns `Corrupt` if the record can't be decoded.
 pub fn entries_of(table: Table, key: &str, record: &[u8]) -> Result<Vec<Entry>> {
     let mut entries = Vec::new();
-    derive(table, key, record, &mut entries, &mut Counts::default())?;
+    derive_record(table, key, record, &mut entries, &mut Counts::default())?;
     Ok(entries)
 }
 
-fn derive(table: Table, key: &str, record: &[u8], entries: &mut Vec<Entry>, counts: &mut Counts) -> Result<()> {
+fn derive_record(table: Table, key: &str, record: &[u8], entries: &mut Vec<Entry>, counts: &mut Counts) -> Result<()> {
     macro_rules! by_table {
         ($($record:ty),+ $(,)?) => {
             match table {
@@ -83,14 +91,11 @@ impl Snapshot {
             derived.add(*table, key, record)?;
         }
         self.state.counts = derived.counts.clone();
-        let first = |index: &str| {
-            let entry = derived.entries.iter().find(|e| e.parts().first() == Some(&index));
-            entry.and_then(|e| e.parts().get(1)?.parse().ok()).unwrap_or(NEVER)
-        };
+
         // Recompute these rather than trust them, because a hint that's too late would keep expired locks and sessions
         // alive.
-        self.state.next_due = first("due").min(first("idle"));
-        self.state.next_calendar = first("cal");
+        self.state.next_due = derived.earliest_deadline("due").min(derived.earliest_deadline("idle"));
+        self.state.next_calendar = derived.earliest_deadline("cal");
         Ok(derived)
     }
 }

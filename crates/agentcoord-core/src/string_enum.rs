@@ -2,7 +2,7 @@
 
 /// Declares such an enum, with a method that returns each variant's name. Pass `ALL` to also get a list of the
 /// variants.
-macro_rules! words {
+macro_rules! string_enum {
     ($(#[$doc:meta])* $name:ident::$word:ident $(, $all:ident)? {
         $($(#[$vdoc:meta])* $variant:ident = $text:literal,)+
     }) => {
@@ -20,7 +20,7 @@ macro_rules! words {
             }
         }
 
-        $crate::string_enum::words!(@ $name $($all)? $($variant)+);
+        $crate::string_enum::string_enum!(@ $name $($all)? $($variant)+);
     };
     (@ $name:ident ALL $($variant:ident)+) => {
         impl $name {
@@ -30,4 +30,4 @@ macro_rules! words {
     };
     (@ $($variant:ident)+) => {};
 }
-pub(crate) use words;
+pub(crate) use string_enum;

@@ -8,17 +8,18 @@
 use std::fmt;
 use std::ops::Deref;
 
-use crate::string_enum::words;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+use crate::string_enum::string_enum;
 
 pub mod index;
 mod shape;
 
 pub use shape::Shape;
-pub(crate) use shape::{Fields, head, record, required};
+pub(crate) use shape::{RecordEncoder, head, record, required_field};
 
-words! {
+string_enum! {
     /// The tables.
     #[derive(Hash, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -68,7 +69,7 @@ impl Table {
     /// Looks up a table by name. Returns `None` if this version doesn't know it.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|t| t.name() == name)
+        Self::ALL.into_iter().find(|table| table.name() == name)
     }
 
     /// Returns whether almost every step reads from this table. A backend may store such tables together.
@@ -92,7 +93,7 @@ pub trait Record: Shape + DeserializeOwned + Clone + PartialEq + fmt::Debug {
 
 /// Counters derived from records, so that counting costs nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "task states, and what the names say")]
+#[allow(missing_docs, reason = "each field counts what it is named after")]
 pub struct Counts {
     pub blocked: i64,
     pub scheduled: i64,
@@ -178,7 +179,7 @@ impl Entry {
     #[must_use]
     pub fn parts(&self) -> Vec<&str> {
         std::str::from_utf8(&self.0)
-            .map(|s| s.split('\0').collect())
+            .map(|text| text.split('\0').collect())
             .unwrap_or_default()
     }
 
@@ -224,6 +225,10 @@ impl Range {
         self.from.push(0);
         self
     }
+
+    pub(crate) fn contains(&self, entry: &Entry) -> bool {
+        self.from <= entry.0 && entry.0 < self.to
+    }
 }
 
 /// Formats a number as an index part, zero-padded so that byte order matches numeric order.
@@ -235,13 +240,20 @@ pub fn pad(number: u64) -> String {
 /// Joins sorted words into one index part. The separator is safe because words have no control characters, and a list
 /// sorts before any list that it's a prefix of.
 #[must_use]
-pub fn words(list: &[String]) -> String {
+pub fn join_words(list: &[String]) -> String {
     list.join("\x1f")
 }
 
-/// The inverse of [`words`].
+/// The former name of [`join_words`].
+#[deprecated(note = "renamed to `join_words`")]
 #[must_use]
-pub fn unwords(part: &str) -> Vec<&str> {
+pub fn words(list: &[String]) -> String {
+    join_words(list)
+}
+
+/// The inverse of [`join_words`].
+#[must_use]
+pub fn split_words(part: &str) -> Vec<&str> {
     if part.is_empty() {
         Vec::new()
     } else {
@@ -249,17 +261,24 @@ pub fn unwords(part: &str) -> Vec<&str> {
     }
 }
 
+/// The former name of [`split_words`].
+#[deprecated(note = "renamed to `split_words`")]
+#[must_use]
+pub fn unwords(part: &str) -> Vec<&str> {
+    split_words(part)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn range_under_holds_children_only() {
+    fn range_under_contains_only_children() {
         let range = Range::under(&["path", "src"]);
         let inside = index::path("src", "h", 3, "x");
         let sibling = index::path("src2", "h", 3, "x");
-        assert!(range.from <= inside.0 && inside.0 < range.to);
-        assert!(!(range.from <= sibling.0 && sibling.0 < range.to));
+        assert!(range.contains(&inside));
+        assert!(!range.contains(&sibling));
     }
 
     #[test]

@@ -44,7 +44,7 @@ use crate::{check, limits};
 
 /// Checks that a list is sorted and has no duplicates, because queues of tasks and waiters are keyed by the list as
 /// it's stored.
-fn sorted(field: &'static str, words: &[String]) -> Result<()> {
+fn check_sorted(field: &'static str, words: &[String]) -> Result<()> {
     if words.is_sorted_by(|a, b| a < b) {
         return Ok(());
     }
@@ -92,7 +92,7 @@ claim_verb! {
         /// How complete the task is, from 0 to 100.
         percent: Option<u8>,
     } |this| {
-        check::note_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
+        check::text_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
         check::range("percent", this.percent.unwrap_or(0).into(), 0, 100)
     }
 }
@@ -125,7 +125,7 @@ claim_verb! {
         /// The reason, which becomes the task's note.
         reason: Option<String>,
     } |this| {
-        check::note_opt("reason", this.reason.as_deref(), limits::NOTE_BYTES)?;
+        check::text_opt("reason", this.reason.as_deref(), limits::NOTE_BYTES)?;
         if this.delay > limits::DURATION {
             return Err(Error::invalid("delay", format!("{} ms", this.delay), "at most ten years"));
         }
@@ -151,7 +151,7 @@ claim_verb! {
         /// Replaces the task's note.
         note: Option<String>,
     } |this| {
-        check::note_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
+        check::text_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
         check::duration("lease", this.lease)
     }
 }
@@ -200,7 +200,7 @@ impl Verb for CompleteTask {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        Blob::of_texts("task", &self.id, [("result", &self.result)])
+        Blob::from_text_fields("task", &self.id, [("result", &self.result)])
     }
 }
 
@@ -223,7 +223,7 @@ impl Verb for CancelTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check::line_opt("reason", self.reason.as_deref(), limits::NOTE_BYTES)
+        check::nonblank_text_opt("reason", self.reason.as_deref(), limits::NOTE_BYTES)
     }
 }
 

@@ -83,6 +83,7 @@ impl LeaseClock {
             // Requests can overtake each other, so this reading may be older than the last one.
             return reading.boot.saturating_sub(self.boot);
         }
+
         let since = |wall: WallMs| wall.saturating_sub(self.wall);
         since(reading.wall).min(since(reading.own_wall).max(WALL_STEP_LIMIT))
     }
@@ -93,35 +94,43 @@ impl LeaseClock {
     /// have been down.
     #[must_use]
     pub fn at(&self, reading: &Reading, epoch: Epoch) -> Self {
-        let (same_boot, same_epoch) = (self.boot_id == reading.boot_id, self.epoch == epoch);
-        let step = if same_epoch { self.passed(reading) } else { 0 };
-        let now = self.now + step;
-        let gap = if same_epoch && same_boot {
+        let is_same_boot = self.boot_id == reading.boot_id;
+        let is_same_epoch = self.epoch == epoch;
+        let elapsed = if is_same_epoch { self.passed(reading) } else { 0 };
+        let now = self.now + elapsed;
+
+        // If we kept an older reading, the next step would count the time since then twice.
+        let boot = if is_same_boot {
+            self.boot.max(reading.boot)
+        } else {
+            reading.boot
+        };
+
+        let max_jump = if is_same_epoch && is_same_boot {
             WALL_STEP_LIMIT
         } else {
             WALL_GAP_LIMIT
         };
+        let sure = if self.sure == 0 {
+            reading.wall
+        } else {
+            reading.wall.min(self.sure + elapsed + max_jump)
+        };
+
+        let reconnect_until = if is_same_epoch || self.epoch == Epoch(0) {
+            self.reconnect_until
+        } else {
+            now + limits::RECONNECT
+        };
+
         Self {
             now,
             wall: reading.wall,
             boot_id: reading.boot_id.clone(),
-            // If we kept an older reading, the next step would count the time since then twice.
-            boot: if same_boot {
-                self.boot.max(reading.boot)
-            } else {
-                reading.boot
-            },
-            sure: if self.sure == 0 {
-                reading.wall
-            } else {
-                reading.wall.min(self.sure + step + gap)
-            },
+            boot,
+            sure,
             epoch,
-            reconnect_until: if same_epoch || self.epoch == Epoch(0) {
-                self.reconnect_until
-            } else {
-                now + limits::RECONNECT
-            },
+            reconnect_until,
         }
     }
 
@@ -179,36 +188,45 @@ mod tests {
     }
 
     #[test]
-    fn lease_time_between_hosts_runs_at_true_speed_as_far_as_two_clocks_agree() {
+    fn lease_time_across_hosts_advances_as_far_as_both_clocks_agree() {
         let hour = 3_600_000;
-        let at = |wall, own_wall| {
-            clock()
-                .at(
-                    &Reading {
-                        own_wall,
-                        ..reading(wall, "b", 9)
-                    },
-                    EPOCH,
-                )
-                .now
-                - 1_000
+        let elapsed = |wall, own_wall| {
+            let reading = Reading {
+                own_wall,
+                ..reading(wall, "b", 9)
+            };
+            clock().at(&reading, EPOCH).now - clock().now
         };
-        let was = clock().wall;
-        assert_eq!(at(was + 700, was + 700), 700);
-        assert_eq!(at(was + hour, was + hour), hour, "hosts that call once an hour");
-        assert_eq!(at(was + hour, was + 20_000), 20_000, "the engine's clock was set");
-        assert_eq!(at(was + 20_000, was + hour), 20_000, "the caller's clock is wrong");
-        assert_eq!(at(was + hour, was - hour), WALL_STEP_LIMIT);
-        assert_eq!(at(was - hour, was + 700), 0);
+
+        let start = clock().wall;
+        assert_eq!(elapsed(start + 700, start + 700), 700);
+        assert_eq!(
+            elapsed(start + hour, start + hour),
+            hour,
+            "hosts that call once an hour"
+        );
+        assert_eq!(
+            elapsed(start + hour, start + 20_000),
+            20_000,
+            "the backend's clock jumped"
+        );
+        assert_eq!(
+            elapsed(start + 20_000, start + hour),
+            20_000,
+            "the caller's clock is wrong"
+        );
+        assert_eq!(elapsed(start + hour, start - hour), WALL_STEP_LIMIT);
+        assert_eq!(elapsed(start - hour, start + 700), 0);
     }
 
     #[test]
-    fn lease_time_stands_still_between_two_epochs() {
+    fn lease_time_is_paused_between_epochs() {
         let later = clock().at(&reading(5_000_000 + 3_600_000, "a", 3_600_100), Epoch(8));
         assert_eq!(later.now, 1_000);
         assert_eq!(later.offer_until(), 1_000 + limits::RECONNECT);
-        let then = later.at(&reading(5_000_000 + 3_700_000, "a", 3_700_100), Epoch(8));
-        assert_eq!(then.now, 101_000);
-        assert_eq!(then.offer_until(), then.now + limits::OFFER);
+
+        let next = later.at(&reading(5_000_000 + 3_700_000, "a", 3_700_100), Epoch(8));
+        assert_eq!(next.now, 101_000);
+        assert_eq!(next.offer_until(), next.now + limits::OFFER);
     }
 }

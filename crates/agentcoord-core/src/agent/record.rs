@@ -65,7 +65,7 @@ impl SessionRecord {
     /// Returns whether the session has neither ended nor expired. `beat` is the time of its last heartbeat.
     #[must_use]
     pub fn is_live(&self, beat: LeaseMs, clock: &LeaseClock) -> bool {
-        self.ended_at.is_none() && self.expires(beat, clock).is_none_or(|at| at > clock.now)
+        self.ended_at.is_none() && self.expires_at(beat, clock).is_none_or(|at| at > clock.now)
     }
 
     /// Returns when the session will expire without another heartbeat, or `None` for a process that hasn't been found
@@ -74,33 +74,43 @@ impl SessionRecord {
     /// Heartbeats also go missing when the backend is down, so a process gets half of its TTL after that check to send
     /// one. We measure this on the backend's clock, because requests that were held up by the outage can make lease
     /// time jump.
-    fn expires(&self, beat: LeaseMs, clock: &LeaseClock) -> Option<LeaseMs> {
-        let left = match self.kind {
+    fn expires_at(&self, beat: LeaseMs, clock: &LeaseClock) -> Option<LeaseMs> {
+        let grace_period = match self.kind {
             // Shell agents don't send heartbeats, so none can have been lost.
             SessionKind::Shell => 0,
             SessionKind::Process => {
                 let doubt = self.doubt.as_ref().filter(|doubt| doubt.at > beat)?;
-                let since = clock.wall.checked_sub(doubt.wall);
-                since.map_or(0, |since| (self.ttl / 2).saturating_sub(since))
+                let elapsed = clock.wall.checked_sub(doubt.wall);
+                elapsed.map_or(0, |elapsed| (self.ttl / 2).saturating_sub(elapsed))
             }
         };
-        Some((beat + self.ttl).max(clock.now + left))
+
+        Some((beat + self.ttl).max(clock.now + grace_period))
     }
 
     /// Checks the session's last heartbeat. Returns the session with its next check scheduled, or `None` if it has
     /// expired.
     #[must_use]
-    pub fn looked_at(mut self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
-        let heard_until = beat + self.ttl / 2;
+    pub fn check_heartbeat(mut self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
+        let next_check = beat + self.ttl / 2;
+
         // This step proves that the backend is up, so heartbeats can get through from now on.
-        if self.expires(beat, clock).is_none() && heard_until <= clock.now {
+        if self.expires_at(beat, clock).is_none() && next_check <= clock.now {
             self.doubt = Some(Doubt {
                 at: clock.now,
                 wall: clock.wall,
             });
         }
-        self.due = self.expires(beat, clock).unwrap_or(heard_until);
+
+        self.due = self.expires_at(beat, clock).unwrap_or(next_check);
         (self.due > clock.now).then_some(self)
+    }
+
+    /// The former name of [`SessionRecord::check_heartbeat`].
+    #[deprecated(note = "renamed to `check_heartbeat`")]
+    #[must_use]
+    pub fn looked_at(self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
+        self.check_heartbeat(beat, clock)
     }
 }
 
@@ -111,24 +121,24 @@ impl Record for SessionRecord {
         if self.ended_at.is_none() {
             out.push(index::live(&self.agent, key));
             out.push(index::tree(&self.owner(key), key));
-            out.push(index::here(&format!("agent:{}", self.name), key));
+            out.push(index::by_address(&format!("agent:{}", self.name), key));
             if let Some(role) = &self.role {
-                out.push(index::here(&format!("role:{role}"), key));
+                out.push(index::by_address(&format!("role:{role}"), key));
             }
             out.push(index::due(self.due, Table::Session, key));
         } else if self.settling == Some(true) {
             out.push(index::due(0, Table::Session, key));
         } else if let Some(at) = self.ended_at {
-            out.push(index::last(Table::Session, at, key));
+            out.push(index::finished(Table::Session, at, key));
         }
     }
 
     fn count(&self, counts: &mut Counts, sign: i64) {
-        *(if self.ended_at.is_none() {
-            &mut counts.sessions
+        if self.ended_at.is_none() {
+            counts.sessions += sign;
         } else {
-            &mut counts.ended
-        }) += sign;
+            counts.ended += sign;
+        }
     }
 }
 
@@ -148,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn process_is_heard_after_an_outage_even_if_waiting_requests_let_lease_time_jump() {
+    fn process_gets_a_grace_period_even_if_lease_time_jumps_after_an_outage() {
         let session = SessionRecord {
             agent: "a".into(),
             name: "ada".into(),
@@ -172,22 +182,26 @@ mod tests {
             doubt: None,
             evicted: None,
         };
-        let at = |now, wall| LeaseClock {
+        let clock_at = |now, wall| LeaseClock {
             now,
             wall,
             ..LeaseClock::default()
         };
-        let doubted = session.looked_at(0, &at(20_000, 100_000)).expect("not yet");
-        let jumped = at(60_000, 100_001);
-        assert!(doubted.is_live(0, &jumped));
-        let still = doubted
-            .looked_at(0, &jumped)
-            .expect("it has had no time for a heartbeat");
-        assert_eq!(still.due, 60_000 + 14_999);
+
+        let suspected = session
+            .check_heartbeat(0, &clock_at(20_000, 100_000))
+            .expect("the session is still live");
+        let jumped = clock_at(60_000, 100_001);
+        assert!(suspected.is_live(0, &jumped));
+
+        let rechecked = suspected
+            .check_heartbeat(0, &jumped)
+            .expect("the grace period isn't over");
+        assert_eq!(rechecked.due, 60_000 + 14_999);
         assert!(
-            still.is_live(70_000, &at(70_000, 110_000)),
-            "a heartbeat ends the doubt"
+            rechecked.is_live(70_000, &clock_at(70_000, 110_000)),
+            "a heartbeat clears the suspicion"
         );
-        assert_eq!(still.looked_at(0, &at(75_000, 115_000)), None);
+        assert_eq!(rechecked.check_heartbeat(0, &clock_at(75_000, 115_000)), None);
     }
 }

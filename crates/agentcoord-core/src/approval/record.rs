@@ -58,9 +58,10 @@ impl ApprovalRecord {
     #[must_use]
     pub fn deciding_vote(&self) -> Option<&Vote> {
         // A decided approval doesn't accept more votes, so the last one must have decided it.
-        matches!(self.status, ApprovalStatus::Approved | ApprovalStatus::Rejected)
-            .then(|| self.votes.last())
-            .flatten()
+        match self.status {
+            ApprovalStatus::Approved | ApprovalStatus::Rejected => self.votes.last(),
+            ApprovalStatus::Pending | ApprovalStatus::Expired | ApprovalStatus::Cancelled => None,
+        }
     }
 }
 
@@ -70,22 +71,22 @@ impl Record for ApprovalRecord {
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         out.push(index::id(Table::Approval, key));
         out.push(index::approval(self.status.word(), self.seq, key));
+
         if self.status == ApprovalStatus::Pending {
             out.push(index::due(self.deadline, Table::Approval, key));
             if let Some(session) = &self.session {
                 out.push(index::asks(session.as_str(), key));
             }
         } else if let Some(at) = self.decided_at {
-            out.push(index::last(Table::Approval, at, key));
+            out.push(index::finished(Table::Approval, at, key));
         }
     }
 
     fn count(&self, counts: &mut Counts, sign: i64) {
-        let is_pending = self.status == ApprovalStatus::Pending;
-        *(if is_pending {
-            &mut counts.approvals
+        if self.status == ApprovalStatus::Pending {
+            counts.approvals += sign;
         } else {
-            &mut counts.decided
-        }) += sign;
+            counts.decided += sign;
+        }
     }
 }

@@ -14,17 +14,17 @@ use crate::error::{Error, Result};
 use crate::time::WallMs;
 
 /// The length of a hash in bytes.
-const BYTES: usize = 32;
+const HASH_BYTES: usize = 32;
 /// The length of a hash in hex digits.
-pub const HASH_DIGITS: usize = 2 * BYTES;
+pub const HASH_DIGITS: usize = 2 * HASH_BYTES;
 
-const DIGITS: &[u8; 16] = b"0123456789abcdef";
+const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
 
-pub(super) fn is_digit(byte: u8) -> bool {
-    value(byte).is_some()
+pub(super) fn is_hex_digit(byte: u8) -> bool {
+    parse_hex_digit(byte).is_some()
 }
 
-fn value(digit: u8) -> Option<u8> {
+fn parse_hex_digit(digit: u8) -> Option<u8> {
     match digit {
         b'0'..=b'9' => Some(digit - b'0'),
         b'a'..=b'f' => Some(digit - b'a' + 10),
@@ -34,27 +34,27 @@ fn value(digit: u8) -> Option<u8> {
 
 /// A hash that covers an entry and all earlier ones.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Hash([u8; BYTES]);
+pub struct Hash([u8; HASH_BYTES]);
 
 impl Hash {
     /// The hash before the first entry.
-    pub const ZERO: Self = Self([0; BYTES]);
+    pub const ZERO: Self = Self([0; HASH_BYTES]);
 
     /// Computes the next entry's hash.
     #[must_use]
     pub fn then(&self, seq: u64, at: WallMs, entry: &str) -> Self {
         let mut sha = Sha256::new();
-        sha.update(self.digits());
+        sha.update(self.hex_digits());
         sha.update(format!(" {seq} {at}\n"));
         sha.update(entry);
         Self(sha.finalize().into())
     }
 
-    fn digits(&self) -> [u8; HASH_DIGITS] {
+    fn hex_digits(&self) -> [u8; HASH_DIGITS] {
         let mut digits = [0; HASH_DIGITS];
         for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
-            pair[0] = DIGITS[usize::from(byte >> 4)];
-            pair[1] = DIGITS[usize::from(byte & 15)];
+            pair[0] = HEX_DIGITS[usize::from(byte >> 4)];
+            pair[1] = HEX_DIGITS[usize::from(byte & 15)];
         }
         digits
     }
@@ -62,7 +62,7 @@ impl Hash {
 
 impl fmt::Display for Hash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.digits()
+        self.hex_digits()
             .iter()
             .try_for_each(|digit| write!(f, "{}", char::from(*digit)))
     }
@@ -78,14 +78,18 @@ impl FromStr for Hash {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let read = || {
-            let mut hash = [0; BYTES];
-            for (byte, pair) in hash.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-                *byte = (value(pair[0])? << 4) | value(pair[1])?;
-            }
-            (text.len() == HASH_DIGITS).then_some(Self(hash))
-        };
-        read().ok_or_else(|| Error::invalid("hash", text, "64 lowercase hex digits"))
+        let invalid = || Error::invalid("hash", text, "64 lowercase hex digits");
+        if text.len() != HASH_DIGITS {
+            return Err(invalid());
+        }
+
+        let mut hash = [0; HASH_BYTES];
+        for (byte, pair) in hash.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
+            let high = parse_hex_digit(pair[0]).ok_or_else(invalid)?;
+            let low = parse_hex_digit(pair[1]).ok_or_else(invalid)?;
+            *byte = (high << 4) | low;
+        }
+        Ok(Self(hash))
     }
 }
 
@@ -126,11 +130,13 @@ impl FromStr for Head {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let parsed = text.split_once(' ').and_then(|(seq, hash)| {
-            let (seq, hash) = (seq.parse().ok()?, hash.parse().ok()?);
-            Some(Self { seq, hash })
-        });
-        parsed.ok_or_else(|| Error::invalid("head", text, "a number, a space and 64 lowercase hex digits"))
+        let invalid = || Error::invalid("head", text, "a number, a space and 64 lowercase hex digits");
+        let (seq, hash) = text.split_once(' ').ok_or_else(invalid)?;
+
+        Ok(Self {
+            seq: seq.parse().map_err(|_| invalid())?,
+            hash: hash.parse().map_err(|_| invalid())?,
+        })
     }
 }
 
@@ -139,10 +145,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hash_is_that_of_the_bytes_that_the_rule_names() {
+    fn hash_follows_the_documented_format() {
         let first = Head::START.then(1_700_000_000_000, "{\"a\":1}");
         let text = format!("{} 1 1700000000000\n{{\"a\":1}}", "0".repeat(64));
         assert_eq!(first.hash.to_string(), crate::op::sha256(text.as_bytes()));
+
         let second = first.then(5, "é");
         assert_eq!(
             second.hash.to_string(),
@@ -151,17 +158,18 @@ mod tests {
     }
 
     #[test]
-    fn head_is_read_back_as_it_was_written() {
+    fn head_round_trips_through_text() {
         let head = Head::START.then(7, "x");
         assert_eq!(head.to_string().parse::<Head>().expect("a head"), head);
-        let almost = head.to_string();
+
+        let valid = head.to_string();
         for bad in [
             "",
             "1",
             "1 00",
             "x 00",
             &format!("1 {}", "+1".repeat(32)),
-            &almost[..almost.len() - 1],
+            &valid[..valid.len() - 1],
         ] {
             assert!(bad.parse::<Head>().is_err(), "{bad:?}");
         }

@@ -16,24 +16,32 @@ use crate::op::hex;
 /// The length of a label in hex digits.
 pub const LABEL_DIGITS: usize = 20;
 /// The placeholder for a timestamp in an unrecognized format.
-const LAST: &str = "ffffffffffff";
+const UNKNOWN_TIME: &str = "ffffffffffff";
+
+/// The fields of an entry that its label summarizes.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SearchFields {
+    time: String,
+    agent: String,
+    decision_type: String,
+}
 
 /// Computes an entry's label from the bytes that were appended.
 #[must_use]
+pub fn for_entry(entry: &str) -> String {
+    // An entry that can't be parsed still needs a label.
+    let fields: SearchFields = serde_json::from_str(entry).unwrap_or_default();
+    let time = minute_digits(&fields.time).unwrap_or_else(|| UNKNOWN_TIME.to_owned());
+
+    time + &hash_author(&fields.agent) + &short_hash(&fields.decision_type)
+}
+
+/// The former name of [`for_entry`].
+#[deprecated(note = "renamed to `for_entry`")]
+#[must_use]
 pub fn of(entry: &str) -> String {
-    #[derive(Default, Deserialize)]
-    #[serde(default)]
-    struct Compared {
-        time: String,
-        agent: String,
-        decision_type: String,
-    }
-    let Compared {
-        time,
-        agent,
-        decision_type,
-    } = serde_json::from_str(entry).unwrap_or_default();
-    minute(&time).unwrap_or(LAST.to_owned()) + &name(&agent) + &word(&decision_type)
+    for_entry(entry)
 }
 
 /// A search filter. The default matches every entry.
@@ -50,21 +58,21 @@ impl Sought {
     #[must_use]
     pub fn new(since: Option<&str>, author: Option<&str>, kind: Option<&str>) -> Self {
         Self {
-            since: since.and_then(minute).unwrap_or_default(),
-            author: author.map(name),
-            kind: kind.map(word),
+            since: since.and_then(minute_digits).unwrap_or_default(),
+            author: author.map(hash_author),
+            kind: kind.map(short_hash),
         }
     }
 
     /// Returns whether an entry with this label might match. The caller has to check the entry itself to be sure.
     #[must_use]
     pub fn may_be(&self, label: &str) -> bool {
-        self.may_be_in(parts(label))
+        self.may_match_run(split_label(label))
     }
 
     /// Creates a filter for entries with this label.
-    pub(crate) fn like(label: &str) -> Self {
-        let [since, author, kind] = parts(label).map(str::to_owned);
+    pub(crate) fn from_label(label: &str) -> Self {
+        let [since, author, kind] = split_label(label).map(str::to_owned);
         Self {
             since,
             author: Some(author),
@@ -72,8 +80,8 @@ impl Sought {
         }
     }
 
-    /// Returns whether a run with this [`summary`] might contain a match.
-    pub(crate) fn may_be_in(&self, [latest, authors, kinds]: [&str; 3]) -> bool {
+    /// Returns whether a run with this [summary](summarize) might contain a match.
+    pub(crate) fn may_match_run(&self, [latest, authors, kinds]: [&str; 3]) -> bool {
         latest >= self.since.as_str()
             && self.author.as_ref().is_none_or(|author| authors.contains(author))
             && self.kind.as_ref().is_none_or(|kind| kinds.contains(kind))
@@ -81,10 +89,13 @@ impl Sought {
 }
 
 /// Summarizes labels as their latest time, distinct authors and distinct types. The two lists are space-separated.
-pub(super) fn summary(labels: &str) -> [String; 3] {
-    let (mut latest, mut authors, mut kinds) = ("", Vec::new(), Vec::new());
+pub(super) fn summarize(labels: &str) -> [String; 3] {
+    let mut latest = "";
+    let mut authors = Vec::new();
+    let mut kinds = Vec::new();
+
     for at in (0..labels.len()).step_by(LABEL_DIGITS) {
-        let [time, author, kind] = parts(labels.get(at..).unwrap_or_default());
+        let [time, author, kind] = split_label(labels.get(at..).unwrap_or_default());
         latest = latest.max(time);
         for (seen, part) in [(&mut authors, author), (&mut kinds, kind)] {
             if !seen.contains(&part) {
@@ -92,32 +103,39 @@ pub(super) fn summary(labels: &str) -> [String; 3] {
             }
         }
     }
+
     [latest.to_owned(), authors.join(" "), kinds.join(" ")]
 }
 
-fn parts(label: &str) -> [&str; 3] {
+fn split_label(label: &str) -> [&str; 3] {
     [0..12, 12..16, 16..LABEL_DIGITS].map(|part| label.get(part).unwrap_or_default())
 }
 
 /// Returns a timestamp's digits down to the minute, or `None` if its format isn't recognized.
-fn minute(time: &str) -> Option<String> {
-    let form = "0000-00-00T00:00:";
-    let has_form = |(digit, form): (char, char)| {
-        if form == '0' {
-            digit.is_ascii_digit()
-        } else {
-            digit == form
-        }
-    };
-    let is_known = time.len() > form.len() && time.ends_with('Z') && time.chars().zip(form.chars()).all(has_form);
-    is_known.then(|| time.chars().filter(char::is_ascii_digit).take(LAST.len()).collect())
+fn minute_digits(time: &str) -> Option<String> {
+    const PATTERN: &str = "0000-00-00T00:00:";
+
+    let matches_pattern = time.chars().zip(PATTERN.chars()).all(|(c, expected)| match expected {
+        '0' => c.is_ascii_digit(),
+        _ => c == expected,
+    });
+    if time.len() <= PATTERN.len() || !time.ends_with('Z') || !matches_pattern {
+        return None;
+    }
+
+    Some(
+        time.chars()
+            .filter(char::is_ascii_digit)
+            .take(UNKNOWN_TIME.len())
+            .collect(),
+    )
 }
 
-fn name(author: &str) -> String {
-    word(author.rsplit(':').next().unwrap_or_default())
+fn hash_author(author: &str) -> String {
+    short_hash(author.rsplit(':').next().unwrap_or_default())
 }
 
-fn word(text: &str) -> String {
+fn short_hash(text: &str) -> String {
     hex(&Sha256::digest(text)[..2])
 }
 
@@ -127,15 +145,16 @@ mod tests {
     use crate::op::sha256;
 
     fn label(time: &str) -> String {
-        of(&serde_json::json!({"time": time, "agent": "agent:amber", "decision_type": "design"}).to_string())
+        for_entry(&serde_json::json!({"time": time, "agent": "agent:amber", "decision_type": "design"}).to_string())
     }
 
     #[test]
-    fn label_has_the_digits_that_the_rule_names() {
-        let words = ["amber", "design"]
+    fn label_follows_the_documented_format() {
+        let hashes = ["amber", "design"]
             .map(|word| sha256(word.as_bytes())[..4].to_owned())
             .concat();
-        assert_eq!(label("2026-01-31T12:00:59.5Z"), format!("202601311200{words}"));
+        assert_eq!(label("2026-01-31T12:00:59.5Z"), format!("202601311200{hashes}"));
+
         for other in [
             "",
             "yesterday",
@@ -143,17 +162,20 @@ mod tests {
             "+002026-01-31T12:00:59Z",
             "2026-01-31T12:00Z",
         ] {
-            assert_eq!(label(other), format!("ffffffffffff{words}"), "{other:?}");
+            assert_eq!(label(other), format!("ffffffffffff{hashes}"), "{other:?}");
         }
-        assert_eq!(of("no entry").len(), LABEL_DIGITS);
+
+        assert_eq!(for_entry("no entry").len(), LABEL_DIGITS);
     }
 
     #[test]
-    fn search_leaves_out_what_differs_in_one_part() {
+    fn filter_rejects_a_label_that_differs_in_any_part() {
         let may_be = |since, author, kind| Sought::new(since, author, kind).may_be(&label("2026-01-31T12:00:59Z"));
+
         assert!(may_be(None, None, None));
         assert!(may_be(Some("2026-01-31T12:00:30Z"), Some("amber"), Some("design")));
         assert!(may_be(Some("yesterday"), Some("agent:amber"), None));
+
         assert!(!may_be(Some("2026-01-31T12:01:00Z"), None, None));
         assert!(!may_be(None, Some("heron"), None));
         assert!(!may_be(None, None, Some("amber")));

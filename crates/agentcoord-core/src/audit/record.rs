@@ -31,15 +31,12 @@ impl Record for SealRecord {
 
     // Only full runs get a summary. An older release could extend a partial run without updating its summary.
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
-        let labels = self
-            .labels
-            .as_ref()
-            .filter(|labels| labels.len() == SEAL_RUN as usize * LABEL_DIGITS);
-        out.extend(
-            labels
-                .zip(key.parse().ok())
-                .map(|(labels, run)| index::summary(run, &label::summary(labels))),
-        );
+        if let Some(labels) = &self.labels
+            && labels.len() == SEAL_RUN as usize * LABEL_DIGITS
+            && let Ok(run) = key.parse()
+        {
+            out.push(index::summary(run, &label::summarize(labels)));
+        }
     }
 }
 

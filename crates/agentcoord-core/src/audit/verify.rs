@@ -6,7 +6,7 @@ use std::fmt;
 use super::chain::{Hash, Head};
 use super::label;
 use super::record::{AuditRecord, Extent};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 
 /// What's stored at one position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct Witness {
     pub kept: String,
 }
 
-words! {
+string_enum! {
     /// What happened to an entry.
     Tampering::word {
         /// Its text, time or label was changed.
@@ -157,54 +157,48 @@ impl Verifier {
     /// # Errors
     /// Returns the first mismatch.
     pub fn check(&mut self, places: Vec<Place>) -> Result<(), Stop> {
-        for Place {
-            seq,
-            stored,
-            seal,
-            label,
-        } in places
-        {
-            let record = match stored {
-                Stored::Entry(record) => record,
-                Stored::Nothing => {
-                    return Err(Finding::new(seq, Tampering::Dropped, "the entry is missing").into());
-                }
-                Stored::Unreadable => {
-                    let why = "the stored entry cannot be read";
-                    return Err(Finding::new(seq, Tampering::Edited, why).into());
-                }
-            };
-            let next = self.head.then(record.at, &record.entry);
-            match seal {
-                Some(seal) if seal == next.hash => {}
-                Some(seal) => return Err(Stop::Misfit(Box::new(Search::new(self.head, record, seal)))),
-                None if seq <= self.extent.sealed => {
-                    return Err(Finding::new(
-                        seq,
-                        Tampering::Unsealed,
-                        "the entry was sealed, but its seal is missing",
-                    )
-                    .into());
-                }
-                None => {}
+        places.into_iter().try_for_each(|place| self.check_entry(place))
+    }
+
+    fn check_entry(&mut self, place: Place) -> Result<(), Stop> {
+        let found = |what, why: &str| Err(Finding::new(place.seq, what, why).into());
+        let record = match place.stored {
+            Stored::Entry(record) => record,
+            Stored::Nothing => return found(Tampering::Dropped, "the entry is missing"),
+            Stored::Unreadable => return found(Tampering::Edited, "the stored entry cannot be read"),
+        };
+
+        let next = self.head.then(record.at, &record.entry);
+        match place.seal {
+            Some(seal) if seal == next.hash => {}
+            Some(seal) => return Err(Stop::Misfit(Box::new(Search::new(self.head, record, seal)))),
+            None if place.seq <= self.extent.sealed => {
+                return found(Tampering::Unsealed, "the entry was sealed, but its seal is missing");
             }
-            // The hashes don't cover labels, so check those separately.
-            if label.is_some_and(|label| label != label::of(&record.entry)) {
-                let why = "the entry's label does not match its content, so searches can miss it";
-                return Err(Finding::new(seq, Tampering::Edited, why).into());
-            }
-            self.head = next;
-            self.compare_witnesses()?;
+            None => {}
         }
-        Ok(())
+
+        // The hashes don't cover labels, so check those separately.
+        if place
+            .label
+            .is_some_and(|label| label != label::for_entry(&record.entry))
+        {
+            let why = "the entry's label does not match its content, so searches can miss it";
+            return found(Tampering::Edited, why);
+        }
+
+        self.head = next;
+        Ok(self.compare_witnesses()?)
     }
 
     /// Compares the head with the witnesses for this position. A single mismatch fails verification.
     fn compare_witnesses(&mut self) -> Result<(), Finding> {
-        let (mut is_confirmed, to) = (false, self.head.seq);
+        let to = self.head.seq;
         if self.history.contains(&self.head) {
             self.known = to;
         }
+
+        let mut is_confirmed = false;
         while let Some(witness) = self.witnesses.pop_if(|witness| witness.head.seq == to) {
             if witness.head != self.head {
                 // If this host saved the witness itself, its earlier heads narrow down the position. They prove nothing
@@ -223,6 +217,7 @@ impl Verifier {
             }
             is_confirmed = true;
         }
+
         if is_confirmed {
             self.confirmed = to;
         }
@@ -242,6 +237,7 @@ impl Verifier {
             );
             return Err(Finding::new(entries + 1, Tampering::Truncated, why));
         }
+
         if sealed > entries {
             let why = format!("{sealed} entries were sealed, but the log ends at {entries}");
             return Err(Finding::new(entries + 1, Tampering::Truncated, why));
@@ -283,19 +279,27 @@ impl Search {
     }
 
     /// Examines the next positions. The first call must start at the beginning of the log.
-    pub fn look(&mut self, places: Vec<Place>) {
+    pub fn examine(&mut self, places: Vec<Place>) {
         for Place { seq, stored, seal, .. } in places {
             let previous = std::mem::replace(&mut self.previous, seal);
-            let belongs = |previous: Hash| Some(previous.then(seq, self.record.at, &self.record.entry)) == seal;
-            let Stored::Entry(there) = stored else { continue };
-            if previous.is_some_and(belongs) {
-                self.own_place = Some((seq, there == self.record));
+            let belongs_here = |previous: Hash| Some(previous.then(seq, self.record.at, &self.record.entry)) == seal;
+            let Stored::Entry(other) = stored else { continue };
+
+            if previous.is_some_and(belongs_here) {
+                self.own_place = Some((seq, other == self.record));
             }
+
             // The seal identifies the entry that belongs here, so we can recognize it wherever it ended up.
-            if seq != self.seq() && self.before.then(there.at, &there.entry).hash == self.seal {
+            if seq != self.seq() && self.before.then(other.at, &other.entry).hash == self.seal {
                 self.expected_at = Some(seq);
             }
         }
+    }
+
+    /// The former name of [`Search::examine`].
+    #[deprecated(note = "renamed to `examine`")]
+    pub fn look(&mut self, places: Vec<Place>) {
+        self.examine(places);
     }
 
     /// Determines what happened to the entry. Call this once every position has been examined.
@@ -304,11 +308,7 @@ impl Search {
         let seq = self.seq();
         let (what, why) = match (self.own_place, self.expected_at) {
             // All earlier positions have been verified, so the earlier copy is the original.
-            (Some((own, _)), _) if own < seq => (
-                Tampering::Duplicated,
-                format!("this position holds a copy of entry {own}"),
-            ),
-            (Some((own, true)), _) => (
+            (Some((own, is_also_there)), _) if own < seq || is_also_there => (
                 Tampering::Duplicated,
                 format!("this position holds a copy of entry {own}"),
             ),
@@ -329,6 +329,7 @@ impl Search {
                 "the text or time of the entry differs from what was sealed".to_owned(),
             ),
         };
+
         Finding::new(seq, what, why)
     }
 }

@@ -9,16 +9,23 @@ use crate::error::Result;
 use crate::limits;
 
 /// The address that reaches any person in the workspace.
-const PEOPLE: &str = "human:anyone";
+const ANY_PERSON: &str = "human:anyone";
 
 /// Strips the leading `@` and any surrounding whitespace from an address. `human` means any person in the workspace.
 #[must_use]
-pub fn plain(typed: &str) -> String {
+pub fn normalize(typed: &str) -> String {
     let typed = typed.trim();
     match typed.strip_prefix('@').unwrap_or(typed) {
-        "human" => PEOPLE.to_owned(),
+        "human" => ANY_PERSON.to_owned(),
         address => address.to_owned(),
     }
+}
+
+/// The former name of [`normalize`].
+#[deprecated(note = "renamed to `normalize`")]
+#[must_use]
+pub fn plain(typed: &str) -> String {
+    normalize(typed)
 }
 
 /// Splits an address into its kind and its name. A bare name has no kind.
@@ -36,29 +43,32 @@ pub fn split(address: &str) -> (Option<&str>, &str) {
 /// count.
 #[must_use]
 pub fn mentions(text: &str) -> Vec<String> {
-    let in_word = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-    let mut found: Vec<String> = Vec::new();
+    let is_name_char = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let mut names: Vec<String> = Vec::new();
     let mut previous = ' ';
+
     for (at, c) in text.char_indices() {
-        let begins = c == '@' && !in_word(previous) && !matches!(previous, '@' | '/');
+        let starts_mention = c == '@' && !is_name_char(previous) && !matches!(previous, '@' | '/');
         previous = c;
-        if !begins {
+        if !starts_mention {
             continue;
         }
+
         let rest = &text[at + 1..];
-        let end = rest.find(|c: char| !in_word(c)).unwrap_or(rest.len());
+        let end = rest.find(|c: char| !is_name_char(c)).unwrap_or(rest.len());
         // A name can contain dots, but a trailing one is punctuation.
         let name = rest[..end].trim_end_matches('.');
         let is_path = rest[end..].starts_with(['/', '@']);
-        if name.is_empty() || is_path || name.len() > limits::NAME_BYTES || found.iter().any(|f| f == name) {
+        if name.is_empty() || is_path || name.len() > limits::NAME_BYTES || names.iter().any(|seen| seen == name) {
             continue;
         }
-        found.push(name.to_owned());
-        if found.len() == limits::ADDRESSEES {
+
+        names.push(name.to_owned());
+        if names.len() == limits::ADDRESSEES {
             break;
         }
     }
-    found
+    names
 }
 
 pub(super) fn validate(list: &[String]) -> Result<()> {
@@ -71,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mentions_are_words_that_begin_with_an_at_sign() {
+    fn mentions_are_words_that_start_with_an_at_sign() {
         assert_eq!(mentions("@ada: look, @bob-2. (@c_3)"), ["ada", "bob-2", "c_3"]);
         assert_eq!(mentions("@ada and @ada again"), ["ada"]);
         assert!(mentions("mail a@b.org, @types/node, @git/index, @@, @ 1, x/@y").is_empty());
@@ -82,7 +92,7 @@ mod tests {
     fn address_has_a_kind_or_is_a_bare_name() {
         assert_eq!(split("agent:a:b"), (Some("agent"), "a:b"));
         assert_eq!(split("a:b"), (None, "a:b"));
-        assert_eq!(plain(" @ada "), "ada");
-        assert_eq!(plain("@human"), PEOPLE);
+        assert_eq!(normalize(" @ada "), "ada");
+        assert_eq!(normalize("@human"), ANY_PERSON);
     }
 }

@@ -40,12 +40,19 @@ impl Record for ThreadRecord {
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         out.push(index::id(Table::Thread, key));
+
+        let status = self.status.word();
+        let urgency = self.priority as u64;
         // Count down from a very large number, so that newer threads sort first in the index.
-        let (status, urgency, newest) = (self.status.word(), self.priority as u64, (1 << 50) - self.seq);
+        let newest = (1 << 50) - self.seq;
         out.push(index::thread(status, urgency, newest, key));
-        if let Some(at) = self.resolved_at.filter(|_| self.status == ThreadStatus::Resolved) {
-            out.push(index::last(Table::Thread, at, key));
+
+        if self.status == ThreadStatus::Resolved
+            && let Some(at) = self.resolved_at
+        {
+            out.push(index::finished(Table::Thread, at, key));
         }
+
         for (at, tag) in self.tags.iter().enumerate() {
             // Tags can repeat. A step only writes an entry whose net count is 1, so a duplicate would keep it out of
             // the index.
@@ -56,12 +63,11 @@ impl Record for ThreadRecord {
     }
 
     fn count(&self, counts: &mut Counts, sign: i64) {
-        let is_final = self.status == ThreadStatus::Resolved;
-        *(if is_final {
-            &mut counts.resolved
+        if self.status == ThreadStatus::Resolved {
+            counts.resolved += sign;
         } else {
-            &mut counts.threads
-        }) += sign;
+            counts.threads += sign;
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub use self::noun::Noun;
 use self::wording::{describe_invalid, describe_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 
 /// The result type of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -198,7 +198,7 @@ impl Error {
     pub fn invalid(field: &'static str, given: impl AsRef<str>, allowed: impl Into<String>) -> Self {
         Self::Invalid {
             field,
-            given: shorten(given.as_ref()),
+            given: quote_truncated(given.as_ref()),
             allowed: allowed.into(),
         }
     }
@@ -273,13 +273,19 @@ impl From<serde_json::Error> for Error {
     }
 }
 
-/// Quotes text for an error message, truncating it to 60 characters and escaping control characters.
-fn shorten(text: &str) -> String {
-    let mut out: String = text.chars().take(60).flat_map(char::escape_debug).collect();
-    if text.chars().nth(60).is_some() {
-        out.push('…');
+const MAX_QUOTED_CHARS: usize = 60;
+
+/// Quotes text for an error message, truncating it and escaping control characters.
+fn quote_truncated(text: &str) -> String {
+    let mut quoted: String = text
+        .chars()
+        .take(MAX_QUOTED_CHARS)
+        .flat_map(char::escape_debug)
+        .collect();
+    if text.chars().nth(MAX_QUOTED_CHARS).is_some() {
+        quoted.push('…');
     }
-    format!("`{out}`")
+    format!("`{quoted}`")
 }
 
 /// A refusal, as returned by both the Rust and the Lua rules. It reaches the caller as an [`Error`].
@@ -346,7 +352,7 @@ pub enum Refusal {
     },
 }
 
-words! {
+string_enum! {
     /// The rules under which a request can be refused.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -393,6 +399,7 @@ words! {
 
 impl Policy {
     /// Builds a refusal that names the value that broke the rule.
+    // RENAME: refuse_value
     pub(crate) fn about(self, what: &str) -> Refusal {
         Refusal::Policy {
             policy: self,

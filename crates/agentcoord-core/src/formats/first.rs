@@ -1,11 +1,8 @@
-//! The first released format. Its tasks, threads, messages, agents and audit entries are the same as today's.
+//! The first released format. Its tasks, threads, messages, agents and audit entries match the current format.
 //!
 //! There are three differences: owners were sessions with lanes rather than paths, approvals and idempotency keys
 //! expired by the wall clock, and long-running work on dependencies was deferred to dedicated tables.
-#![allow(
-    unreachable_pub,
-    reason = "the records of this module are declared as the present ones are"
-)]
+#![allow(unreachable_pub, reason = "the `record!` macro makes every record public")]
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -27,9 +24,9 @@ use crate::task::DependencyState;
 use crate::time::{LeaseClock, LeaseMs, WallMs};
 
 /// The number of fencing tokens per epoch. An epoch was the hours since 2025, or the previous epoch plus one.
-const TOKENS_OF_EPOCH: u64 = 1 << 36;
+const TOKENS_PER_EPOCH: u64 = 1 << 36;
 /// An upper bound on how far epochs ran ahead of their hour.
-const AHEAD: u64 = 1 << 10;
+const MAX_EPOCH_LEAD: u64 = 1 << 10;
 
 /// The shared state.
 #[derive(Clone, Debug, Deserialize)]
@@ -112,7 +109,7 @@ impl State {
     fn last_token(&self) -> Token {
         // The state doesn't record its epoch, so use the hour of the last step plus a margin.
         let hours = (self.clock.wall / 1000).saturating_sub(FIRST_EPOCH) / 3600;
-        Token((hours + AHEAD) * TOKENS_OF_EPOCH + self.token)
+        Token((hours + MAX_EPOCH_LEAD) * TOKENS_PER_EPOCH + self.token)
     }
 
     fn upgrade(self) -> record::State {
@@ -123,6 +120,7 @@ impl State {
             boot_id,
             boot,
         } = self.clock;
+
         record::State {
             csn: self.csn,
             token,
@@ -150,46 +148,43 @@ type Records = Vec<(Table, String, ByteBuf)>;
 
 pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>) -> Result<(record::State, Records)> {
     // Do this first, because the owner paths of locks and sessions name every session above them.
-    let owners = Owners::of(&records)?;
-    let (mut upgraded, mut links, mut announced) = (Vec::new(), Vec::new(), Vec::new());
+    let owners = Owners::from_records(&records)?;
+    let mut upgraded = Vec::new();
+    let mut links = Vec::new();
+    let mut announced = Vec::new();
+
     for ((table, key), bytes) in records {
-        let read = |error| unreadable(&table, &key, error);
+        let corrupt = |error| corrupt_record(&table, &key, error);
         let (table, bytes) = match table.as_str() {
-            "session" => (
-                Table::Session,
-                session(decode(&bytes, "session").map_err(read)?, &owners).stored()?,
-            ),
-            "lock" => (
-                Table::Lock,
-                lock(decode(&bytes, "lock").map_err(read)?, &owners).stored()?,
-            ),
-            "lock_ticket" => (
-                Table::LockTicket,
-                ticket(decode(&bytes, "ticket").map_err(read)?, &owners).stored()?,
-            ),
-            "approval" => (
-                Table::Approval,
-                approval(decode(&bytes, "approval").map_err(read)?, &state).stored()?,
-            ),
-            "key" => (
-                Table::Key,
-                idempotency_key(decode(&bytes, "key").map_err(read)?, &state).stored()?,
-            ),
-            // No session has been able to send a heartbeat since.
+            "session" => {
+                let old = decode(&bytes, "session").map_err(corrupt)?;
+                (Table::Session, upgrade_session(old, &owners).stored()?)
+            }
+            "lock" => {
+                let old = decode(&bytes, "lock").map_err(corrupt)?;
+                (Table::Lock, upgrade_lock(old, &owners).stored()?)
+            }
+            "lock_ticket" => {
+                let old = decode(&bytes, "ticket").map_err(corrupt)?;
+                (Table::LockTicket, upgrade_ticket(old, &owners).stored()?)
+            }
+            "approval" => {
+                let old = decode(&bytes, "approval").map_err(corrupt)?;
+                (Table::Approval, upgrade_approval(old, &state).stored()?)
+            }
+            "key" => {
+                let old = decode(&bytes, "key").map_err(corrupt)?;
+                (Table::Key, upgrade_idempotency_key(old, &state).stored()?)
+            }
             "pulse" => {
-                let pulse: PulseRecord = decode(&bytes, "pulse").map_err(read)?;
-                (
-                    Table::Pulse,
-                    PulseRecord {
-                        beat: state.clock.now,
-                        ..pulse
-                    }
-                    .stored()?,
-                )
+                let mut heartbeat: PulseRecord = decode(&bytes, "pulse").map_err(corrupt)?;
+                // No session has been able to send a heartbeat since the last step.
+                heartbeat.beat = state.clock.now;
+                (Table::Pulse, heartbeat.stored()?)
             }
             "setback" => (Table::FailedAttempt, bytes),
             "link" => {
-                links.push(decode::<Link>(&bytes, "link").map_err(read)?);
+                links.push(decode::<Link>(&bytes, "link").map_err(corrupt)?);
                 continue;
             }
             "announcement" => {
@@ -198,15 +193,16 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
             }
             // These are replies to processes that can no longer retry their requests.
             "client" | "ring" => continue,
-            same => match Table::parse(same) {
+            unchanged => match Table::parse(unchanged) {
                 Some(table) => (table, bytes),
                 None => continue,
             },
         };
         upgraded.push((table, key, ByteBuf::from(bytes)));
     }
+
     let state = state.upgrade();
-    settle_dependencies(&mut upgraded, links, announced, state.clock.now)?;
+    upgrade_dependencies(&mut upgraded, links, announced, state.clock.now)?;
     Ok((state, upgraded))
 }
 
@@ -214,79 +210,81 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
 struct Owners(HashMap<String, Option<String>>);
 
 impl Owners {
-    fn of(records: &BTreeMap<(String, String), Vec<u8>>) -> Result<Self> {
+    fn from_records(records: &BTreeMap<(String, String), Vec<u8>>) -> Result<Self> {
         let sessions = records.range(("session".to_owned(), String::new())..);
         let mut parents = HashMap::new();
         for ((table, key), bytes) in sessions.take_while(|((table, _), _)| table == "session") {
-            let session: Session = decode(bytes, "session").map_err(|error| unreadable(table, key, error))?;
+            let session: Session = decode(bytes, "session").map_err(|error| corrupt_record(table, key, error))?;
             parents.insert(key.clone(), session.parent.map(|parent| parent.to_string()));
         }
         Ok(Self(parents))
     }
 
-    fn path(&self, session: &str) -> String {
-        let (mut path, mut at) = (format!("{session}/"), session);
+    fn session_path(&self, session: &str) -> String {
+        let mut path = format!("{session}/");
+        let mut current = session;
+
         // A session starts after its parent, so there are no cycles. The limit guards against corrupt records.
         for _ in 0..crate::limits::OWNER_DEPTH {
-            let Some(parent) = self.0.get(at).and_then(Option::as_deref) else {
+            let Some(parent) = self.0.get(current).and_then(Option::as_deref) else {
                 break;
             };
             path.insert_str(0, &format!("{parent}/"));
-            at = parent;
+            current = parent;
         }
         path
     }
 
-    fn lane(&self, session: &Id, lane: &str) -> String {
-        // Lanes used to allow any name, but a slash would now end it.
+    fn lane_path(&self, session: &Id, lane: &str) -> String {
+        // The first format allows slashes in lane names, but in a path they separate owners.
         let lane = if lane.is_empty() {
             None
         } else {
             Lane::named(&lane.replace('/', "-")).ok()
         };
-        self.path(session.as_str()) + lane.unwrap_or_default().as_str()
+        self.session_path(session.as_str()) + lane.unwrap_or_default().as_str()
     }
 }
 
 /// Builds a record in the current format, with new values for some fields and the rest copied from the old record.
-macro_rules! carried {
+macro_rules! migrate {
     ($old:ident as $record:ident { $($field:ident: $value:expr),+; $($same:ident),+ $(,)? }) => {
         $record { $($field: $value,)+ $($same: $old.$same,)+ }
     };
 }
 
-fn session(old: Session, owners: &Owners) -> SessionRecord {
-    let parent = old.parent.map(|parent| owners.path(parent.as_str()));
-    carried!(old as SessionRecord {
+fn upgrade_session(old: Session, owners: &Owners) -> SessionRecord {
+    let parent = old.parent.map(|parent| owners.session_path(parent.as_str()));
+    migrate!(old as SessionRecord {
         parent: parent, news: None, doubt: None, evicted: None;
         agent, name, kind, host, ttl, due, started_at, process, status, working_on, busy_until, ended_at, reason,
         settling, capabilities, role, client,
     })
 }
 
-fn lock(old: Lock, owners: &Owners) -> LockRecord {
-    carried!(old as LockRecord {
-        number: old.token, owner: owners.lane(&old.session, &old.lane), checkout: None;
+fn upgrade_lock(old: Lock, owners: &Owners) -> LockRecord {
+    migrate!(old as LockRecord {
+        number: old.token, owner: owners.lane_path(&old.session, &old.lane), checkout: None;
         token, session, agent, name, mode, paths, since, ticket, intent, deadline, offer,
     })
 }
 
-fn ticket(old: LockTicket, owners: &Owners) -> LockTicketRecord {
-    carried!(old as LockTicketRecord {
-        owner: owners.lane(&old.session, &old.lane), checkout: None;
+fn upgrade_ticket(old: LockTicket, owners: &Owners) -> LockTicketRecord {
+    migrate!(old as LockTicketRecord {
+        owner: owners.lane_path(&old.session, &old.lane), checkout: None;
         seq, session, agent, name, mode, paths, since, intent, ttl, deadline, offered, look,
     })
 }
 
-fn approval(old: Approval, state: &State) -> ApprovalRecord {
-    carried!(old as ApprovalRecord {
+fn upgrade_approval(old: Approval, state: &State) -> ApprovalRecord {
+    migrate!(old as ApprovalRecord {
         deadline: state.lease_at(old.expires_at);
         id, seq, action_type, description, digest, status, requested_by, requested_at, expires_at, quorum, rejections,
         eligible, votes, session, key, has_payload, has_diff, signed, decided_at, consumed_at,
     })
 }
 
-fn idempotency_key(old: Key, state: &State) -> KeyRecord {
+fn upgrade_idempotency_key(old: Key, state: &State) -> KeyRecord {
     KeyRecord {
         key: old.key,
         digest: old.digest,
@@ -296,39 +294,44 @@ fn idempotency_key(old: Key, state: &State) -> KeyRecord {
 
 /// Creates the missing dependency records. The tasks that they wait for become due immediately, so the rules will bring
 /// both the new records and any that a step left unfinished in line with those tasks' states.
-fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<String>, now: LeaseMs) -> Result<()> {
+fn upgrade_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<String>, now: LeaseMs) -> Result<()> {
     if links.is_empty() && announced.is_empty() {
         return Ok(());
     }
+
     let mut tasks: BTreeMap<String, TaskRecord> = BTreeMap::new();
     for (_, key, bytes) in records.iter().filter(|(table, ..)| *table == Table::Task) {
-        tasks.insert(
-            key.clone(),
-            decode(bytes, "task").map_err(|error| unreadable("task", key, error))?,
-        );
+        let task = decode(bytes, "task").map_err(|error| corrupt_record("task", key, error))?;
+        tasks.insert(key.clone(), task);
     }
-    let keys: BTreeMap<String, String> = tasks
+
+    let keys_by_id: BTreeMap<String, String> = tasks
         .iter()
         .map(|(key, task)| (task.id.to_string(), key.clone()))
         .collect();
-    let of_dependency = records.iter().filter(|(table, ..)| *table == Table::Dependency);
-    let known: HashSet<String> = of_dependency.map(|(_, key, _)| key.clone()).collect();
+    let existing: HashSet<String> = records
+        .iter()
+        .filter(|(table, ..)| *table == Table::Dependency)
+        .map(|(_, key, _)| key.clone())
+        .collect();
+
     let mut due: Vec<String> = announced;
-    let mut made: BTreeMap<String, DependencyRecord> = BTreeMap::new();
-    for Link {
-        task: dependent, ids, ..
-    } in links
-    {
-        for id in ids {
-            let mut named = keys.range(id.clone()..).take_while(|(full, _)| full.starts_with(&id));
-            let (dependency, state) = match named.find(|(_, key)| **key != dependent) {
+    let mut created: BTreeMap<String, DependencyRecord> = BTreeMap::new();
+    for link in links {
+        let dependent = link.task;
+        for id in link.ids {
+            let mut matches = keys_by_id
+                .range(id.clone()..)
+                .take_while(|(full, _)| full.starts_with(&id));
+            let (dependency, state) = match matches.find(|(_, key)| **key != dependent) {
                 Some((_, key)) => (key.clone(), DependencyState::Open),
                 None => (id, DependencyState::Lost),
             };
+
             let key = DependencyRecord::key(&dependency, &dependent);
-            let is_known = made.contains_key(&key) || known.contains(&key);
+            let is_duplicate = created.contains_key(&key) || existing.contains(&key);
             let Some(task) = tasks.get_mut(&dependent) else { break };
-            if is_known {
+            if is_duplicate {
                 // The list named it twice, so the task counted it twice.
                 task.waits_for = task
                     .waits_for
@@ -336,11 +339,12 @@ fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<S
                     .filter(|count| *count > 0);
                 continue;
             }
+
             match state {
                 DependencyState::Lost => task.lost = Some(task.lost.unwrap_or(0) + 1),
                 _ => due.push(dependency.clone()),
             }
-            made.insert(
+            created.insert(
                 key,
                 DependencyRecord {
                     dependency,
@@ -350,22 +354,24 @@ fn settle_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<S
             );
         }
     }
+
     for key in due {
         if let Some(task) = tasks.get_mut(&key) {
             task.dependents_due = Some(now);
         }
     }
+
     for (_, key, bytes) in records.iter_mut().filter(|(table, ..)| *table == Table::Task) {
         if let Some(task) = tasks.get(key) {
             *bytes = ByteBuf::from(task.stored()?);
         }
     }
-    for (key, dependency) in made {
+    for (key, dependency) in created {
         records.push((Table::Dependency, key, ByteBuf::from(dependency.stored()?)));
     }
     Ok(())
 }
 
-fn unreadable(table: &str, key: &str, error: Error) -> Error {
+fn corrupt_record(table: &str, key: &str, error: Error) -> Error {
     Error::corrupt(format!("{table}/{key}"), error)
 }

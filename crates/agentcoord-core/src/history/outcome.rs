@@ -36,7 +36,7 @@ impl Verb for RecordOutcome {
     type Reply = OutcomeRecorded;
 
     fn validate(&self) -> Result<()> {
-        check::line("subject", &self.subject, limits::TITLE_BYTES)?;
+        check::nonblank_text("subject", &self.subject, limits::TITLE_BYTES)?;
         check::range(
             "the length of text",
             self.text.len() as u64,

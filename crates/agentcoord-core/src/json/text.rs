@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn pretty_form_matches_that_of_serde_json() {
+    fn pretty_output_matches_serde_json() {
         for json in ["1", "[]", r#"{"a":[1,{},[],{"b":":"}],"c":"[","d":null}"#] {
             let value: Value = serde_json::from_str(json).expect("valid");
             assert_eq!(JsonText::parse_or_quote(json).pretty(), format!("{value:#}"));

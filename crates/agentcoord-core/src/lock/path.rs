@@ -32,12 +32,14 @@ impl LockPath {
         if text.chars().any(char::is_control) {
             return refuse("a path without control characters");
         }
+
         if let Some(name) = text.strip_prefix('@') {
             if name.is_empty() || name.starts_with('/') || name.contains("//") || name.ends_with('/') {
                 return refuse("an @name, such as @git/index");
             }
             return Ok(Self(text.to_owned()));
         }
+
         if text.starts_with('/') {
             return refuse("a path relative to the worktree root");
         }
@@ -53,15 +55,17 @@ impl LockPath {
                 part => parts.push(part),
             }
         }
+
         if parts.is_empty() {
             return refuse("a file or directory under the worktree root");
         }
         if parts.len() > limits::PATH_DEPTH {
             return refuse("at most 64 path components");
         }
+
         // Like `a/`, the paths `a/.` and `a/b/..` can only be directories.
-        let subtree = matches!(text.rsplit('/').next(), Some("" | "." | ".."));
-        Ok(Self(parts.join("/") + if subtree { "/" } else { "" }))
+        let is_subtree = matches!(text.rsplit('/').next(), Some("" | "." | ".."));
+        Ok(Self(parts.join("/") + if is_subtree { "/" } else { "" }))
     }
 
     /// Returns whether the path covers a directory and everything under it.
@@ -89,6 +93,7 @@ impl LockPath {
         if self.0.starts_with('@') {
             return vec![self.clone()];
         }
+
         let file = self.0.trim_end_matches('/');
         let mut covering: Vec<Self> = file
             .match_indices('/')
@@ -97,6 +102,7 @@ impl LockPath {
         if !self.is_subtree() {
             covering.push(self.clone());
         }
+
         // A subtree includes the directory itself, so `a/` covers `a`.
         covering.push(Self(format!("{file}/")));
         covering
@@ -114,14 +120,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_path_are_one_lock() {
+    fn equivalent_paths_are_normalized() {
         for text in ["a", "./a", "x/../a", ".//a"] {
             assert_eq!(LockPath::parse(text).expect(text).as_str(), "a");
         }
     }
 
     #[test]
-    fn a_trailing_slash_is_the_subtree() {
+    fn trailing_slash_denotes_a_subtree() {
         for text in ["a/", "./a//", "a/b/..", "a/."] {
             assert_eq!(LockPath::parse(text).expect(text).as_str(), "a/");
         }
@@ -129,7 +135,9 @@ mod tests {
 
     #[test]
     fn paths_that_cannot_be_locked_are_refused() {
-        let (long, deep) = ("x".repeat(4_097), "x/".repeat(65));
+        let long = "x".repeat(4_097);
+        let deep = "x/".repeat(65);
+
         for text in [
             "",
             ".",
@@ -152,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn subtrees_cover_what_lies_in_them() {
+    fn subtrees_cover_their_contents() {
         let covering = |text: &str| -> Vec<String> {
             let path = LockPath::parse(text).expect(text);
             path.covering().iter().map(ToString::to_string).collect()
@@ -181,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_kept_as_they_are() {
+    fn names_are_not_normalized() {
         assert_eq!(LockPath::parse("@git/index").expect("a name").as_str(), "@git/index");
     }
 }

@@ -5,7 +5,7 @@ use crate::ids::{Id, Ticket, Token};
 use crate::table::{Counts, Entry, Record, Table, index, record};
 use crate::time::{LeaseMs, WallMs};
 
-fn subtrees(paths: &[LockPath]) -> i64 {
+fn count_subtrees(paths: &[LockPath]) -> i64 {
     i64::try_from(paths.iter().filter(|path| path.is_subtree()).count()).unwrap_or(0)
 }
 
@@ -47,12 +47,14 @@ impl Record for LockRecord {
     const TABLE: Table = Table::Lock;
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
+        let kind = self.mode.holding();
+        let number = self.number.0;
         for path in &self.paths {
-            let (kind, number) = (self.mode.holding(), self.number.0);
             out.push(index::path(path.as_str(), kind, number, key));
             out.push(index::held(&self.owner, path.as_str(), kind, number, key));
         }
         out.push(index::owned(self.session.as_str(), Table::Lock, key));
+
         // The offer's deadline takes precedence, because the TTL only starts once the lock is confirmed.
         if let Some(at) = self.offer.or(self.deadline) {
             out.push(index::due(at, Table::Lock, key));
@@ -61,7 +63,7 @@ impl Record for LockRecord {
 
     fn count(&self, counts: &mut Counts, sign: i64) {
         counts.locks += sign * i64::try_from(self.paths.len()).unwrap_or(0);
-        counts.subtrees += sign * subtrees(&self.paths);
+        counts.subtrees += sign * count_subtrees(&self.paths);
     }
 }
 
@@ -102,14 +104,28 @@ record! {
 impl LockTicketRecord {
     /// Returns whether the request will acquire the paths. One that only waits for them doesn't hold up other requests.
     #[must_use]
-    pub fn takes(&self) -> bool {
+    pub fn acquires(&self) -> bool {
         self.look.is_none()
+    }
+
+    /// The former name of [`LockTicketRecord::acquires`].
+    #[deprecated(note = "renamed to `acquires`")]
+    #[must_use]
+    pub fn takes(&self) -> bool {
+        self.acquires()
     }
 
     /// Returns whether the request is still in the queue. It leaves the queue once it has an offer.
     #[must_use]
-    pub fn waits(&self) -> bool {
+    pub fn is_queued(&self) -> bool {
         self.offered.is_none() && self.look != Some(Look::Free)
+    }
+
+    /// The former name of [`LockTicketRecord::is_queued`].
+    #[deprecated(note = "renamed to `is_queued`")]
+    #[must_use]
+    pub fn waits(&self) -> bool {
+        self.is_queued()
     }
 }
 
@@ -118,13 +134,19 @@ impl Record for LockTicketRecord {
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         out.push(index::owned(self.session.as_str(), Table::LockTicket, key));
-        if self.waits() {
+
+        if self.is_queued() {
             out.push(index::waits(&self.owner, key));
-            let kind = self.look.map_or(self.mode.waiting(), |_| ONLOOKING);
+            let kind = if self.acquires() {
+                self.mode.waiting()
+            } else {
+                ONLOOKING
+            };
             for path in &self.paths {
                 out.push(index::path(path.as_str(), kind, self.seq, key));
             }
         }
+
         // An offer that arrives just before the timeout still counts.
         if let Some(at) = self.deadline
             && self.offered.is_none()
@@ -135,7 +157,7 @@ impl Record for LockTicketRecord {
 
     fn count(&self, counts: &mut Counts, sign: i64) {
         counts.lock_waiters += sign;
-        counts.subtrees += sign * subtrees(&self.paths);
+        counts.subtrees += sign * count_subtrees(&self.paths);
     }
 }
 

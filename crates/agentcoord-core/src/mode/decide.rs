@@ -9,7 +9,7 @@ use super::{Finding, Found, FoundMeta, Loss, ModeEngine, ModeRow, ModeWord, Phas
 use crate::ids::{Epoch, Id};
 
 /// The reason stored in the row when a person moves the workspace to SQLite.
-const BY_HAND: &str = "moved manually";
+const MANUAL_SWITCH_REASON: &str = "moved manually";
 
 /// What a host is trying to achieve.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -174,67 +174,72 @@ pub enum Refusal {
 /// Chooses the next step toward a goal. Call it again after each answer and each written row.
 #[must_use]
 pub fn decide(goal: &Goal, known: &Known) -> Next {
-    match next(goal, known) {
+    match next_step(goal, known) {
         // Don't rewrite a row that's already in effect.
         Next::Write(row) if known.row.as_ref() == Some(&row) => Next::Serve,
         next => next,
     }
 }
 
-fn next(goal: &Goal, known: &Known) -> Next {
+fn next_step(goal: &Goal, known: &Known) -> Next {
     // The owner may be a host that no longer exists, so sharing has to work without a local row.
     if *goal == Goal::Share {
-        return share(known);
+        return share_namespace(known);
     }
+
     let Some(row) = &known.row else {
-        return begin(*goal == Goal::Recover, known);
+        return choose_initial_backend(*goal == Goal::Recover, known);
     };
     match (row.phase, row.engine) {
-        (Phase::Serving, ModeEngine::Redis) => on_redis(goal, known, row),
-        (Phase::Serving, ModeEngine::Files) => on_files(goal, known, row),
+        (Phase::Serving, ModeEngine::Redis) => decide_on_redis(goal, known, row),
+        (Phase::Serving, ModeEngine::Files) => decide_on_sqlite(goal, known, row),
         (Phase::Preparing, _) => continue_failover(goal, known, row),
         (Phase::Returning, _) => continue_failback(goal, known, row),
     }
 }
 
 /// Chooses the first backend, or the next one after the database was lost or restored from a backup.
-fn begin(is_new: bool, known: &Known) -> Next {
+fn choose_initial_backend(is_fresh_start: bool, known: &Known) -> Next {
     // A backup resumes where it left off. A fresh start uses whatever Redis has.
     let last = known.last.map(|word| word.engine);
-    let is_backup = known.last.is_some() && !is_new;
-    let files = |reason| {
-        let row = ModeRow::serving(known.later_than(None), ModeEngine::Files);
+    let is_backup = known.last.is_some() && !is_fresh_start;
+    let use_sqlite = |reason| {
+        let row = ModeRow::serving(known.new_epoch_after(None), ModeEngine::Files);
         Next::Write(ModeRow { reason, ..row })
     };
+
     match (known.last, &known.redis) {
         // An empty database would grant locks to new holders while the old ones are still working, so only a person may
         // start one.
         (Some(word), _) if is_backup && !known.has_database => Next::Refuse(Refusal::DatabaseLost(word)),
-        _ if known.engines == Engines::Files || is_backup && last == Some(ModeEngine::Files) => files(None),
+        _ if known.engines == Engines::Files || is_backup && last == Some(ModeEngine::Files) => use_sqlite(None),
         (_, None) => Next::Ask(Question::Probe),
         // If Redis was the last active backend, its data must not be abandoned.
         (_, Some(Probed::Gone(reason))) if known.engines == Engines::Redis || last == Some(ModeEngine::Redis) => {
             Next::Refuse(Refusal::Away(reason.clone()))
         }
-        (_, Some(Probed::Gone(reason))) => files(Some(reason.clone())),
+        (_, Some(Probed::Gone(reason))) => use_sqlite(Some(reason.clone())),
         // Redis was last active but has lost the workspace, so the backup is all that's left.
         (_, Some(Probed::There(found))) if is_backup && found.meta.is_none() && known.engines == Engines::Both => {
-            files(None)
+            use_sqlite(None)
         }
-        (_, Some(Probed::There(found))) => bind(known, found),
+        (_, Some(Probed::There(found))) => bind_to_redis(known, found),
     }
 }
 
-fn on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
+fn decide_on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     match goal {
         // If the epoch has moved on, another process has already dealt with the outage.
         Goal::CheckRedis(epoch) if *epoch == row.epoch => check_redis(known, row),
         // SQLite can't take over while it's missing changes, so it gets Redis's state first.
-        Goal::UseFiles(by) => Next::Write(row.begin_failover(by, BY_HAND).unwrap_or_else(|| row.leave_redis(by))),
-        Goal::Protect(since) => protect(known, row, *since),
+        Goal::UseFiles(by) => Next::Write(
+            row.begin_failover(by, MANUAL_SWITCH_REASON)
+                .unwrap_or_else(|| row.leave_redis(by)),
+        ),
+        Goal::Protect(since) => enable_failover(known, row, *since),
         // Another process has returned to Redis with its own copy.
         Goal::UseRedis(..) if !known.has_asked(&Question::Open) => Next::Refuse(Refusal::Changed),
-        Goal::Refill if known.is_behind && row.is_journaled() => Next::Write(row.incomplete()),
+        Goal::Refill if known.is_behind && row.is_journaled() => Next::Write(row.with_incomplete_replica()),
         Goal::Retire if row.is_journaled() => Next::Write(ModeRow {
             right_to_take_over: false,
             ..row.clone()
@@ -243,14 +248,15 @@ fn on_redis(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     }
 }
 
-fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
+fn decide_on_sqlite(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
     match goal {
         // Name the person in the row, so that no process starts a failback on its own.
-        Goal::UseFiles(by) if row.reported_by.as_ref() != Some(by) || row.reason.as_deref() != Some(BY_HAND) => {
-            let (reported_by, reason) = (Some(by.clone()), Some(BY_HAND.to_owned()));
+        Goal::UseFiles(by)
+            if row.reported_by.as_ref() != Some(by) || row.reason.as_deref() != Some(MANUAL_SWITCH_REASON) =>
+        {
             Next::Write(ModeRow {
-                reported_by,
-                reason,
+                reported_by: Some(by.clone()),
+                reason: Some(MANUAL_SWITCH_REASON.to_owned()),
                 ..row.clone()
             })
         }
@@ -267,8 +273,7 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
             Some(Probed::Gone(reason)) => Next::Refuse(Refusal::Away(reason.clone())),
             Some(Probed::There(found)) if row.may_replace(found, known.engines, &known.host) => {
                 let epoch = found.meta.as_ref().map(|meta| meta.epoch);
-                let owned = row.owned(known.engines, &known.host);
-                owned
+                row.with_owner(known.engines, &known.host)
                     .begin_failback(epoch, &known.new_instance)
                     .map_or(Next::Refuse(Refusal::Changed), Next::Write)
             }
@@ -281,27 +286,29 @@ fn on_files(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
 /// Finds out whether the active Redis is lost. If so, SQLite takes over, provided that it has everything Redis
 /// acknowledged. Otherwise this host waits for Redis, and starts a new epoch if the server may have lost changes.
 fn check_redis(known: &Known, row: &ModeRow) -> Next {
-    let lost = |reason: &str| {
+    let fail_over = |reason: &str| {
         row.begin_failover(&known.reporter, reason)
             .map_or(Next::Refuse(Refusal::Changed), Next::Write)
     };
+
     let found = match &known.redis {
         None => return Next::Ask(Question::Probe),
-        Some(Probed::Gone(reason)) if row.is_journaled() => return lost(reason),
+        Some(Probed::Gone(reason)) if row.is_journaled() => return fail_over(reason),
         Some(Probed::Gone(reason)) => return Next::Refuse(Refusal::Away(reason.clone())),
         Some(Probed::There(found)) => found,
     };
+
     match row.compare(found) {
         // This host can't take over, so it continues with whatever Redis has.
-        _ if !row.is_journaled() => bind(known, found),
+        _ if !row.is_journaled() => bind_to_redis(known, found),
         Finding::Same if !known.has_lost && !known.is_behind => Next::Serve,
         // A proxy can hide a restart. The server then looks the same, but has less than this host has seen.
-        Finding::Same if known.has_lost => lost("Redis has lost changes that it had acknowledged"),
+        Finding::Same if known.has_lost => fail_over("Redis has lost changes that it had acknowledged"),
         // Redis trimmed changes from its log before SQLite had them.
-        Finding::Same => Next::Write(row.incomplete()),
-        Finding::Lost(Loss::Restarted) => lost("Redis was restarted"),
-        Finding::Lost(Loss::Empty) => lost("Redis no longer has this workspace"),
-        Finding::Lost(Loss::Older) => lost("Redis came back with older data"),
+        Finding::Same => Next::Write(row.with_incomplete_replica()),
+        Finding::Lost(Loss::Restarted) => fail_over("Redis was restarted"),
+        Finding::Lost(Loss::Empty) => fail_over("Redis no longer has this workspace"),
+        Finding::Lost(Loss::Older) => fail_over("Redis came back with older data"),
         // A person has shared the namespace with other hosts.
         Finding::Shared => Next::Write(ModeRow {
             replica_complete: false,
@@ -320,26 +327,30 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
 /// A Redis restart ends the epoch even if the data comes back, because the last acknowledged writes may be missing and
 /// tokens must never repeat. The same goes if the data is gone. The first host to notice starts a new epoch, and the
 /// others join it.
-fn bind(known: &Known, found: &Found) -> Next {
+fn bind_to_redis(known: &Known, found: &Found) -> Next {
     let row = known.row.as_ref();
+
     // Clones on several hosts would otherwise write to different namespaces, and lock the same file twice.
     if row.is_none() && !known.has_asked(&Question::Join) {
         return Next::Ask(Question::Join);
     }
     let Some(meta) = &found.meta else {
-        return Next::Ask(Question::Found(known.later_than(None)));
+        return Next::Ask(Question::Found(known.new_epoch_after(None)));
     };
+
     let is_shared = meta.owner.is_none();
     if !is_shared && meta.owner.as_ref() != Some(&known.host) {
         return Next::Refuse(Refusal::OwnedElsewhere);
     }
+
     // After losing all data, a process recreates the namespace and may exit before writing the row. That process can
     // only have been on another host if the namespace is shared.
-    let is_founded_anew = |row: &ModeRow| row.owner.is_none() || !is_shared && meta.epoch > row.epoch;
-    let is_ours = row.is_none_or(|row| row.instance.as_ref() == Some(&meta.instance) || is_founded_anew(row));
+    let is_recreated = |row: &ModeRow| row.owner.is_none() || !is_shared && meta.epoch > row.epoch;
+    let is_ours = row.is_none_or(|row| row.instance.as_ref() == Some(&meta.instance) || is_recreated(row));
     if !is_ours && !known.has_founded {
         return Next::Refuse(Refusal::Foreign);
     }
+
     // An earlier process on this host may have created the namespace and exited before writing the row. In that case
     // SQLite is complete, unlike on a host that has lost its database.
     let may_be_unused = !is_shared && !known.has_founded;
@@ -348,29 +359,37 @@ fn bind(known: &Known, found: &Found) -> Next {
     if (row.is_some() || meta.closed || may_be_unused) && !known.has_asked(&Question::Convert) {
         return Next::Ask(Question::Convert);
     }
+
     if meta.closed {
         return Next::Refuse(if is_shared { Refusal::MovedAway } else { Refusal::Closed });
     }
     if !known.has_lost && row.is_some_and(|row| row.compare(found) == Finding::Same) {
         return Next::Serve;
     }
-    let entered = row.map(|row| (row.epoch, row.run_id.as_deref().unwrap_or_default()));
+
+    let bound_to = row.map(|row| (row.epoch, row.run_id.as_deref().unwrap_or_default()));
     // A host that has lost its database starts a new epoch if it owns the namespace.
-    let may_enter = (is_shared || row.is_some()) && known.last_epoch().is_none_or(|last| meta.epoch >= last);
-    let is_current = known.has_founded || may_enter && found.is_current(entered, known.has_lost);
+    let may_join = (is_shared || row.is_some()) && known.last_epoch().is_none_or(|last| meta.epoch >= last);
+    let is_current = known.has_founded || may_join && found.is_current(bound_to, known.has_lost);
     // Another host may get there first, in which case this host joins its epoch.
     if !is_current && !known.has_raised() {
-        return Next::Ask(Question::Raise(known.later_than(Some(meta.epoch)), meta.owner.clone()));
+        return Next::Ask(Question::Raise(
+            known.new_epoch_after(Some(meta.epoch)),
+            meta.owner.clone(),
+        ));
     }
+
     // Another server has taken over since.
     if known.last_epoch().is_some_and(|last| meta.epoch < last) {
         return Next::Refuse(Refusal::Changed);
     }
+
     // No process writes in this epoch until the row names it, so a namespace that's found unused stays unused until
     // then.
     if may_be_unused && !known.has_asked(&Question::Clear) {
         return Next::Ask(Question::Clear);
     }
+
     // The leader will copy any existing data. If the namespace has never been changed, SQLite is already complete.
     let is_empty = known.has_founded || known.is_unused;
     Next::Write(ModeRow {
@@ -380,11 +399,11 @@ fn bind(known: &Known, found: &Found) -> Next {
 }
 
 /// Shares the Redis namespace with other hosts, which disables failover to SQLite.
-fn share(known: &Known) -> Next {
+fn share_namespace(known: &Known) -> Next {
     let row = known.row.as_ref();
     match (row, &known.redis) {
         // Finish an interrupted switch first.
-        (Some(row), _) if row.phase != Phase::Serving => next(&Goal::Serve, known),
+        (Some(row), _) if row.phase != Phase::Serving => next_step(&Goal::Serve, known),
         (Some(row), _) if row.engine == ModeEngine::Files => Next::Refuse(Refusal::OnFiles),
         (Some(row), _) if row.owner.is_none() => Next::Serve,
         (_, None) => Next::Ask(Question::Probe),
@@ -394,7 +413,7 @@ fn share(known: &Known) -> Next {
             match found.meta.as_ref().filter(is_ours) {
                 None => Next::Refuse(Refusal::NotThere),
                 Some(meta) if !known.has_raised() => {
-                    Next::Ask(Question::Raise(known.later_than(Some(meta.epoch)), None))
+                    Next::Ask(Question::Raise(known.new_epoch_after(Some(meta.epoch)), None))
                 }
                 Some(meta) if meta.owner.is_none() => Next::Write(meta.served()),
                 Some(_) => Next::Refuse(Refusal::Changed),
@@ -405,32 +424,41 @@ fn share(known: &Known) -> Next {
 
 /// Enables failover once SQLite has been filled while Redis was active. No process can write while the last changes are
 /// copied, because all the others are in an epoch that has ended.
-fn protect(known: &Known, row: &ModeRow, since: Epoch) -> Next {
-    let next = next_epoch(since);
+fn enable_failover(known: &Known, row: &ModeRow, since: Epoch) -> Next {
+    if row.is_journaled() {
+        return Next::Serve;
+    }
+    if row.epoch != since {
+        return Next::Refuse(Refusal::Changed);
+    }
+
     let found = match &known.redis {
-        _ if row.is_journaled() => return Next::Serve,
-        _ if row.epoch != since => return Next::Refuse(Refusal::Changed),
         None => return Next::Ask(Question::Probe),
         Some(Probed::Gone(reason)) => return Next::Refuse(Refusal::Away(reason.clone())),
         Some(Probed::There(found)) => found,
     };
-    match &found.meta {
-        // Every other process is in the old epoch. Once that ends, Redis refuses their writes.
-        _ if !known.has_raised() && row.compare(found) == Finding::Same => {
-            Next::Ask(Question::Raise(next, row.owner.clone()))
-        }
-        Some(meta) if known.has_raised() && meta.epoch == next => match known.has_asked(&Question::CopyRest) {
-            false => Next::Ask(Question::CopyRest),
-            // The new epoch only becomes active with this row. A process that opened Redis in it any earlier would run
-            // without a journal.
-            true => Next::Write(ModeRow {
-                epoch: next,
-                replica_complete: true,
-                ..row.clone()
-            }),
-        },
-        _ => Next::Refuse(Refusal::Changed),
+
+    // Every other process is in the old epoch. Once that ends, Redis refuses their writes.
+    let epoch = next_epoch(since);
+    if !known.has_raised() && row.compare(found) == Finding::Same {
+        return Next::Ask(Question::Raise(epoch, row.owner.clone()));
     }
+
+    let is_raised = known.has_raised() && found.meta.as_ref().is_some_and(|meta| meta.epoch == epoch);
+    if !is_raised {
+        return Next::Refuse(Refusal::Changed);
+    }
+    if !known.has_asked(&Question::CopyRest) {
+        return Next::Ask(Question::CopyRest);
+    }
+
+    // The new epoch only becomes active with this row. A process that opened Redis in it any earlier would run without
+    // a journal.
+    Next::Write(ModeRow {
+        epoch,
+        replica_complete: true,
+        ..row.clone()
+    })
 }
 
 /// Continues a switch to SQLite.
@@ -464,9 +492,9 @@ fn continue_failback(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
         // Only the process that started a failback can finish it, because the row doesn't record which questions were
         // answered.
         Goal::UseRedis(_, generation) if !known.has_failed && !known.was_interrupted => {
-            let parts = [Question::Close, Question::CopyRest, Question::Open];
-            if let Some(part) = parts.into_iter().find(|part| !known.has_asked(part)) {
-                return Next::Ask(part);
+            let steps = [Question::Close, Question::CopyRest, Question::Open];
+            if let Some(step) = steps.into_iter().find(|step| !known.has_asked(step)) {
+                return Next::Ask(step);
             }
             match &known.redis {
                 Some(Probed::There(found)) => row.finish_failback(&found.run_id, *generation),
@@ -475,6 +503,7 @@ fn continue_failback(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
         }
         _ => row.abort_failback(),
     };
+
     next.map_or(Next::Refuse(Refusal::Changed), Next::Write)
 }
 
@@ -497,7 +526,7 @@ impl Known {
     }
 
     /// Returns an epoch that starts now and is higher than every known one.
-    fn later_than(&self, found: Option<Epoch>) -> Epoch {
+    fn new_epoch_after(&self, found: Option<Epoch>) -> Epoch {
         epoch_at(self.now, self.last_epoch().max(found))
     }
 }
@@ -519,7 +548,7 @@ impl FoundMeta {
 
 impl ModeRow {
     /// Marks SQLite as incomplete, so that it has to be refilled before it can take over.
-    fn incomplete(&self) -> Self {
+    fn with_incomplete_replica(&self) -> Self {
         Self {
             replica_complete: false,
             ..self.clone()
@@ -533,7 +562,7 @@ impl ModeRow {
             engine: ModeEngine::Files,
             phase: Phase::Preparing,
             reported_by: Some(by.to_owned()),
-            reason: Some(BY_HAND.to_owned()),
+            reason: Some(MANUAL_SWITCH_REASON.to_owned()),
             replica_complete: false,
             ..self.clone()
         }
@@ -541,7 +570,7 @@ impl ModeRow {
 
     /// Sets the owner of the state that this host will write to Redis. A workspace that has been in Redis before keeps
     /// its owner, so a shared one stays shared.
-    fn owned(&self, engines: Engines, host: &Id) -> Self {
+    fn with_owner(&self, engines: Engines, host: &Id) -> Self {
         let owner = match &self.instance {
             Some(_) => self.owner.clone(),
             None => (engines != Engines::Redis).then(|| host.clone()),
@@ -553,6 +582,6 @@ impl ModeRow {
     /// this workspace.
     #[must_use]
     pub fn may_replace(&self, found: &Found, engines: Engines, host: &Id) -> bool {
-        self.owned(engines, host).compare(found).may_be_written_over()
+        self.with_owner(engines, host).compare(found).may_be_written_over()
     }
 }

@@ -7,14 +7,17 @@
 
 mod decide;
 
+use std::cmp::Ordering;
+
 pub use decide::{Engines, Goal, Known, Next, Probed, Question, Refusal, decide};
 
 use crate::ids::{Epoch, Id};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 
-macro_rules! numbered {
+/// Declares a string enum whose variants also have a number, for the published word.
+macro_rules! numbered_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $number:literal $word:literal,)+ }) => {
-        words! {
+        string_enum! {
             $(#[$doc])*
             #[derive(Hash, PartialOrd, Ord)]
             $name::word {
@@ -44,7 +47,7 @@ macro_rules! numbered {
     };
 }
 
-numbered! {
+numbered_enum! {
     /// The backend that a host uses.
     ModeEngine {
         /// Redis or Valkey.
@@ -54,7 +57,7 @@ numbered! {
     }
 }
 
-numbered! {
+numbered_enum! {
     /// The phase of a switch between backends. Requests are only handled in [`Phase::Serving`].
     Phase {
         /// The backend is active.
@@ -139,8 +142,11 @@ impl ModeRow {
     /// Returns `None` if this host isn't allowed to take over, its replica is incomplete, or Redis isn't active.
     #[must_use]
     pub fn begin_failover(&self, reporter: &str, reason: &str) -> Option<Self> {
-        let may = self.is_journaled() && self.phase == Phase::Serving;
-        may.then(|| Self {
+        if !self.is_journaled() || self.phase != Phase::Serving {
+            return None;
+        }
+
+        Some(Self {
             epoch: next_epoch(self.epoch),
             engine: ModeEngine::Files,
             phase: Phase::Preparing,
@@ -168,8 +174,11 @@ impl ModeRow {
     /// Finishes a failover. Call this in the transaction that ensures that SQLite has everything.
     #[must_use]
     pub fn finish_failover(&self) -> Option<Self> {
-        let is_preparing = self.engine == ModeEngine::Files && self.phase == Phase::Preparing;
-        is_preparing.then(|| Self {
+        if self.engine != ModeEngine::Files || self.phase != Phase::Preparing {
+            return None;
+        }
+
+        Some(Self {
             phase: Phase::Serving,
             ..self.clone()
         })
@@ -188,8 +197,11 @@ impl ModeRow {
     /// keeps it even if this failback fails, because Redis may have stored it by then.
     #[must_use]
     pub fn begin_failback(&self, known: Option<Epoch>, instance: &str) -> Option<Self> {
-        let is_serving = self.engine == ModeEngine::Files && self.phase == Phase::Serving;
-        is_serving.then(|| Self {
+        if self.engine != ModeEngine::Files || self.phase != Phase::Serving {
+            return None;
+        }
+
+        Some(Self {
             epoch: next_epoch(known.map_or(self.epoch, |known| known.max(self.epoch))),
             phase: Phase::Returning,
             attempt: self.attempt + 1,
@@ -204,8 +216,11 @@ impl ModeRow {
     /// it over.
     #[must_use]
     pub fn finish_failback(&self, run_id: &str, generation: u64) -> Option<Self> {
-        let is_returning = self.engine == ModeEngine::Files && self.phase == Phase::Returning;
-        is_returning.then(|| Self {
+        if self.engine != ModeEngine::Files || self.phase != Phase::Returning {
+            return None;
+        }
+
+        Some(Self {
             attempt: self.attempt,
             run_id: Some(run_id.to_owned()),
             instance: self.instance.clone(),
@@ -221,8 +236,11 @@ impl ModeRow {
     /// Aborts a failback. SQLite stays active in a new epoch, and the attempt's epoch is never used.
     #[must_use]
     pub fn abort_failback(&self) -> Option<Self> {
-        let is_returning = self.engine == ModeEngine::Files && self.phase == Phase::Returning;
-        is_returning.then(|| Self {
+        if self.engine != ModeEngine::Files || self.phase != Phase::Returning {
+            return None;
+        }
+
+        Some(Self {
             epoch: next_epoch(self.epoch),
             phase: Phase::Serving,
             ..self.clone()
@@ -235,6 +253,7 @@ impl ModeRow {
         let Some(meta) = &found.meta else {
             return Finding::Lost(Loss::Empty);
         };
+
         // Check this first, because another workspace's epochs say nothing about this one.
         if self.instance.as_ref() != Some(&meta.instance) {
             return Finding::Foreign;
@@ -246,15 +265,16 @@ impl ModeRow {
                 Finding::Foreign
             };
         }
+
         match meta.epoch.cmp(&self.epoch) {
-            std::cmp::Ordering::Greater => Finding::Newer,
-            std::cmp::Ordering::Less => Finding::Lost(Loss::Older),
+            Ordering::Greater => Finding::Newer,
+            Ordering::Less => Finding::Lost(Loss::Older),
             // SQLite is active in this epoch, so Redis has older state. It was only fenced in this epoch, or closed for
             // a copy.
-            std::cmp::Ordering::Equal if self.engine == ModeEngine::Files => Finding::Lost(Loss::Older),
-            std::cmp::Ordering::Equal if meta.closed => Finding::Closed,
-            std::cmp::Ordering::Equal if self.run_id.as_ref() != Some(&found.run_id) => Finding::Lost(Loss::Restarted),
-            std::cmp::Ordering::Equal => Finding::Same,
+            Ordering::Equal if self.engine == ModeEngine::Files => Finding::Lost(Loss::Older),
+            Ordering::Equal if meta.closed => Finding::Closed,
+            Ordering::Equal if self.run_id.as_ref() != Some(&found.run_id) => Finding::Lost(Loss::Restarted),
+            Ordering::Equal => Finding::Same,
         }
     }
 }
@@ -274,12 +294,7 @@ impl ModeWord {
     /// Returns whether this backend is active in this epoch. During a switch, neither one is.
     #[must_use]
     pub fn serves(&self, epoch: Epoch, engine: ModeEngine) -> bool {
-        *self
-            == Self {
-                epoch,
-                engine,
-                phase: Phase::Serving,
-            }
+        self.epoch == epoch && self.engine == engine && self.phase == Phase::Serving
     }
 }
 
@@ -407,10 +422,11 @@ mod tests {
     }
 
     #[test]
-    fn no_failover_without_right_or_complete_replica() {
+    fn failover_requires_permission_and_a_complete_replica() {
         let row = on_redis();
         assert!(row.begin_failover("p", "gone").is_some());
-        for wrong in [
+
+        for ineligible in [
             ModeRow {
                 right_to_take_over: false,
                 ..row.clone()
@@ -428,49 +444,49 @@ mod tests {
                 ..row
             },
         ] {
-            assert_eq!(wrong.begin_failover("p", "gone"), None, "{wrong:?}");
+            assert_eq!(ineligible.begin_failover("p", "gone"), None, "{ineligible:?}");
         }
     }
 
     #[test]
     #[expect(deprecated, reason = "programs may use the older names")]
-    fn older_names_do_the_same() {
+    fn deprecated_names_still_work() {
         let row = on_redis();
-        let taken = row.begin_failover("p", "gone").expect("a right");
-        assert_eq!(row.take_over("p", "gone").as_ref(), Some(&taken));
-        assert_eq!(taken.finish_take_over(), taken.finish_failover());
-        assert!(taken.finish_take_over().is_some());
+        let preparing = row.begin_failover("p", "gone").expect("failover is allowed");
+        assert_eq!(row.take_over("p", "gone").as_ref(), Some(&preparing));
+        assert_eq!(preparing.finish_take_over(), preparing.finish_failover());
+        assert!(preparing.finish_take_over().is_some());
     }
 
     #[test]
-    fn epochs_only_rise() {
-        let taken = on_redis().begin_failover("p", "gone").expect("a right");
-        let serving = taken.finish_failover().expect("prepared");
-        let leaving = serving.begin_failback(Some(Epoch(20)), "another").expect("serving");
-        let stayed = leaving.abort_failback().expect("returning");
+    fn epochs_only_increase() {
+        let preparing = on_redis().begin_failover("p", "gone").expect("failover is allowed");
+        let serving = preparing.finish_failover().expect("prepared");
+        let returning = serving.begin_failback(Some(Epoch(20)), "another").expect("serving");
+        let aborted = returning.abort_failback().expect("returning");
         assert_eq!(
-            [taken.epoch.0, serving.epoch.0, leaving.epoch.0, stayed.epoch.0],
+            [preparing.epoch.0, serving.epoch.0, returning.epoch.0, aborted.epoch.0],
             [8, 8, 21, 22]
         );
-        assert_eq!(taken.epoch_taken_over(), Some(Epoch(7)));
+        assert_eq!(preparing.epoch_taken_over(), Some(Epoch(7)));
         assert_eq!(serving.epoch_taken_over(), None);
     }
 
     #[test]
-    fn an_instance_is_given_once_and_survives_a_failback_that_fails() {
+    fn instance_id_survives_a_failed_failback() {
         let serving = ModeRow {
             instance: None,
             ..ModeRow::serving(Epoch(7), ModeEngine::Files)
         };
-        let stayed = serving
+        let aborted = serving
             .begin_failback(None, "first")
             .and_then(|row| row.abort_failback())
             .expect("a failback that failed");
-        let arrived = stayed
+        let finished = aborted
             .begin_failback(None, "second")
             .and_then(|row| row.finish_failback("run", 1))
             .expect("a failback");
-        assert_eq!(arrived.instance.as_deref(), Some("first"));
+        assert_eq!(finished.instance.as_deref(), Some("first"));
     }
 
     #[test]
@@ -493,12 +509,15 @@ mod tests {
             }),
             Finding::Lost(Loss::Empty)
         );
+
         let mut closed = found(&row, 7);
         closed.meta.as_mut().expect("a namespace").closed = true;
         assert_eq!(row.compare(&closed), Finding::Closed);
+
         let mut foreign = found(&row, 6);
         foreign.meta.as_mut().expect("a namespace").instance = "another".into();
         assert_eq!(row.compare(&foreign), Finding::Foreign);
+
         let mut elsewhere = found(&row, 6);
         elsewhere.meta.as_mut().expect("a namespace").owner = Some(Id::random());
         assert_eq!(row.compare(&elsewhere), Finding::Foreign);
@@ -507,13 +526,18 @@ mod tests {
     }
 
     #[test]
-    fn files_are_written_back_only_over_what_is_empty_or_ours_and_not_newer() {
+    fn failback_only_overwrites_empty_or_older_state() {
         let row = on_redis()
             .begin_failover("p", "gone")
             .and_then(|row| row.finish_failover())
             .expect("taken over");
-        for (epoch, may) in [(7, true), (8, true), (9, false)] {
-            assert_eq!(row.compare(&found(&row, epoch)).may_be_written_over(), may, "{epoch}");
+
+        for (epoch, expected) in [(7, true), (8, true), (9, false)] {
+            assert_eq!(
+                row.compare(&found(&row, epoch)).may_be_written_over(),
+                expected,
+                "{epoch}"
+            );
         }
         assert!(
             row.compare(&Found {

@@ -139,7 +139,9 @@ fn truncated_input_is_an_error() {
 #[test]
 fn damaged_input_is_rejected_or_decodes_as_rmp_serde_decodes_it() {
     let mut random = Random::new(4);
-    let (mut accepted, mut rejected) = (0, 0);
+    let mut accepted = 0;
+    let mut rejected = 0;
+
     for _ in 0..2_000 {
         for mut bytes in encodings(&sample(&mut random)) {
             let position = random.below(bytes.len());

@@ -521,7 +521,7 @@ impl AgentRegistry for Store {
         let agents = self.list(false).await?;
         Ok(agents
             .iter()
-            .filter_map(|agent| Suspect::of(agent, threshold))
+            .filter_map(|agent| Suspect::detect(agent, threshold))
             .collect())
     }
 }

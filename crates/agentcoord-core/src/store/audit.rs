@@ -51,7 +51,7 @@ impl AuditLog for Store {
             summaries,
         )
         .await?;
-        let summaries: Vec<_> = summaries.iter().filter_map(index::summary_in).collect();
+        let summaries: Vec<_> = summaries.iter().filter_map(index::parse_summary).collect();
         let place = |(seq, record): (u64, Option<Vec<u8>>)| {
             let stored = match record.map(|bytes| decode::<AuditRecord>(&bytes, "audit")) {
                 None => Stored::Nothing,
@@ -60,10 +60,10 @@ impl AuditLog for Store {
             };
             let mut label = seals.label(seq).map(str::to_owned);
             if let Stored::Entry(record) = &stored {
-                let own = Sought::like(&label.clone().unwrap_or_else(|| label::of(&record.entry)));
+                let own = Sought::from_label(&label.clone().unwrap_or_else(|| label::for_entry(&record.entry)));
                 if summaries
                     .iter()
-                    .any(|(run, summary)| *run == run_of(seq) && !own.may_be_in(*summary))
+                    .any(|(run, summary)| *run == run_of(seq) && !own.may_match_run(*summary))
                 {
                     label = Some(String::new());
                 }
@@ -107,8 +107,8 @@ impl Store {
             let entries = self.engine.scan(&index::summaries(1, run_of(last)), SCAN_PAGE).await?;
             for entry in &entries {
                 // A run without a summary also stops the backward search.
-                match index::summary_in(entry) {
-                    Some((run, summary)) if last > 0 && run == run_of(last) && !sought.may_be_in(summary) => {
+                match index::parse_summary(entry) {
+                    Some((run, summary)) if last > 0 && run == run_of(last) && !sought.may_match_run(summary) => {
                         last = (run - 1) * SEAL_RUN;
                     }
                     _ => return Ok(last),

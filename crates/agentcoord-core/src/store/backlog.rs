@@ -27,7 +27,7 @@ impl Store {
         if keys.len() > FETCH_PAGE {
             let failures: HashSet<String> = keys.into_iter().collect();
             let recent = Range {
-                from: index::last(Table::Task, since + 1, "").0,
+                from: index::finished(Table::Task, since + 1, "").0,
                 ..index::finals(Table::Task)
             };
 

@@ -7,7 +7,7 @@ use crate::board::{Board, Hit, Inbox, Message, Search, Thread, ThreadFilter, Thr
 use crate::error::{Error, Noun, Result};
 use crate::ids::IdPrefix;
 use crate::op::Blob;
-use crate::page::{Page, cursor, entry_of};
+use crate::page::{Page, cursor, decode_cursor};
 use crate::record::{MessageRecord, ThreadRecord};
 use crate::table::Range;
 use crate::{boxed, limits};
@@ -70,7 +70,7 @@ impl Store {
 #[async_trait]
 impl Board for Store {
     async fn list(&self, filter: &ThreadFilter) -> Result<Page<Thread>> {
-        let resume = filter.cursor.as_deref().map(entry_of).transpose()?;
+        let resume = filter.cursor.as_deref().map(decode_cursor).transpose()?;
         let default = [ThreadStatus::Active, ThreadStatus::Waiting];
         let mut statuses = if filter.statuses.is_empty() {
             &default[..]

@@ -7,7 +7,7 @@ use super::{FETCH_PAGE, Store, keys_of};
 use crate::board::{Hit, Place, Search, Thread};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::page::{Page, cursor, entry_of};
+use crate::page::{Page, cursor, decode_cursor};
 use crate::record::ThreadRecord;
 use crate::table::{self, Entry};
 
@@ -26,7 +26,7 @@ impl Position {
             Some((entry, number)) => (entry, Some(number.parse().map_err(|_| bad(text))?)),
             None => (text, None),
         };
-        let entry = entry_of(entry)?;
+        let entry = decode_cursor(entry)?;
         let range = table::Range::under(&["thread"]);
         if entry.0 < range.from || range.to <= entry.0 {
             return Err(bad(text));

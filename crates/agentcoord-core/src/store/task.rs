@@ -8,7 +8,7 @@ use super::{CANDIDATES, FETCH_PAGE, SCAN_PAGE, Store, keys_of};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::op::Blob;
-use crate::page::{self, Page, entry_of};
+use crate::page::{self, Page, decode_cursor};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
@@ -309,7 +309,7 @@ impl TaskQueue for Store {
 
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>> {
         let (_, clock) = self.now().await?;
-        let resume = filter.cursor.as_deref().map(entry_of).transpose()?;
+        let resume = filter.cursor.as_deref().map(decode_cursor).transpose()?;
         let mut statuses: Vec<TaskStatus> = TaskStatus::ALL.into_iter().filter(|s| filter.may_fit(*s)).collect();
         let mut after = None;
         if let Some(entry) = &resume {

@@ -20,6 +20,7 @@ pub trait Shape {
 }
 
 /// Returns the header of a MessagePack array with this many values.
+// RENAME: array_header
 pub(crate) fn head(length: usize) -> Vec<u8> {
     match u8::try_from(length) {
         // Use the short form, as MessagePack libraries do. Rust and Lua must store the same bytes.
@@ -31,10 +32,10 @@ pub(crate) fn head(length: usize) -> Vec<u8> {
     }
 }
 
-/// A record that is being encoded.
-pub(crate) struct Fields(pub(crate) Vec<u8>);
+/// Encodes a record's fields one by one.
+pub(crate) struct RecordEncoder(pub(crate) Vec<u8>);
 
-impl Fields {
+impl RecordEncoder {
     pub(crate) fn new(length: usize) -> Self {
         Self(head(length))
     }
@@ -42,12 +43,13 @@ impl Fields {
     // One copy for each field type, instead of one for each field of each record.
     #[inline(never)]
     pub(crate) fn push<T: Serialize>(&mut self, field: &T) -> crate::Result<()> {
-        rmp_serde::encode::write_named(&mut self.0, field).map_err(|e| Error::backend("could not encode a value", e))
+        rmp_serde::encode::write_named(&mut self.0, field)
+            .map_err(|error| Error::backend("could not encode a value", error))
     }
 }
 
 /// Reads a required field of a record that's being decoded.
-pub(crate) fn required<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
+pub(crate) fn required_field<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
     fields: &mut A,
     name: &'static str,
 ) -> Result<T, A::Error> {
@@ -64,7 +66,7 @@ macro_rules! record {
     }) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "the text of a record explains the fields that need it")]
+        #[allow(missing_docs, reason = "the record's doc comment explains any fields that need it")]
         pub struct $name {
             $($(#[$fdoc])* pub $field: $ty,)+
             $($(#[$odoc])* pub $opt: Option<$oty>,)*
@@ -73,9 +75,9 @@ macro_rules! record {
 
         impl<'de> serde::Deserialize<'de> for $name {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> std::result::Result<Self, D::Error> {
-                struct InOrder;
+                struct FieldsVisitor;
 
-                impl<'de> serde::de::Visitor<'de> for InOrder {
+                impl<'de> serde::de::Visitor<'de> for FieldsVisitor {
                     type Value = $name;
 
                     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -87,7 +89,7 @@ macro_rules! record {
                         mut fields: A,
                     ) -> std::result::Result<$name, A::Error> {
                         let record = $name {
-                            $($field: $crate::table::required(&mut fields, stringify!($field))?,)+
+                            $($field: $crate::table::required_field(&mut fields, stringify!($field))?,)+
                             $($opt: fields.next_element()?.flatten(),)*
                             $($($rare: fields.next_element()?.flatten(),)+)?
                         };
@@ -97,7 +99,7 @@ macro_rules! record {
                     }
                 }
 
-                deserializer.deserialize_seq(InOrder)
+                deserializer.deserialize_seq(FieldsVisitor)
             }
         }
 
@@ -107,11 +109,13 @@ macro_rules! record {
             const USUAL: usize = [$(stringify!($field),)+ $(stringify!($opt),)*].len();
 
             fn stored(&self) -> $crate::Result<Vec<u8>> {
-                let is_usual = true $($(&& self.$rare.is_none())+)?;
-                let mut fields = $crate::table::Fields::new(if is_usual { Self::USUAL } else { Self::FIELDS.len() });
+                let omits_rare_fields = true $($(&& self.$rare.is_none())+)?;
+                let length = if omits_rare_fields { Self::USUAL } else { Self::FIELDS.len() };
+
+                let mut fields = $crate::table::RecordEncoder::new(length);
                 $(fields.push(&self.$field)?;)+
                 $(fields.push(&self.$opt)?;)*
-                if !is_usual {
+                if !omits_rare_fields {
                     $($(fields.push(&self.$rare)?;)+)?
                 }
                 Ok(fields.0)

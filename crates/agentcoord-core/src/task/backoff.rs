@@ -10,7 +10,7 @@ use crate::time::millis;
 use crate::{check, limits};
 
 /// The upper bound of [`FailTask::chance`](super::FailTask::chance).
-pub(super) const CHANCES: u32 = 1_000;
+pub(super) const MAX_CHANCE: u32 = 1_000;
 
 /// How long a task waits before it's retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,13 +71,13 @@ impl Backoff {
         let doubled = self.first.saturating_mul(1 << attempt.saturating_sub(1).min(40));
         let pause = doubled.min(self.most);
         let spread = pause * u64::from(self.jitter) / 100;
-        pause - spread + 2 * spread * u64::from(chance) / u64::from(CHANCES)
+        pause - spread + 2 * spread * u64::from(chance) / u64::from(MAX_CHANCE)
     }
 
     /// Returns the longest possible delay after a failed attempt, in milliseconds.
     #[must_use]
     pub fn longest_pause(&self, attempt: u32) -> u64 {
-        self.pause(attempt, CHANCES)
+        self.pause(attempt, MAX_CHANCE)
     }
 }
 
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_up_to_the_longest() {
+    fn delay_doubles_up_to_the_maximum() {
         let backoff = Backoff {
             first: 1_000,
             most: 10_000,
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn chance_moves_a_pause_within_its_jitter() {
+    fn delay_varies_within_the_jitter_range() {
         let backoff = Backoff {
             first: 1_000,
             most: 10_000,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{TaskRecord, sorted};
+use super::{TaskRecord, check_sorted};
 use crate::check;
 use crate::error::{Error, Result};
 use crate::ids::{IdPrefix, RequestNo, Ticket, Token};
@@ -11,9 +11,9 @@ use crate::op::{Verb, decode};
 use crate::table::head;
 use crate::time::LeaseMs;
 
-pub(super) fn check_wish(tags: &[String], lease: Option<u64>, wait: Option<u64>) -> Result<()> {
+pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Option<u64>) -> Result<()> {
     check::names("tags", tags, limits::CLAIM_TAGS)?;
-    sorted("tags", tags)?;
+    check_sorted("tags", tags)?;
     check::duration("lease", lease)?;
     check::range("wait", wait.unwrap_or(0), 0, limits::DURATION)
 }
@@ -69,18 +69,20 @@ impl Verb for ClaimTask {
     fn validate(&self) -> Result<()> {
         if let Some(id) = &self.id {
             IdPrefix::parse("id", id)?;
-            let alone = |field, given: String| {
+
+            let not_allowed = |field, given: String| {
                 Error::invalid(field, given, "no value, because the task is being claimed by its ID")
             };
             if !self.tags.is_empty() {
-                return Err(alone("tags", self.tags.join(", ")));
+                return Err(not_allowed("tags", self.tags.join(", ")));
             }
             if let Some(wait @ 1..) = self.wait {
-                return Err(alone("wait", wait.to_string()));
+                return Err(not_allowed("wait", wait.to_string()));
             }
         }
+
         check::duration("fallback", self.fallback)?;
-        check_wish(&self.tags, self.lease, self.wait)
+        check_claim_options(&self.tags, self.lease, self.wait)
     }
 
     fn attach(reply: &mut Claim, more: &[u8]) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Backoff, Issue, TaskRecord, sorted};
+use super::{Backoff, Issue, TaskRecord, check_sorted};
 use crate::content_digest::content_digest;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -112,6 +112,7 @@ impl NewTask {
                 canonical.as_str().clone_into(path);
             }
         }
+
         for list in [
             &mut self.tags,
             &mut self.requires,
@@ -121,6 +122,7 @@ impl NewTask {
             list.sort();
             list.dedup();
         }
+
         self.has_description = self.description.is_some();
         self.has_payload = self.payload.is_some();
         self.digest = content_digest(&[
@@ -139,23 +141,27 @@ impl NewTask {
     }
 
     fn validate(&self) -> Result<()> {
-        check::line("title", &self.title, limits::TITLE_BYTES)?;
+        check::nonblank_text("title", &self.title, limits::TITLE_BYTES)?;
         check::range("priority", self.priority.into(), 1, 5)?;
+
         check::names("tags", &self.tags, limits::TAGS)?;
-        sorted("tags", &self.tags)?;
+        check_sorted("tags", &self.tags)?;
         check::names("requires", &self.requires, limits::TAGS)?;
-        sorted("requires", &self.requires)?;
+        check_sorted("requires", &self.requires)?;
+
         check::range("max_attempts", self.max_attempts.into(), 1, 1_000)?;
         check::duration("lease", self.lease)?;
         if let Some(backoff) = &self.backoff {
             backoff.validate()?;
         }
         check::range("not_before", self.not_before.unwrap_or(0), 0, NEVER)?;
+
         for id in &self.depends_on {
             IdPrefix::parse("depends_on", id)?;
         }
         self.check_touches()?;
-        check::line_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+
+        check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))
     }
@@ -172,7 +178,8 @@ impl NewTask {
                 allowed,
             ));
         }
-        let named = |error| match error {
+
+        let rename_field = |error| match error {
             Error::Invalid { given, allowed, .. } => Error::Invalid {
                 field: "touches",
                 given,
@@ -182,7 +189,7 @@ impl NewTask {
         };
         self.touches
             .iter()
-            .try_for_each(|path| LockPath::parse(path).map(drop).map_err(named))
+            .try_for_each(|path| LockPath::parse(path).map(drop).map_err(rename_field))
     }
 }
 
@@ -245,12 +252,12 @@ impl CreateTasks {
     #[must_use]
     pub fn chunk<'a>(tasks: impl Iterator<Item = &'a NewTask>) -> usize {
         let mut dependencies = 0;
-        let fit = tasks.take(limits::CREATE_CHUNK).take_while(|task| {
+        let fitting = tasks.take(limits::CREATE_CHUNK).take_while(|task| {
             dependencies += task.depends_on.len();
             dependencies <= limits::DEPENDENCIES
         });
         // A task with too many dependencies doesn't fit in any request. Send it alone, so that it gets a clear error.
-        fit.count().max(1)
+        fitting.count().max(1)
     }
 }
 
@@ -260,19 +267,21 @@ impl Verb for CreateTasks {
 
     fn validate(&self) -> Result<()> {
         check::range("tasks", self.tasks.len() as u64, 1, limits::CREATE_CHUNK as u64)?;
+
         let dependencies: usize = self.tasks.iter().map(|task| task.depends_on.len()).sum();
         if dependencies > limits::DEPENDENCIES {
-            let most = limits::DEPENDENCIES;
+            let max = limits::DEPENDENCIES;
             let allowed =
-                format!("at most {most} per request; for more, add intermediate tasks that each depend on some");
+                format!("at most {max} per request; for more, add intermediate tasks that each depend on some");
             return Err(Error::invalid("depends_on", format!("{dependencies} tasks"), allowed));
         }
+
         self.tasks.iter().try_for_each(NewTask::validate)
     }
 
     fn blobs(&self) -> Vec<Blob> {
         let blobs = |task: &NewTask| {
-            Blob::of_texts(
+            Blob::from_text_fields(
                 "task",
                 &task.id,
                 [("description", &task.description), ("payload", &task.payload)],
@@ -318,16 +327,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chunks_hold_what_one_request_may() {
-        let with = |dependencies: usize| NewTask {
+    fn chunks_respect_the_request_limits() {
+        let task_with = |dependencies: usize| NewTask {
             depends_on: vec![String::new(); dependencies],
             ..NewTask::titled("x")
         };
         let chunk = |tasks: &[NewTask]| CreateTasks::chunk(tasks.iter());
-        assert_eq!(chunk(&vec![with(0); 250]), 100);
-        assert_eq!(chunk(&vec![with(3); 100]), 85);
-        assert_eq!(chunk(&[with(257), with(0)]), 1, "it is refused on its own");
-        assert_eq!(chunk(&[with(256), with(0), with(1)]), 2);
+
+        assert_eq!(chunk(&vec![task_with(0); 250]), 100);
+        assert_eq!(chunk(&vec![task_with(3); 100]), 85);
+        assert_eq!(
+            chunk(&[task_with(257), task_with(0)]),
+            1,
+            "an oversized task is sent alone"
+        );
+        assert_eq!(chunk(&[task_with(256), task_with(0), task_with(1)]), 2);
     }
 
     #[test]

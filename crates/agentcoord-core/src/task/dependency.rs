@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{TaskRecord, TaskStatus};
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 use crate::table::{Counts, Entry, Keyed, Record, Table, index, record};
 
-words! {
+string_enum! {
     /// The state of a dependency, which follows the status of the task being waited for.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]

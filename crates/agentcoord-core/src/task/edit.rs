@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Issue, TaskChanged, sorted};
+use super::{Issue, TaskChanged, check_sorted};
 use crate::error::Result;
 use crate::ids::Id;
 use crate::op::{Blob, Verb, sha256};
@@ -87,25 +87,30 @@ pub(super) fn description_name(description: &str) -> String {
     format!("description-{}", &sha256(description.as_bytes())[..16])
 }
 
+pub(super) fn description_blob(task: &Id, name: Option<&str>, description: Option<&str>) -> Vec<Blob> {
+    match (name, description) {
+        (Some(name), Some(description)) => vec![Blob::new("task", task, name, description.as_bytes())],
+        _ => Vec::new(),
+    }
+}
+
 impl Verb for EditTask {
     const NAME: &'static str = "task/edit";
     type Reply = TaskChanged;
 
     fn validate(&self) -> Result<()> {
-        check::line_opt("title", self.title.as_deref(), limits::TITLE_BYTES)?;
+        check::nonblank_text_opt("title", self.title.as_deref(), limits::TITLE_BYTES)?;
         if let Some(priority) = self.priority {
             check::range("priority", priority.into(), 1, 5)?;
         }
         if let Some(tags) = &self.tags {
             check::names("tags", tags, limits::TAGS)?;
-            sorted("tags", tags)?;
+            check_sorted("tags", tags)?;
         }
         check::blob("description", self.description.as_deref().map(str::as_bytes))
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let text = self.text.iter().zip(&self.description);
-        text.map(|(name, text)| Blob::new("task", &self.id, name, text.as_bytes()))
-            .collect()
+        description_blob(&self.id, self.text.as_deref(), self.description.as_deref())
     }
 }

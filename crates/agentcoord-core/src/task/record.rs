@@ -3,7 +3,7 @@
 use super::{Backoff, Issue, TaskStatus};
 use crate::ids::{Id, Ticket, Token};
 use crate::lock::LockPath;
-use crate::table::{Counts, Entry, Record, Table, index, pad, record, words};
+use crate::table::{Counts, Entry, Record, Table, index, join_words, pad, record};
 use crate::time::{LeaseMs, WallMs};
 
 record! {
@@ -127,10 +127,9 @@ impl TaskStatus {
 }
 
 /// Returns the tags whose queues a waiter belongs in. With no tags, that's the empty tag, which matches any task.
-fn any_of(tags: &[String]) -> impl Iterator<Item = &str> {
-    std::iter::once("")
-        .filter(|_| tags.is_empty())
-        .chain(tags.iter().map(String::as_str))
+fn queue_tags(tags: &[String]) -> impl Iterator<Item = &str> {
+    let wildcard = tags.is_empty().then_some("");
+    wildcard.into_iter().chain(tags.iter().map(String::as_str))
 }
 
 impl Record for TaskRecord {
@@ -139,25 +138,33 @@ impl Record for TaskRecord {
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         let order = self.order();
         if self.status == TaskStatus::Pending {
-            let required = words(&self.requires);
+            let required = join_words(&self.requires);
             for tag in std::iter::once("").chain(self.tags.iter().map(String::as_str)) {
                 out.push(index::ready(tag, &required, &order, key));
             }
         } else {
             out.push(index::status(self.status.word(), &order, key));
         }
-        if let Some(at) = self.completed_at.filter(|_| self.status.is_final()) {
-            out.push(index::last(Table::Task, at, key));
+
+        if self.status.is_final()
+            && let Some(at) = self.completed_at
+        {
+            out.push(index::finished(Table::Task, at, key));
         }
         if let Some(session) = &self.session {
             out.push(index::owned(session.as_str(), Table::Task, key));
         }
-        if let Some(at) = self.search.as_ref().map(|_| 0).or(self.offer).or(self.deadline) {
+
+        if self.search.is_some() {
+            // An unfinished search for a waiter is due immediately.
+            out.push(index::due(0, Table::Task, key));
+        } else if let Some(at) = self.offer.or(self.deadline) {
             out.push(index::due(at, Table::Task, key));
         }
         if let Some(at) = self.dependents_due {
             out.push(index::due(at, Table::Dependency, key));
         }
+
         if self.status == TaskStatus::Scheduled {
             match (self.retry_at, self.not_before) {
                 // A retry delay is only ever set once the start time has passed.
@@ -191,8 +198,15 @@ record! {
 impl TaskTicketRecord {
     /// Returns whether the request can be offered a task that becomes ready.
     #[must_use]
-    pub fn is_in_line(&self) -> bool {
+    pub fn is_queued(&self) -> bool {
         self.offered.is_none() && self.away != Some(true)
+    }
+
+    /// The former name of [`TaskTicketRecord::is_queued`].
+    #[deprecated(note = "renamed to `is_queued`")]
+    #[must_use]
+    pub fn is_in_line(&self) -> bool {
+        self.is_queued()
     }
 }
 
@@ -201,9 +215,10 @@ impl Record for TaskTicketRecord {
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
         out.push(index::owned(self.session.as_str(), Table::TaskTicket, key));
-        if self.is_in_line() {
-            let capabilities = words(&self.capabilities);
-            for tag in any_of(&self.tags) {
+
+        if self.is_queued() {
+            let capabilities = join_words(&self.capabilities);
+            for tag in queue_tags(&self.tags) {
                 // This lets a task with no requirements find the longest-waiting claim in a single scan.
                 out.push(index::wanted(tag, "", self.seq, key));
                 if !capabilities.is_empty() {
@@ -211,14 +226,17 @@ impl Record for TaskTicketRecord {
                 }
             }
         }
+
         // An offer that arrives just before the timeout still counts.
-        if let Some(at) = self.deadline.filter(|_| self.offered.is_none()) {
+        if self.offered.is_none()
+            && let Some(at) = self.deadline
+        {
             out.push(index::due(at, Table::TaskTicket, key));
         }
     }
 
     fn count(&self, counts: &mut Counts, sign: i64) {
-        if self.is_in_line() {
+        if self.is_queued() {
             counts.task_waiters += sign;
         }
     }

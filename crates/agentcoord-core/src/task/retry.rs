@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::TaskChanged;
-use super::backoff::CHANCES;
+use super::backoff::MAX_CHANCE;
 use crate::error::Result;
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::Verb;
@@ -37,7 +37,7 @@ impl FailTask {
     pub fn new(key: String, token: Token, reason: String, retry: bool, audit: String) -> Self {
         // The leading digits of a UUID are random, so we don't need another source of randomness.
         let digits = u32::from_str_radix(&Id::random().as_str()[..8], 16).unwrap_or_default();
-        let chance = (u64::from(digits) * u64::from(CHANCES + 1)) >> 32;
+        let chance = (u64::from(digits) * u64::from(MAX_CHANCE + 1)) >> 32;
         Self {
             key,
             token,
@@ -55,9 +55,9 @@ impl Verb for FailTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check::line("reason", &self.reason, limits::NOTE_BYTES)?;
-        check::range("chance", self.chance.into(), 0, CHANCES.into())?;
-        check::line("audit", &self.audit, limits::BLOB_BYTES)
+        check::nonblank_text("reason", &self.reason, limits::NOTE_BYTES)?;
+        check::range("chance", self.chance.into(), 0, MAX_CHANCE.into())?;
+        check::nonblank_text("audit", &self.audit, limits::BLOB_BYTES)
     }
 }
 
@@ -88,10 +88,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chances_are_within_their_range_and_differ() {
+    fn chance_is_random_and_in_range() {
         let fail = || FailTask::new("01234567".into(), Token(1), "no luck".into(), true, "{}".into());
         let chances: Vec<u32> = (0..64).map(|_| fail().chance).collect();
-        assert!(chances.iter().all(|c| *c <= CHANCES));
+        assert!(chances.iter().all(|c| *c <= MAX_CHANCE));
         assert!(chances.iter().any(|c| *c != chances[0]));
         assert!(fail().validate().is_ok());
     }

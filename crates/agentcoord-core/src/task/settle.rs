@@ -27,6 +27,6 @@ impl Verb for SettleTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check::line_opt("note", self.note.as_deref(), limits::NOTE_BYTES)
+        check::nonblank_text_opt("note", self.note.as_deref(), limits::NOTE_BYTES)
     }
 }

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::check;
 use crate::error::Result;
-use crate::string_enum::words;
+use crate::string_enum::string_enum;
 
-words! {
+string_enum! {
     /// The status of a task.
     #[derive(Default, Hash, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -42,6 +42,6 @@ impl TaskStatus {
 
     /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
-        check::word("status", word, &Self::ALL, Self::word)
+        check::parse_variant("status", word, &Self::ALL, Self::word)
     }
 }

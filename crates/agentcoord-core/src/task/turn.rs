@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::claim::{ClaimRef, ClaimedTask, check_wish};
+use super::claim::{ClaimRef, ClaimedTask, check_claim_options};
 use super::{ClaimTask, CompleteTask, FailTask, TaskChanged};
 use crate::check;
 use crate::error::{Refusal, Result};
@@ -90,9 +90,10 @@ impl Verb for TurnTasks {
     fn validate(&self) -> Result<()> {
         check::range("ends", self.ends.len() as u64, 0, limits::TURN as u64)?;
         self.ends.iter().try_for_each(EndTask::validate)?;
+
         let Some(claim) = &self.claim else { return Ok(()) };
         check::range("most", claim.most as u64, 1, limits::TURN as u64)?;
-        check_wish(&claim.tags, claim.lease, None)
+        check_claim_options(&claim.tags, claim.lease, None)
     }
 
     fn blobs(&self) -> Vec<Blob> {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::edit::description_name;
-use super::{Issue, NewTask, TaskChanged, sorted};
+use super::edit::{description_blob, description_name};
+use super::{Issue, NewTask, TaskChanged, check_sorted};
 use crate::error::Result;
 use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb};
@@ -65,15 +65,13 @@ impl Verb for UpdateTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check::line("title", &self.title, limits::TITLE_BYTES)?;
+        check::nonblank_text("title", &self.title, limits::TITLE_BYTES)?;
         check::names("tags", &self.tags, limits::TAGS)?;
-        sorted("tags", &self.tags)?;
+        check_sorted("tags", &self.tags)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let text = self.text.iter().zip(&self.description);
-        text.map(|(name, text)| Blob::new("task", &self.id, name, text.as_bytes()))
-            .collect()
+        description_blob(&self.id, self.text.as_deref(), self.description.as_deref())
     }
 }

@@ -1,4 +1,4 @@
-//! The memory engine against the conformance cases.
+//! Runs the conformance suite against the in-memory backend.
 
 use agentcoord_testkit::harness::MemoryHarness;
 

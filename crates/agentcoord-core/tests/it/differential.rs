@@ -1,4 +1,4 @@
-//! The machine in memory: what is derived always equals what the records imply.
+//! Runs random operations on the in-memory backend, and checks that indexes and counters always match the records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,24 +10,29 @@ use agentcoord_testkit::clock::ManualClock;
 use agentcoord_testkit::{differential, harness, size};
 
 #[test]
-fn derived_rows_are_what_the_records_imply() {
-    let mut outcomes: BTreeMap<&str, usize> = BTreeMap::new();
+fn derived_rows_match_the_records() {
+    let mut successes: BTreeMap<&str, usize> = BTreeMap::new();
     for seed in 1..=size::pick(1, 4) {
         let clock = Arc::new(ManualClock::default());
         let engine = Arc::new(MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})));
+
         let run = differential::run(engine, clock, async || {}, seed, 5_000);
         let report = harness::block_on(run).unwrap_or_else(|difference| panic!("{difference}"));
+
         assert!(
             report.done * 2 > report.operations,
             "most operations should do something: {report:?}"
         );
+
         for (verb, done) in report.verbs {
-            *outcomes.entry(verb).or_default() += done;
+            *successes.entry(verb).or_default() += done;
         }
     }
-    assert_eq!(outcomes.len(), script::ALL.len(), "{outcomes:?}");
+
+    assert_eq!(successes.len(), script::ALL.len(), "{successes:?}");
+
     assert!(
-        outcomes.values().all(|done| *done > 0),
-        "each verb must come to an outcome: {outcomes:?}"
+        successes.values().all(|done| *done > 0),
+        "every verb should succeed at least once: {successes:?}"
     );
 }

@@ -1,4 +1,4 @@
-//! The machine in memory against the contract.
+//! Integration tests for the state machine, using the in-memory backend.
 #![allow(clippy::unwrap_used)]
 
 mod conformance;
