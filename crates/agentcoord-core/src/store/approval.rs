@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Store, keys_of};
+use super::{Store, record_keys};
 use crate::approval::{Approval, ApprovalDetail, ApprovalStatus, ApprovalWorkflow};
 use crate::error::{Noun, Result};
 use crate::ids::IdPrefix;
@@ -12,23 +12,25 @@ use crate::table::Range;
 #[async_trait]
 impl ApprovalWorkflow for Store {
     async fn list(&self, status: Option<ApprovalStatus>) -> Result<Vec<Approval>> {
-        let parts: Vec<&str> = ["approval"]
-            .into_iter()
-            .chain(status.map(ApprovalStatus::word))
-            .collect();
-        let entries = self.scan_all(Range::under(&parts)).await?;
-        let mut list: Vec<Approval> = self.keyed(keys_of(&entries)).await?;
-        list.sort_by_key(|a| a.requested_at);
-        Ok(list)
+        let range = match status {
+            Some(status) => Range::under(&["approval", status.word()]),
+            None => Range::under(&["approval"]),
+        };
+        let entries = self.scan_all(range).await?;
+
+        let mut approvals: Vec<Approval> = self.get_keyed(record_keys(&entries)).await?;
+        approvals.sort_by_key(|approval| approval.requested_at);
+        Ok(approvals)
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Approval> {
-        self.resolve::<ApprovalRecord>(Noun::Approval, id, |a| &a.id).await
+        self.resolve::<ApprovalRecord>(Noun::Approval, id, |record| &record.id)
+            .await
     }
 
     async fn show(&self, id: &IdPrefix) -> Result<ApprovalDetail> {
         let approval = ApprovalWorkflow::find(self, id).await?;
-        let [payload, diff] = self.texts("approval", &approval.id, ["payload", "diff"]).await?;
+        let [payload, diff] = self.read_texts("approval", &approval.id, ["payload", "diff"]).await?;
         Ok(ApprovalDetail {
             approval,
             payload,

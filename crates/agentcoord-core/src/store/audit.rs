@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures_util::future::try_join3;
 
-use super::{SCAN_PAGE, Store};
+use super::{SCAN_PAGE_SIZE, Store};
 use crate::audit::chain::{HASH_DIGITS, Hash};
 use crate::audit::label::{self, LABEL_DIGITS, Sought};
 use crate::audit::verify::{Place, Stored};
@@ -21,11 +21,10 @@ impl AuditLog for Store {
     async fn read(&self, after: u64, limit: usize) -> Result<Page<AuditEntry>> {
         let head = self.extent().await?.entries;
         let last = head.min(after.saturating_add(limit as u64));
-        let items = self
-            .audit_entries((after..last).map(|before| before + 1).collect())
-            .await?;
+        let positions = (after..last).map(|before| before + 1).collect();
+
         Ok(Page {
-            items,
+            items: self.read_audit_entries(positions).await?,
             cursor: (last < head).then(|| last.to_string()),
         })
     }
@@ -43,39 +42,44 @@ impl AuditLog for Store {
         if last < first {
             return Ok(Vec::new());
         }
-        let keys: Vec<String> = (first..=last).map(|n| n.to_string()).collect();
-        let summaries = self.scan_all(index::summaries(run_of(first), run_of(last)));
+
+        let keys: Vec<String> = (first..=last).map(|seq| seq.to_string()).collect();
+        let summaries = self.scan_all(index::summaries(run_number(first), run_number(last)));
         let (seals, entries, summaries) = try_join3(
-            self.seals(first, last),
+            self.read_seals(first, last),
             self.engine.fetch(Table::Audit, &keys),
             summaries,
         )
         .await?;
         let summaries: Vec<_> = summaries.iter().filter_map(index::parse_summary).collect();
-        let place = |(seq, record): (u64, Option<Vec<u8>>)| {
-            let stored = match record.map(|bytes| decode::<AuditRecord>(&bytes, "audit")) {
+
+        let mut places = Vec::with_capacity(entries.len());
+        for (seq, bytes) in (first..=last).zip(entries) {
+            let stored = match bytes.map(|bytes| decode::<AuditRecord>(&bytes, "audit")) {
                 None => Stored::Nothing,
                 Some(Ok(record)) => Stored::Entry(record),
                 Some(Err(_)) => Stored::Unreadable,
             };
+
             let mut label = seals.label(seq).map(str::to_owned);
             if let Stored::Entry(record) = &stored {
-                let own = Sought::from_label(&label.clone().unwrap_or_else(|| label::for_entry(&record.entry)));
-                if summaries
+                let filter = Sought::from_label(&label.clone().unwrap_or_else(|| label::for_entry(&record.entry)));
+                let is_hidden_by_summary = summaries
                     .iter()
-                    .any(|(run, summary)| *run == run_of(seq) && !own.may_match_run(*summary))
-                {
+                    .any(|(run, summary)| *run == run_number(seq) && !filter.may_match_run(*summary));
+                if is_hidden_by_summary {
                     label = Some(String::new());
                 }
             }
-            Place {
+
+            places.push(Place {
                 seq,
                 stored,
                 seal: seals.hash(seq),
                 label,
-            }
-        };
-        Ok((first..=last).zip(entries).map(place).collect())
+            });
+        }
+        Ok(places)
     }
 }
 
@@ -88,13 +92,13 @@ impl Store {
     ///
     /// # Errors
     /// `Corrupt` if an entry is missing or unreadable.
-    pub async fn search_audit(&self, first: u64, last: u64, sought: &Sought) -> Result<Vec<AuditEntry>> {
-        let mut places: Vec<u64> = (first..=last).collect();
-        if *sought != Sought::default() {
-            let seals = self.seals(first, last).await?;
-            places.retain(|seq| seals.label(*seq).is_none_or(|label| sought.may_be(label)));
+    pub async fn search_audit(&self, first: u64, last: u64, filter: &Sought) -> Result<Vec<AuditEntry>> {
+        let mut positions: Vec<u64> = (first..=last).collect();
+        if *filter != Sought::default() {
+            let seals = self.read_seals(first, last).await?;
+            positions.retain(|seq| seals.label(*seq).is_none_or(|label| filter.may_be(label)));
         }
-        self.audit_entries(places).await
+        self.read_audit_entries(positions).await
     }
 
     /// Uses the run summaries to find the last position up to `last` that could hold a match. Returns 0 if there's
@@ -102,19 +106,23 @@ impl Store {
     ///
     /// # Behavior
     /// - `a_search_passes_over_the_runs_that_their_summaries_exclude`.
-    pub async fn last_sought(&self, mut last: u64, sought: &Sought) -> Result<u64> {
-        while last > 0 && *sought != Sought::default() {
-            let entries = self.engine.scan(&index::summaries(1, run_of(last)), SCAN_PAGE).await?;
+    pub async fn last_sought(&self, mut last: u64, filter: &Sought) -> Result<u64> {
+        while last > 0 && *filter != Sought::default() {
+            let entries = self
+                .engine
+                .scan(&index::summaries(1, run_number(last)), SCAN_PAGE_SIZE)
+                .await?;
             for entry in &entries {
                 // A run without a summary also stops the backward search.
                 match index::parse_summary(entry) {
-                    Some((run, summary)) if last > 0 && run == run_of(last) && !sought.may_match_run(summary) => {
+                    Some((run, summary)) if last > 0 && run == run_number(last) && !filter.may_match_run(summary) => {
                         last = (run - 1) * SEAL_RUN;
                     }
                     _ => return Ok(last),
                 }
             }
-            if entries.len() < SCAN_PAGE {
+
+            if entries.len() < SCAN_PAGE_SIZE {
                 break;
             }
         }
@@ -122,9 +130,10 @@ impl Store {
     }
 
     #[boxed]
-    async fn audit_entries(&self, places: Vec<u64>) -> Result<Vec<AuditEntry>> {
-        let keys: Vec<String> = places.iter().map(u64::to_string).collect();
+    async fn read_audit_entries(&self, positions: Vec<u64>) -> Result<Vec<AuditEntry>> {
+        let keys: Vec<String> = positions.iter().map(u64::to_string).collect();
         let records = self.get_all::<AuditRecord>(&keys).await?;
+
         let entry = |(seq, record): (u64, Option<AuditRecord>)| {
             let missing = || Error::Corrupt {
                 key: format!("audit/{seq}"),
@@ -133,13 +142,14 @@ impl Store {
             let AuditRecord { entry, at } = record.ok_or_else(missing)?;
             Ok(AuditEntry { seq, at, entry })
         };
-        places.into_iter().zip(records).map(entry).collect()
+        positions.into_iter().zip(records).map(entry).collect()
     }
 
-    async fn seals(&self, first: u64, last: u64) -> Result<Seals> {
-        let first_run = run_of(first);
-        let keys: Vec<String> = (first_run..=run_of(last)).map(|run| run.to_string()).collect();
+    async fn read_seals(&self, first: u64, last: u64) -> Result<Seals> {
+        let first_run = run_number(first);
+        let keys: Vec<String> = (first_run..=run_number(last)).map(|run| run.to_string()).collect();
         let records = self.engine.fetch(Table::Seal, &keys).await?;
+
         // Treat an unreadable seal as missing, so that verification reports it instead of aborting.
         let runs = records
             .into_iter()
@@ -157,7 +167,7 @@ struct Seals {
 
 impl Seals {
     fn hash(&self, seq: u64) -> Option<Hash> {
-        digits(&self.run(seq)?.hashes, HASH_DIGITS, seq)?.parse().ok()
+        slice_digits(&self.run(seq)?.hashes, HASH_DIGITS, seq)?.parse().ok()
     }
 
     fn label(&self, seq: u64) -> Option<&str> {
@@ -165,22 +175,21 @@ impl Seals {
         let labels = labels
             .as_ref()
             .filter(|labels| labels.len() / LABEL_DIGITS == hashes.len() / HASH_DIGITS)?;
-        digits(labels, LABEL_DIGITS, seq)
+        slice_digits(labels, LABEL_DIGITS, seq)
     }
 
     fn run(&self, seq: u64) -> Option<&SealRecord> {
-        self.runs
-            .get(usize::try_from(run_of(seq) - self.first_run).ok()?)?
-            .as_ref()
+        let index = usize::try_from(run_number(seq) - self.first_run).ok()?;
+        self.runs.get(index)?.as_ref()
     }
 }
 
-fn run_of(seq: u64) -> u64 {
+fn run_number(seq: u64) -> u64 {
     (seq - 1) / SEAL_RUN + 1
 }
 
 /// Extracts one entry's digits from its run's concatenated digits.
-fn digits(of_run: &str, length: usize, seq: u64) -> Option<&str> {
+fn slice_digits(run_digits: &str, length: usize, seq: u64) -> Option<&str> {
     let at = usize::try_from((seq - 1) % SEAL_RUN).ok()? * length;
-    of_run.get(at..at + length)
+    run_digits.get(at..at + length)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use futures_util::future::try_join;
 
-use super::{FETCH_PAGE, Store, keys_of};
+use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::boxed;
 use crate::error::Result;
 use crate::record::TaskRecord;
@@ -19,25 +19,29 @@ impl Store {
     /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out.
     #[boxed]
     pub async fn failures_since(&self, since: WallMs, limit: usize) -> Result<(Vec<Keyed<TaskRecord>>, usize)> {
-        let (failed, dead) = try_join(self.keys_in(TaskStatus::Failed), self.keys_in(TaskStatus::Dead)).await?;
+        let (failed, dead) = try_join(
+            self.task_keys_with_status(TaskStatus::Failed),
+            self.task_keys_with_status(TaskStatus::Dead),
+        )
+        .await?;
         let mut keys = [failed, dead].concat();
 
         // These are in queue order. If there are too many to read, get the newest from the index of finished tasks.
         let mut unread = 0;
-        if keys.len() > FETCH_PAGE {
+        if keys.len() > FETCH_PAGE_SIZE {
             let failures: HashSet<String> = keys.into_iter().collect();
             let recent = Range {
                 from: index::finished(Table::Task, since + 1, "").0,
                 ..index::finals(Table::Task)
             };
 
-            keys = keys_of(self.scan_all(recent).await?.iter().rev());
+            keys = record_keys(self.scan_all(recent).await?.iter().rev());
             keys.retain(|key| failures.contains(key));
             unread = keys.len().saturating_sub(limit);
             keys.truncate(limit);
         }
 
-        let mut tasks = self.keyed::<TaskRecord>(keys).await?;
+        let mut tasks = self.get_keyed::<TaskRecord>(keys).await?;
         tasks.retain(|task| task.completed_at.is_some_and(|at| at > since));
         tasks.sort_by_key(|task| Reverse((task.completed_at, task.seq)));
 
@@ -50,7 +54,7 @@ impl Store {
     #[boxed]
     pub async fn blockers(&self) -> Result<Vec<Blocker>> {
         let blocked = self
-            .keyed::<TaskRecord>(self.keys_in(TaskStatus::Blocked).await?)
+            .get_keyed::<TaskRecord>(self.task_keys_with_status(TaskStatus::Blocked).await?)
             .await?;
         if blocked.iter().all(|task| task.lost.is_none()) {
             return Ok(Vec::new());
@@ -87,8 +91,10 @@ impl Store {
         Ok(blockers)
     }
 
-    async fn keys_in(&self, status: TaskStatus) -> Result<Vec<String>> {
-        Ok(keys_of(&self.scan_all(Range::under(&["status", status.word()])).await?))
+    async fn task_keys_with_status(&self, status: TaskStatus) -> Result<Vec<String>> {
+        Ok(record_keys(
+            &self.scan_all(Range::under(&["status", status.word()])).await?,
+        ))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FETCH_PAGE, Store};
+use super::{FETCH_PAGE_SIZE, Store};
 use crate::board::{Inbox, Mail, Thread, ThreadStatus};
 use crate::boxed;
 use crate::error::{Error, Result};
@@ -10,40 +10,41 @@ use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::{Range, index};
 
 /// Maps each message's sequence number to its thread and its number in that thread, as given by the index.
-type Waiting = BTreeMap<u64, (String, u64)>;
+type MessageKeys = BTreeMap<u64, (String, u64)>;
 
 impl Store {
     #[boxed]
-    pub(super) async fn inbox_of(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {
-        let inbox = self.waiting(reader, after, limit).await?;
-        let keys: Vec<(String, u64)> = inbox.messages.into_values().collect();
-        let threads: BTreeSet<String> = keys.iter().map(|(thread, _)| thread.clone()).collect();
-        let threads = self.threads(threads.into_iter().collect()).await?;
+    pub(super) async fn read_inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {
+        let page = self.scan_inbox(reader, after, limit).await?;
+        let keys: Vec<(String, u64)> = page.messages.into_values().collect();
+        let thread_keys: BTreeSet<String> = keys.iter().map(|(thread, _)| thread.clone()).collect();
+        let threads = self.read_threads(thread_keys.into_iter().collect()).await?;
+
         Ok(Inbox {
-            items: self.mails(&threads, &keys).await?,
-            up_to: inbox.up_to,
-            more: inbox.more,
+            items: self.read_mail(&threads, &keys).await?,
+            up_to: page.up_to,
+            more: page.more,
         })
     }
 
-    async fn threads(&self, keys: Vec<String>) -> Result<BTreeMap<String, Thread>> {
-        let threads = self.keyed::<ThreadRecord>(keys).await?;
+    async fn read_threads(&self, keys: Vec<String>) -> Result<BTreeMap<String, Thread>> {
+        let threads = self.get_keyed::<ThreadRecord>(keys).await?;
         Ok(threads.into_iter().map(|thread| (thread.key.clone(), thread)).collect())
     }
 
     /// Reads messages from these threads, in the order given.
-    async fn mails(&self, threads: &BTreeMap<String, Thread>, keys: &[(String, u64)]) -> Result<Vec<Mail>> {
+    async fn read_mail(&self, threads: &BTreeMap<String, Thread>, keys: &[(String, u64)]) -> Result<Vec<Mail>> {
         let mail = |(key, message)| {
             Some(Mail {
                 thread: threads.get(&key)?.clone(),
                 message,
             })
         };
-        Ok(self.messages_by_key(keys).await?.into_iter().filter_map(mail).collect())
+        Ok(self.read_messages(keys).await?.into_iter().filter_map(mail).collect())
     }
 
-    pub(super) async fn unread_of(&self, reader: &str, most: usize) -> Result<usize> {
-        Ok(self.waiting(reader, None, most).await?.messages.len())
+    pub(super) async fn count_unread(&self, reader: &str, limit: usize) -> Result<usize> {
+        Ok(self.scan_inbox(reader, None, limit).await?.messages.len())
     }
 
     /// Finds messages addressed to people that no person has replied to, one per open thread, oldest first. A person's
@@ -52,52 +53,71 @@ impl Store {
     /// # Errors
     /// `Unavailable` if the backend is unreachable, and `Corrupt` if a record can't be decoded.
     pub async fn questions(&self) -> Result<Vec<Mail>> {
-        let is_person = |author: &str| author.starts_with("human:");
-        // The sequence number and message number of each thread's last message to people that isn't from a person.
-        let mut last: BTreeMap<String, (u64, u64)> = BTreeMap::new();
-        for entry in self.scan_all(index::inbox_of_people()).await? {
-            let [_, _, seq, author, key] = entry.parts()[..] else {
-                continue;
-            };
-            let Some((thread, number)) = key.split_once('/').filter(|_| !is_person(author)) else {
-                continue;
-            };
-            if let (Ok(seq), Ok(number)) = (seq.parse(), number.parse()) {
-                let known = last.entry(thread.to_owned()).or_default();
-                *known = (seq, number).max(*known);
-            }
-        }
-        let mut newest: Vec<_> = last.into_iter().collect();
-        newest.sort_unstable_by_key(|(_, place)| std::cmp::Reverse(*place));
+        let mut questions = self.last_messages_to_people().await?;
+
         let mut threads = self
-            .threads(newest.iter().map(|(thread, _)| thread.clone()).collect())
+            .read_threads(questions.iter().map(|(thread, _)| thread.clone()).collect())
             .await?;
         threads.retain(|_, thread| thread.status != ThreadStatus::Resolved);
-        let asked = newest.into_iter().rev().map(|(thread, (_, number))| (thread, number));
-        let mut asked: Vec<(String, u64)> = asked.filter(|(thread, _)| threads.contains_key(thread)).collect();
+        questions.retain(|(thread, _)| threads.contains_key(thread));
+
+        let answered = self.find_answered_threads(&questions, &threads).await?;
+        questions.retain(|(thread, _)| !answered.contains(thread));
+        self.read_mail(&threads, &questions).await
+    }
+
+    /// Finds each thread's last message to people that isn't from a person, oldest first.
+    async fn last_messages_to_people(&self) -> Result<Vec<(String, u64)>> {
+        let mut last_by_thread: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+        for entry in self.scan_all(index::inbox_of_people()).await? {
+            if let [_, _, seq, author, key] = entry.parts()[..]
+                && !is_person(author)
+                && let Some((thread, number)) = key.split_once('/')
+                && let (Ok(seq), Ok(number)) = (seq.parse(), number.parse())
+            {
+                let last = last_by_thread.entry(thread.to_owned()).or_default();
+                *last = (seq, number).max(*last);
+            }
+        }
+
+        let mut messages: Vec<_> = last_by_thread.into_iter().collect();
+        messages.sort_unstable_by_key(|(_, position)| *position);
+        Ok(messages
+            .into_iter()
+            .map(|(thread, (_, number))| (thread, number))
+            .collect())
+    }
+
+    /// Returns the threads in which a person has posted since the question.
+    async fn find_answered_threads(
+        &self,
+        questions: &[(String, u64)],
+        threads: &BTreeMap<String, Thread>,
+    ) -> Result<BTreeSet<String>> {
         // Any later message is from a person or isn't addressed to people. Read them to find out, because a thread only
         // records its first few participants.
-        let later = |(key, number): &(String, u64)| {
+        let mut later_keys = Vec::new();
+        for (key, number) in questions {
             let last = threads.get(key).map_or(0, |thread| thread.count);
-            (number + 1..=last)
-                .take(FETCH_PAGE)
-                .map(|number| MessageRecord::key(key, number))
-                .collect::<Vec<_>>()
-        };
-        let later: Vec<String> = asked.iter().flat_map(later).collect();
-        let records = self.get_all::<MessageRecord>(&later).await?;
-        let answers = later
-            .iter()
-            .zip(records)
-            .filter(|(_, record)| record.as_ref().is_some_and(|r| is_person(&r.author)));
-        let answered: BTreeSet<&str> = answers.filter_map(|(key, _)| Some(key.split_once('/')?.0)).collect();
-        asked.retain(|(thread, _)| !answered.contains(thread.as_str()));
-        self.mails(&threads, &asked).await
+            let later = (number + 1..=last).take(FETCH_PAGE_SIZE);
+            later_keys.extend(later.map(|number| MessageRecord::key(key, number)));
+        }
+        let records = self.get_all::<MessageRecord>(&later_keys).await?;
+
+        let mut answered = BTreeSet::new();
+        for (key, record) in later_keys.iter().zip(records) {
+            if record.is_some_and(|message| is_person(&message.author))
+                && let Some((thread, _)) = key.split_once('/')
+            {
+                answered.insert(thread.to_owned());
+            }
+        }
+        Ok(answered)
     }
 
     /// Reads the reader's first `limit` messages following `after`, which defaults to its read mark.
     #[boxed]
-    async fn waiting(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Page> {
+    async fn scan_inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<IndexPage> {
         // A message posted from now on might show up under one address but not another, so leave it for the next page.
         let (state, _) = self.engine.state().await?;
         let addresses = self.addresses_of(reader).await?;
@@ -105,8 +125,9 @@ impl Store {
             Some(after) => after,
             None => self.get::<InboxRecord>(reader).await?.map_or(0, |inbox| inbox.read),
         };
+
         loop {
-            let page = self.merged(reader, &addresses, after, state.seq, limit).await?;
+            let page = self.scan_addresses(reader, &addresses, after, state.seq, limit).await?;
             // This page only had the reader's own messages.
             if page.messages.is_empty() && page.more {
                 after = page.up_to;
@@ -116,49 +137,56 @@ impl Store {
         }
     }
 
+    /// Merges the index ranges of several addresses into one page.
     #[boxed]
-    async fn merged(&self, reader: &str, addresses: &[String], after: u64, last: u64, limit: usize) -> Result<Page> {
-        let (mut others, mut all) = (Waiting::new(), BTreeSet::new());
+    async fn scan_addresses(
+        &self,
+        reader: &str,
+        addresses: &[String],
+        after: u64,
+        last: u64,
+        limit: usize,
+    ) -> Result<IndexPage> {
         // A caller may pass `usize::MAX` to mean "all", which the backends don't accept.
         let limit = limit.min(1 << 30);
+
+        let mut messages = MessageKeys::new();
+        let mut scanned = BTreeSet::new();
         for address in addresses {
-            let entries = self
-                .engine
-                .scan(&index::inbox_between(address, after, last), limit + 1)
-                .await?;
+            let range = index::inbox_between(address, after, last);
+            let entries = self.engine.scan(&range, limit + 1).await?;
+
             for entry in &entries {
                 let [_, _, seq, author, key] = entry.parts()[..] else {
                     continue;
                 };
-                let damaged = || Error::Corrupt {
+                let corrupt = || Error::Corrupt {
                     key: format!("index entry {entry:?}"),
                     source: None,
                 };
-                let seq: u64 = seq.parse().map_err(|_| damaged())?;
-                let (thread, number) = key.split_once('/').ok_or_else(damaged)?;
+                let seq: u64 = seq.parse().map_err(|_| corrupt())?;
+                let (thread, number) = key.split_once('/').ok_or_else(corrupt)?;
+
                 // The reader's own messages are skipped, but still advance the page. Otherwise they'd be reread every
                 // time.
-                all.insert(seq);
+                scanned.insert(seq);
                 if author != reader {
-                    others.insert(seq, (thread.to_owned(), number.parse().map_err(|_| damaged())?));
+                    messages.insert(seq, (thread.to_owned(), number.parse().map_err(|_| corrupt())?));
                 }
             }
         }
+
         // Past the first `limit` messages, a range may have been truncated.
-        let more = all.len() > limit;
-        let up_to = if more {
-            all.iter().nth(limit.saturating_sub(1))
+        let more = scanned.len() > limit;
+        let page_end = if more {
+            scanned.iter().nth(limit.saturating_sub(1))
         } else {
-            all.last()
-        }
-        .copied()
-        .unwrap_or(after);
-        others.retain(|seq, _| *seq <= up_to);
-        Ok(Page {
-            messages: others,
-            up_to,
-            more,
-        })
+            scanned.last()
+        };
+        let up_to = page_end.copied().unwrap_or(after);
+
+        messages.retain(|seq, _| *seq <= up_to);
+        Ok(IndexPage { messages, up_to, more })
     }
 
     /// Lists the addresses of a reader such as `agent:ada` or `human:eve`: its own and, for an agent, its role's.
@@ -180,8 +208,12 @@ impl Store {
 }
 
 /// A page of an inbox, before the messages are read.
-struct Page {
-    messages: Waiting,
+struct IndexPage {
+    messages: MessageKeys,
     up_to: u64,
     more: bool,
+}
+
+fn is_person(author: &str) -> bool {
+    author.starts_with("human:")
 }

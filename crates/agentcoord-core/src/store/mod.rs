@@ -25,23 +25,23 @@ use crate::board::Board;
 use crate::boxed;
 use crate::engine::{Engine, EngineKind};
 use crate::error::{Error, Noun, Result};
-use crate::ids::{Id, IdPrefix, candidate_keys};
+use crate::ids::{Csn, Id, IdPrefix, candidate_keys};
 use crate::lock::FileLocks;
 use crate::op::{Blob, Call, Op, Verb, answer, decode};
-use crate::record::Event;
+use crate::record::{Counts, Event, State};
 use crate::table::{Entry, Keyed, Range, Record, Table, index};
 use crate::task::TaskQueue;
 use crate::time::LeaseClock;
 
 /// The number of entries per scan when reading a whole range.
-const SCAN_PAGE: usize = 1_000;
+const SCAN_PAGE_SIZE: usize = 1_000;
 /// The number of records per fetch.
-const FETCH_PAGE: usize = 200;
+const FETCH_PAGE_SIZE: usize = 200;
 /// The maximum number of candidates listed for an ambiguous ID.
-const CANDIDATES: usize = 6;
+const MAX_CANDIDATES: usize = 6;
 
 /// Lists the keys of the records that these entries belong to.
-fn keys_of<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<String> {
+fn record_keys<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<String> {
     entries.into_iter().map(|entry| entry.key().to_owned()).collect()
 }
 
@@ -120,7 +120,7 @@ impl Backend for Store {
 }
 
 impl Store {
-    /// Creates a store on top of `engine`, without reading anything yet.
+    /// Wraps `engine`, without reading anything yet.
     #[must_use]
     pub fn new(engine: Arc<dyn Engine>) -> Self {
         Self { engine }
@@ -139,20 +139,20 @@ impl Store {
     }
 
     /// Reads the counters and the current lease clock.
-    pub async fn now(&self) -> Result<(crate::record::Counts, LeaseClock)> {
+    pub async fn now(&self) -> Result<(Counts, LeaseClock)> {
         self.state().await.map(|state| (state.counts, state.clock))
     }
 
     /// Reads the counters and clocks as of the last step, with the lease clock advanced to the present.
-    pub async fn state(&self) -> Result<crate::record::State> {
+    pub async fn state(&self) -> Result<State> {
         let (state, reading) = self.engine.state().await?;
         // The stored clock stopped at the last step, so leases would seem to have more time left than they do.
         let clock = state.clock.at(&reading, self.engine.epoch());
-        Ok(crate::record::State { clock, ..state })
+        Ok(State { clock, ..state })
     }
 
     /// Reads up to `limit` events following `after`. The result is empty if there are none.
-    pub async fn events(&self, after: crate::ids::Csn, limit: usize) -> Result<Vec<Event>> {
+    pub async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.engine.events(after, limit).await
     }
 
@@ -168,68 +168,69 @@ impl Store {
     #[boxed]
     async fn fetch_all(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         let mut records = Vec::with_capacity(keys.len());
-        for page in keys.chunks(FETCH_PAGE) {
+        for page in keys.chunks(FETCH_PAGE_SIZE) {
             records.extend(self.engine.fetch(table, page).await?);
         }
         Ok(records)
     }
 
     /// Reads records along with their keys, in the same order as `keys`, skipping any that are missing.
-    async fn keyed<T: Record>(&self, keys: Vec<String>) -> Result<Vec<Keyed<T>>> {
+    async fn get_keyed<T: Record>(&self, keys: Vec<String>) -> Result<Vec<Keyed<T>>> {
         let records = self.get_all::<T>(&keys).await?;
-        Ok(keys
-            .into_iter()
-            .zip(records)
-            .filter_map(|(key, record)| Some(Keyed { key, record: record? }))
-            .collect())
+        let with_key = |(key, record): (String, Option<T>)| Some(Keyed { key, record: record? });
+        Ok(keys.into_iter().zip(records).filter_map(with_key).collect())
     }
 
     #[boxed]
     async fn scan_all(&self, mut range: Range) -> Result<Vec<Entry>> {
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         loop {
-            let page = self.engine.scan(&range, SCAN_PAGE).await?;
-            let done = page.len() < SCAN_PAGE;
+            let page = self.engine.scan(&range, SCAN_PAGE_SIZE).await?;
+            let is_last_page = page.len() < SCAN_PAGE_SIZE;
             if let Some(last) = page.last() {
                 range = range.after(last);
             }
-            all.extend(page);
-            if done {
-                return Ok(all);
+
+            entries.extend(page);
+            if is_last_page {
+                return Ok(entries);
             }
         }
     }
 
     /// Reads a record's blobs as strings, in the order given.
     #[boxed]
-    async fn texts<const N: usize>(&self, noun: &str, id: &Id, fields: [&str; N]) -> Result<[Option<String>; N]> {
+    async fn read_texts<const N: usize>(&self, noun: &str, id: &Id, fields: [&str; N]) -> Result<[Option<String>; N]> {
         let names = fields.map(|field| Blob::name(noun, id, field));
         let mut blobs = self.engine.blobs(&names).await?.into_iter();
+
         let mut texts = [const { None }; N];
         for (text, name) in texts.iter_mut().zip(names) {
-            let bytes = blobs.next().flatten();
-            *text = bytes
-                .map(|b| String::from_utf8(b).map_err(|e| Error::corrupt(name, e)))
-                .transpose()?;
+            if let Some(bytes) = blobs.next().flatten() {
+                *text = Some(String::from_utf8(bytes).map_err(|error| Error::corrupt(name, error))?);
+            }
         }
         Ok(texts)
     }
 
     /// Finds a record by an ID that a user typed: the short ID, a longer form or a unique prefix.
-    async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, id_of: fn(&T) -> &Id) -> Result<Keyed<T>> {
+    async fn resolve<T: Record>(&self, noun: Noun, typed: &IdPrefix, record_id: fn(&T) -> &Id) -> Result<Keyed<T>> {
         let digits = typed.as_str();
+
         // The key could be any of these, so fetch them all in one round trip.
         let keys: Vec<String> = candidate_keys(digits).map(str::to_owned).collect();
         for (record, key) in self.get_all::<T>(&keys).await?.into_iter().zip(keys) {
-            if let Some(record) = record.filter(|r| id_of(r).as_str().starts_with(digits)) {
+            if let Some(record) = record.filter(|record| record_id(record).as_str().starts_with(digits)) {
                 return Ok(Keyed { key, record });
             }
         }
+
         // No key matched, so the digits can only be a prefix that's shorter than a key.
         let found = match T::TABLE {
-            Table::Task => self.tasks_like(digits).await?,
-            table => self.engine.scan(&index::ids(table, digits), CANDIDATES).await?,
+            Table::Task => self.find_tasks_by_prefix(digits).await?,
+            table => self.engine.scan(&index::ids(table, digits), MAX_CANDIDATES).await?,
         };
+
         match &found[..] {
             [] => Err(Error::not_found(noun, digits)),
             [only] => {
@@ -243,7 +244,7 @@ impl Store {
             many => Err(Error::Ambiguous {
                 noun,
                 prefix: digits.to_owned(),
-                candidates: keys_of(many),
+                candidates: record_keys(many),
             }),
         }
     }

@@ -3,88 +3,104 @@
 
 use std::collections::VecDeque;
 
-use super::{FETCH_PAGE, Store};
+use super::{FETCH_PAGE_SIZE, Store};
 use crate::error::Result;
 use crate::table::{Entry, Range, index};
 
 /// A task's position in claim order, and its key.
-pub(super) type Place = (String, String);
+pub(super) type Position = (String, String);
 
 /// A cursor over what remains of several queues.
-pub(super) struct Pending {
-    parts: Vec<Part>,
-    last: Option<Place>,
+pub(super) struct PendingTasks {
+    partitions: Vec<Partition>,
+    last: Option<Position>,
 }
 
 /// A queue partition, whose tasks all have the same requirements.
-struct Part {
+struct Partition {
     /// The positions that have already been read.
-    heads: VecDeque<Place>,
+    buffered: VecDeque<Position>,
     /// The range that's still unread.
-    rest: Option<Range>,
+    unread: Option<Range>,
 }
 
-impl Pending {
+impl PendingTasks {
     /// Opens the queues for `tags`, or for all tasks if `tags` is empty, starting just past `after`.
-    pub(super) async fn open(store: &Store, tags: &[String], after: Option<&Place>) -> Result<Self> {
-        let mut parts = Vec::new();
-        let all = [String::new()];
-        for tag in if tags.is_empty() { &all } else { tags } {
+    pub(super) async fn open(store: &Store, tags: &[String], after: Option<&Position>) -> Result<Self> {
+        let mut partitions = Vec::new();
+        let wildcard = [String::new()];
+        let tags = if tags.is_empty() { &wildcard } else { tags };
+
+        for tag in tags {
             let mut range = Range::under(&["ready", tag]);
             while let Some(first) = store.engine.scan(&range, 1).await?.pop() {
                 let required = first.parts().get(2).copied().unwrap_or_default().to_owned();
-                let mut rest = Range::under(&["ready", tag, &required]);
+                let mut unread = Range::under(&["ready", tag, &required]);
                 // Skip to the next partition, so that there's one scan per set of requirements instead of one per task.
-                range.from.clone_from(&rest.to);
+                range.from.clone_from(&unread.to);
+
                 if let Some((order, key)) = after {
-                    rest = rest.after(&index::ready(tag, &required, order, key));
+                    unread = unread.after(&index::ready(tag, &required, order, key));
                 }
-                parts.push(Part {
-                    heads: VecDeque::new(),
-                    rest: Some(rest),
+                partitions.push(Partition {
+                    buffered: VecDeque::new(),
+                    unread: Some(unread),
                 });
             }
         }
-        Ok(Self { parts, last: None })
+        Ok(Self { partitions, last: None })
     }
 
     /// Reads up to a page of positions, in order and without duplicates.
-    pub(super) async fn page(&mut self, store: &Store) -> Result<Vec<Place>> {
-        let mut places = Vec::new();
-        while places.len() < FETCH_PAGE {
-            self.fill(store).await?;
-            let heads = self.parts.iter_mut().filter(|part| !part.heads.is_empty());
-            let Some(first) = heads.min_by(|a, b| a.heads.front().cmp(&b.heads.front())) else {
+    pub(super) async fn next_page(&mut self, store: &Store) -> Result<Vec<Position>> {
+        let mut positions = Vec::new();
+        while positions.len() < FETCH_PAGE_SIZE {
+            self.refill(store).await?;
+            let buffered = self
+                .partitions
+                .iter_mut()
+                .filter(|partition| !partition.buffered.is_empty());
+            let Some(first) = buffered.min_by(|a, b| a.buffered.front().cmp(&b.buffered.front())) else {
                 break;
             };
-            let place = first.heads.pop_front();
+
+            let position = first.buffered.pop_front();
             // A task with several tags may be in several queues.
-            if place != self.last {
-                places.extend(place.clone());
-                self.last = place;
+            if position != self.last {
+                positions.extend(position.clone());
+                self.last = position;
             }
         }
-        Ok(places)
+        Ok(positions)
     }
 
     /// Refills each partition whose buffered positions have run out.
-    async fn fill(&mut self, store: &Store) -> Result<()> {
+    async fn refill(&mut self, store: &Store) -> Result<()> {
         // Split one page among the partitions, because most of anything beyond that would go unused.
-        let page = (FETCH_PAGE / self.parts.len().max(1)).max(8);
-        for part in self.parts.iter_mut().filter(|part| part.heads.is_empty()) {
-            let Some(rest) = part.rest.take() else { continue };
-            let entries = store.engine.scan(&rest, page).await?;
-            if let Some(last) = entries.last().filter(|_| entries.len() == page) {
-                part.rest = Some(rest.after(last));
+        let page_size = (FETCH_PAGE_SIZE / self.partitions.len().max(1)).max(8);
+
+        for partition in self
+            .partitions
+            .iter_mut()
+            .filter(|partition| partition.buffered.is_empty())
+        {
+            let Some(unread) = partition.unread.take() else {
+                continue;
+            };
+            let entries = store.engine.scan(&unread, page_size).await?;
+            if entries.len() == page_size
+                && let Some(last) = entries.last()
+            {
+                partition.unread = Some(unread.after(last));
             }
-            part.heads = entries.iter().filter_map(place).collect();
+            partition.buffered = entries.iter().filter_map(parse_position).collect();
         }
         Ok(())
     }
 }
 
 /// Extracts the position from an entry in a queue or a status list.
-pub(super) fn place(entry: &Entry) -> Option<Place> {
+pub(super) fn parse_position(entry: &Entry) -> Option<Position> {
     match entry.parts()[..] {
         ["ready", _, _, order, key] | ["status", _, order, key] => Some((order.to_owned(), key.to_owned())),
         _ => None,

@@ -3,154 +3,196 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::{FETCH_PAGE, Store, keys_of};
+use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::board::{Hit, Place, Search, Thread};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::page::{Page, cursor, decode_cursor};
+use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::ThreadRecord;
 use crate::table::{self, Entry};
 
 /// The maximum length of the excerpt in a hit, in characters.
-const SHOWN: usize = 160;
+const MAX_EXCERPT_CHARS: usize = 160;
 
 /// Where a search resumes: after a thread, or after a message within it.
-struct Position {
+struct Cursor {
     entry: Entry,
-    inside: Option<u64>,
+    last_message: Option<u64>,
 }
 
-impl Position {
+impl Cursor {
     fn parse(text: &str) -> Result<Self> {
-        let (entry, inside) = match text.split_once('.') {
-            Some((entry, number)) => (entry, Some(number.parse().map_err(|_| bad(text))?)),
+        let (entry, last_message) = match text.split_once('.') {
+            Some((entry, number)) => (entry, Some(number.parse().map_err(|_| invalid_cursor(text))?)),
             None => (text, None),
         };
+
         let entry = decode_cursor(entry)?;
-        let range = table::Range::under(&["thread"]);
-        if entry.0 < range.from || range.to <= entry.0 {
-            return Err(bad(text));
+        if !table::Range::under(&["thread"]).contains(&entry) {
+            return Err(invalid_cursor(text));
         }
-        Ok(Self { entry, inside })
+        Ok(Self { entry, last_message })
     }
 
-    fn text(&self) -> String {
-        let number = self.inside.map(|number| format!(".{number}")).unwrap_or_default();
-        cursor(&self.entry) + &number
+    fn encode(&self) -> String {
+        let number = self.last_message.map(|number| format!(".{number}")).unwrap_or_default();
+        encode_cursor(&self.entry) + &number
     }
 }
 
-fn bad(text: &str) -> Error {
-    Error::invalid("cursor", text, "a cursor from an earlier page")
+/// The work that one call has done. Without a limit, searching for something rare would read the whole board.
+#[derive(Default)]
+struct Budget {
+    threads: usize,
+    messages: usize,
+}
+
+impl Budget {
+    fn is_exhausted(&self) -> bool {
+        self.threads >= limits::THREADS_PER_LOOK || self.messages >= limits::MESSAGES_PER_LOOK
+    }
+}
+
+/// The part of one thread that a call searches.
+struct ThreadScan {
+    entry: Entry,
+    thread: Thread,
+    /// A match in the title or tags, which makes reading the messages unnecessary.
+    heading_match: Option<Place>,
+    /// The messages to read, counting from 0.
+    messages: Range<u64>,
+}
+
+impl ThreadScan {
+    /// Searches the title and tags, and chooses as many messages as the budget allows. `resume_after` is the last
+    /// message that the previous page searched.
+    fn new(entry: Entry, thread: Thread, resume_after: Option<u64>, query: &str, budget: &mut Budget) -> Self {
+        let heading_match = match resume_after {
+            // The previous page has already searched the title and tags.
+            Some(_) => None,
+            None => match_title_or_tag(&thread, query),
+        };
+
+        let max_messages = if heading_match.is_some() {
+            0
+        } else {
+            limits::MESSAGES_PER_LOOK - budget.messages
+        };
+        let start = resume_after.unwrap_or(0);
+        let end = thread.count.min(start + max_messages as u64);
+
+        budget.threads += 1;
+        budget.messages += usize::try_from(end.saturating_sub(start)).unwrap_or(usize::MAX);
+        Self {
+            entry,
+            thread,
+            heading_match,
+            messages: start..end,
+        }
+    }
+
+    fn message_keys(&self) -> impl Iterator<Item = (String, u64)> {
+        self.messages.clone().map(|index| (self.thread.key.clone(), index + 1))
+    }
 }
 
 impl Store {
     pub(super) async fn search_threads(&self, search: &Search) -> Result<Page<Hit>> {
-        let wanted = search.text.trim().to_lowercase();
-        if wanted.is_empty() {
+        let query = search.text.trim().to_lowercase();
+        if query.is_empty() {
             return Err(Error::invalid("text", &search.text, "some text to search for"));
         }
+
         let mut range = table::Range::under(&["thread"]);
-        let from = search.cursor.as_deref().map(Position::parse).transpose()?;
-        let mut inside = None;
-        if let Some(Position { entry, inside: number }) = from {
-            inside = number;
-            if number.is_some() {
-                range.from = entry.0;
+        let mut resume_after = None;
+        if let Some(text) = &search.cursor {
+            let cursor = Cursor::parse(text)?;
+            resume_after = cursor.last_message;
+            if resume_after.is_some() {
+                range.from = cursor.entry.0;
             } else {
-                range = range.after(&entry);
+                range = range.after(&cursor.entry);
             }
         }
-        let (mut items, mut threads, mut messages) = (Vec::new(), 0, 0);
-        // Otherwise, searching for something rare would make one call read the whole board.
-        let enough = |threads, messages| threads >= limits::THREADS_PER_LOOK || messages >= limits::MESSAGES_PER_LOOK;
+
+        let mut items = Vec::new();
+        let mut budget = Budget::default();
         loop {
-            let entries = self.engine.scan(&range, FETCH_PAGE).await?;
-            let keys = keys_of(&entries);
+            let entries = self.engine.scan(&range, FETCH_PAGE_SIZE).await?;
+            let keys = record_keys(&entries);
             let records = self.get_all::<ThreadRecord>(&keys).await?;
-            let mut looked = Vec::new();
+
+            let mut scans = Vec::new();
             for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
                 // Only the first thread can have been partly searched by the previous page.
-                let after = inside.take();
-                let Some(thread) = record.map(|record| Thread { key, record }) else {
-                    continue;
-                };
-                // In that case, its title and tags have already been searched.
-                let heading = if after.is_none() {
-                    in_heading(&thread, &wanted)
-                } else {
-                    None
-                };
-                let after = after.unwrap_or(0);
-                let most = if heading.is_some() {
-                    0
-                } else {
-                    limits::MESSAGES_PER_LOOK - messages
-                };
-                let last = thread.count.min(after + most as u64);
-                threads += 1;
-                messages += usize::try_from(last.saturating_sub(after)).unwrap_or(usize::MAX);
-                looked.push((entry, thread, heading, after..last));
-                if enough(threads, messages) {
+                let resume_after = resume_after.take();
+                let Some(record) = record else { continue };
+
+                let thread = Thread { key, record };
+                scans.push(ThreadScan::new(
+                    entry.clone(),
+                    thread,
+                    resume_after,
+                    &query,
+                    &mut budget,
+                ));
+                if budget.is_exhausted() {
                     break;
                 }
             }
+
             // Read all of these threads' messages together, because each read is a round trip on Redis.
-            let numbers = |(_, thread, _, numbers): &(_, Thread, _, Range<u64>)| {
-                numbers
-                    .clone()
-                    .map(|number| (thread.key.clone(), number + 1))
-                    .collect::<Vec<_>>()
-            };
-            let mut found = self
-                .in_messages(&looked.iter().flat_map(numbers).collect::<Vec<_>>(), &wanted)
-                .await?;
-            let mut position = None;
-            for (entry, thread, heading, numbers) in looked {
-                let place = heading.or_else(|| found.remove(&thread.key));
-                let inside = Some(numbers.end).filter(|last| place.is_none() && *last < thread.count);
+            let message_keys: Vec<_> = scans.iter().flat_map(ThreadScan::message_keys).collect();
+            let mut message_matches = self.search_messages(&message_keys, &query).await?;
+
+            let mut last_cursor = None;
+            for scan in scans {
+                let thread = scan.thread;
+                let place = scan.heading_match.or_else(|| message_matches.remove(&thread.key));
+                let is_unfinished = place.is_none() && scan.messages.end < thread.count;
                 items.extend(place.map(|place| Hit { thread, place }));
-                let here = Position {
-                    entry: entry.clone(),
-                    inside,
+
+                let cursor = Cursor {
+                    entry: scan.entry,
+                    last_message: is_unfinished.then_some(scan.messages.end),
                 };
-                if here.inside.is_some() || items.len() >= search.limit {
+                if is_unfinished || items.len() >= search.limit {
                     return Ok(Page {
                         items,
-                        cursor: Some(here.text()),
+                        cursor: Some(cursor.encode()),
                     });
                 }
-                position = Some(here);
+                last_cursor = Some(cursor);
             }
-            if let Some(position) = position.filter(|_| enough(threads, messages)) {
+
+            if budget.is_exhausted()
+                && let Some(cursor) = last_cursor
+            {
                 return Ok(Page {
                     items,
-                    cursor: Some(position.text()),
+                    cursor: Some(cursor.encode()),
                 });
             }
             match entries.last() {
-                Some(last) if entries.len() == FETCH_PAGE => range = range.after(last),
+                Some(last) if entries.len() == FETCH_PAGE_SIZE => range = range.after(last),
                 _ => return Ok(Page { items, cursor: None }),
             }
         }
     }
 
-    /// Finds, in each thread, the first of these messages that contains `wanted`.
-    async fn in_messages(&self, keys: &[(String, u64)], wanted: &str) -> Result<BTreeMap<String, Place>> {
+    /// Finds, in each thread, the first of these messages that contains `query`.
+    async fn search_messages(&self, keys: &[(String, u64)], query: &str) -> Result<BTreeMap<String, Place>> {
         let mut found = BTreeMap::new();
         // Read in chunks, because messages can be long.
-        for part in keys.chunks(FETCH_PAGE) {
-            for (thread, message) in self.messages_by_key(part).await? {
-                if !found.contains_key(&thread) && message.content.to_lowercase().contains(wanted) {
-                    let line = line_with(&message.content, wanted);
-                    found.insert(
-                        thread,
-                        Place::Message {
-                            number: message.number,
-                            author: message.author,
-                            line,
-                        },
-                    );
+        for chunk in keys.chunks(FETCH_PAGE_SIZE) {
+            for (thread, message) in self.read_messages(chunk).await? {
+                if !found.contains_key(&thread) && message.content.to_lowercase().contains(query) {
+                    let place = Place::Message {
+                        number: message.number,
+                        author: message.author,
+                        line: excerpt_matching_line(&message.content, query),
+                    };
+                    found.insert(thread, place);
                 }
             }
         }
@@ -158,32 +200,30 @@ impl Store {
     }
 }
 
-fn in_heading(thread: &Thread, wanted: &str) -> Option<Place> {
-    if thread.title.to_lowercase().contains(wanted) {
+fn match_title_or_tag(thread: &Thread, query: &str) -> Option<Place> {
+    if thread.title.to_lowercase().contains(query) {
         return Some(Place::Title);
     }
-    thread
-        .tags
-        .iter()
-        .find(|tag| tag.to_lowercase().contains(wanted))
-        .cloned()
-        .map(Place::Tag)
+
+    let tag = thread.tags.iter().find(|tag| tag.to_lowercase().contains(query))?;
+    Some(Place::Tag(tag.clone()))
 }
 
-/// Returns the line that contains `wanted`, or the first line if the match spans a line break.
-fn line_with(text: &str, wanted: &str) -> String {
+/// Returns the line that contains `query`, or the first line if the match spans a line break.
+fn excerpt_matching_line(text: &str, query: &str) -> String {
     let line = text
         .lines()
-        .find(|line| line.to_lowercase().contains(wanted))
+        .find(|line| line.to_lowercase().contains(query))
         .or_else(|| text.lines().next());
     let line = line.unwrap_or_default().trim();
+
     let lower = line.to_lowercase();
     // This is approximate, because lowercasing changes the length of some characters.
-    let at = lower.find(wanted).map_or(0, |at| lower[..at].chars().count());
-    let skipped = if line.chars().count() > SHOWN {
-        at.saturating_sub(SHOWN / 4)
+    let at = lower.find(query).map_or(0, |at| lower[..at].chars().count());
+    let skipped = if line.chars().count() > MAX_EXCERPT_CHARS {
+        at.saturating_sub(MAX_EXCERPT_CHARS / 4)
     } else {
         0
     };
-    line.chars().skip(skipped).take(SHOWN).collect()
+    line.chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect()
 }
