@@ -9,14 +9,14 @@ use crate::harness::{Harness, block_on};
 /// A conformance case. Its future is boxed, so that it's compiled here rather than in the tests of every backend.
 pub type Case = fn(Scene) -> Pin<Box<dyn Future<Output = ()>>>;
 
-/// Declares a module with a [`Case`] for each case of a noun.
+/// Declares a module with a [`Case`] for each case in a file.
 macro_rules! boxed_cases {
-    ($noun:ident, $($case:ident,)+) => {
+    ($module:ident, $($case:ident,)+) => {
         #[doc(hidden)]
-        pub mod $noun {
+        pub mod $module {
             $(
                 pub fn $case(scene: crate::actor::Scene) -> std::pin::Pin<Box<dyn Future<Output = ()>>> {
-                    Box::pin(crate::cases::$noun::$case(scene))
+                    Box::pin(crate::cases::$module::$case(scene))
                 }
             )+
         }
@@ -25,18 +25,18 @@ macro_rules! boxed_cases {
 
 include!(concat!(env!("OUT_DIR"), "/conformance.rs"));
 
-/// Expands to the tests for one noun; see [`conformance!`].
+/// Expands to the tests for one file of cases; see [`conformance!`].
 #[doc(hidden)]
 #[macro_export]
 macro_rules! cases_of {
-    ($harness:ty, $noun:ident, $($case:ident,)+) => {
-        mod $noun {
+    ($harness:ty, $module:ident, $($case:ident,)+) => {
+        mod $module {
             #[allow(unused_imports, reason = "the harness may be named by a path")]
             use super::*;
             $(
                 #[test]
                 fn $case() {
-                    $crate::list::run_case::<$harness>($crate::list::$noun::$case);
+                    $crate::list::run_case::<$harness>($crate::list::$module::$case);
                 }
             )+
         }

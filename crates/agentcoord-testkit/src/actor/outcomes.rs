@@ -1,10 +1,14 @@
 //! Unwraps the outcome that a case expects, and panics on any other.
 
+use std::fmt::Debug;
+
 use agentcoord_core::ids::Ticket;
 use agentcoord_core::lock::{Acquire, Conflict, Grant};
 use agentcoord_core::task::{Claim, ClaimRef};
+use agentcoord_core::{Error, Result};
 
 /// Returns the lock from an acquire that's expected to have succeeded.
+// RENAME: expect_granted
 pub fn granted(outcome: Acquire) -> Grant {
     match outcome {
         Acquire::Granted(lock) => lock,
@@ -13,6 +17,7 @@ pub fn granted(outcome: Acquire) -> Grant {
 }
 
 /// Returns the ticket from an acquire that's expected to have queued.
+// RENAME: expect_queued
 pub fn queued(outcome: Acquire) -> Ticket {
     match outcome {
         Acquire::Queued { ticket, .. } => ticket,
@@ -21,7 +26,7 @@ pub fn queued(outcome: Acquire) -> Ticket {
 }
 
 /// Returns the conflicts from an acquire that's expected to have been refused.
-pub fn contended(outcome: Acquire) -> Vec<Conflict> {
+pub fn expect_contended(outcome: Acquire) -> Vec<Conflict> {
     match outcome {
         Acquire::Contended { conflicts } => conflicts,
         other => panic!("not contended: {other:?}"),
@@ -29,6 +34,7 @@ pub fn contended(outcome: Acquire) -> Vec<Conflict> {
 }
 
 /// Returns the reference from a claim that's expected to have succeeded.
+// RENAME: expect_claimed
 pub fn claimed(outcome: Claim) -> ClaimRef {
     match outcome {
         Claim::Claimed(claim) => claim,
@@ -37,6 +43,7 @@ pub fn claimed(outcome: Claim) -> ClaimRef {
 }
 
 /// Returns the ticket from a claim that's expected to be waiting.
+// RENAME: expect_waiting
 pub fn waiting(outcome: Claim) -> Ticket {
     match outcome {
         Claim::Queued { ticket, .. } => ticket,
@@ -44,13 +51,31 @@ pub fn waiting(outcome: Claim) -> Ticket {
     }
 }
 
+/// Asserts that a request was refused by the given policy.
+#[track_caller]
+pub fn assert_refused<T: Debug>(result: Result<T>, expected: &str) {
+    match result {
+        Err(Error::Refused { policy, .. }) if policy == expected => {}
+        other => panic!("expected a refusal by `{expected}`, got {other:?}"),
+    }
+}
+
+/// Asserts that a request was rejected because the given field is invalid.
+#[track_caller]
+pub fn assert_invalid<T: Debug>(result: Result<T>, expected: &str) {
+    match result {
+        Err(Error::Invalid { field, .. }) if field == expected => {}
+        other => panic!("expected `{expected}` to be invalid, got {other:?}"),
+    }
+}
+
 /// Asserts that a result is an error matching a pattern.
 #[macro_export]
-macro_rules! refused {
-    ($result:expr, $shape:pat $(if $guard:expr)?) => {
+macro_rules! assert_err {
+    ($result:expr, $pattern:pat $(if $guard:expr)?) => {
         match $result {
-            Err($shape) $(if $guard)? => {}
-            other => panic!("expected {}, got {other:?}", stringify!($shape $(if $guard)?)),
+            Err($pattern) $(if $guard)? => {}
+            other => panic!("expected {}, got {other:?}", stringify!($pattern $(if $guard)?)),
         }
     };
 }

@@ -18,10 +18,11 @@ use agentcoord_core::task::{
 };
 
 use super::outcomes::{claimed, granted};
-use super::requests::{id, locking, strings, verdict, vote};
+use super::requests::{consume_request, id_prefix, lock_request, strings, vote};
 
 /// One client: an agent's process, a person's command line, or AgentCoord itself.
 #[derive(Debug)]
+// RENAME: TestClient
 pub struct Player {
     store: Store,
     client: Id,
@@ -117,11 +118,13 @@ impl Player {
     }
 
     /// Sends a new operation.
+    // RENAME: run
     pub async fn ask<V: Verb>(&self, body: V) -> Result<V::Reply> {
         self.send(&self.op(body)).await
     }
 
     /// Sends a heartbeat without progress.
+    // RENAME: heartbeat
     pub async fn beat(&self) {
         self.ask(Heartbeat { progress: false })
             .await
@@ -129,6 +132,7 @@ impl Player {
     }
 
     /// Ends the session and returns how many items were cleaned up.
+    // RENAME: deregister
     pub async fn leave(&self) -> u64 {
         self.ask(Deregister { reason: None })
             .await
@@ -138,17 +142,16 @@ impl Player {
 
     /// Requests locks without waiting.
     pub async fn try_lock(&self, paths: &[&str]) -> Acquire {
-        self.ask(AcquireLock {
+        let body = AcquireLock {
             wait: Some(0),
-            ..locking(paths)
-        })
-        .await
-        .expect("the request is well-formed")
+            ..lock_request(paths)
+        };
+        self.ask(body).await.expect("the request is well-formed")
     }
 
     /// Requests locks, queueing if any path is taken.
     pub async fn lock(&self, paths: &[&str]) -> Acquire {
-        self.ask(locking(paths)).await.expect("the request is well-formed")
+        self.ask(lock_request(paths)).await.expect("the request is well-formed")
     }
 
     /// Acquires paths that must be free.
@@ -156,9 +159,18 @@ impl Player {
         granted(self.try_lock(paths).await)
     }
 
+    /// Acquires paths that must be free, for a lease of `ttl` milliseconds.
+    pub async fn hold_for(&self, paths: &[&str], ttl: u64) -> Grant {
+        let body = AcquireLock {
+            ttl: Some(ttl),
+            ..lock_request(paths)
+        };
+        granted(self.ask(body).await.expect("the request is well-formed"))
+    }
+
     /// Waits until paths are free, without taking them.
-    pub async fn wait_free(&self, paths: &[&str]) -> Acquire {
-        self.ask(WaitLock::from(locking(paths)))
+    pub async fn wait_until_free(&self, paths: &[&str]) -> Acquire {
+        self.ask(WaitLock::from(lock_request(paths)))
             .await
             .expect("the request is well-formed")
     }
@@ -172,11 +184,11 @@ impl Player {
 
     /// Releases a lock.
     pub async fn release(&self, number: Token) -> Result<Released> {
-        self.ask(ReleaseLock {
+        let body = ReleaseLock {
             number,
             paths: Vec::new(),
-        })
-        .await
+        };
+        self.ask(body).await
     }
 
     /// Withdraws a lock request.
@@ -201,7 +213,7 @@ impl Player {
     }
 
     /// Sends a new operation fenced by a lock's token.
-    pub async fn ask_under<V: Verb>(&self, fence: Token, body: V) -> Result<V::Reply> {
+    pub async fn run_fenced<V: Verb>(&self, fence: Token, body: V) -> Result<V::Reply> {
         self.send(&Op {
             fence: Some(fence),
             ..self.op(body)
@@ -226,12 +238,12 @@ impl Player {
     }
 
     /// Claims a specific task.
-    pub async fn claim_id(&self, typed: &str) -> Result<Claim> {
-        self.ask(ClaimTask {
-            id: Some(typed.to_owned()),
+    pub async fn claim_id(&self, input: &str) -> Result<Claim> {
+        let body = ClaimTask {
+            id: Some(input.to_owned()),
             ..ClaimTask::new(Vec::new())
-        })
-        .await
+        };
+        self.ask(body).await
     }
 
     /// Claims the next task, which must exist.
@@ -256,7 +268,7 @@ impl Player {
 
     /// Completes a claimed task.
     pub async fn complete(&self, claim: &ClaimRef) -> Result<TaskChanged> {
-        let task = TaskQueue::find(&self.store, &id(&claim.key)).await?;
+        let task = TaskQueue::find(&self.store, &id_prefix(&claim.key)).await?;
         self.ask(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None))
             .await
     }
@@ -264,23 +276,17 @@ impl Player {
     /// Fails a claimed task.
     pub async fn fail(&self, claim: &ClaimRef, reason: &str, retry: bool) -> Result<TaskChanged> {
         let audit = r#"{"decision_type":"dead_letter"}"#.to_owned();
-        self.ask(FailTask::new(
-            claim.key.clone(),
-            claim.token,
-            reason.to_owned(),
-            retry,
-            audit,
-        ))
-        .await
+        let body = FailTask::new(claim.key.clone(), claim.token, reason.to_owned(), retry, audit);
+        self.ask(body).await
     }
 
     /// Cancels a task.
     pub async fn cancel(&self, key: &str, reason: Option<&str>) -> Result<TaskChanged> {
-        self.ask(CancelTask {
+        let body = CancelTask {
             key: key.to_owned(),
             reason: reason.map(str::to_owned),
-        })
-        .await
+        };
+        self.ask(body).await
     }
 
     /// Retries a finished task.
@@ -290,11 +296,11 @@ impl Player {
 
     /// Releases a claimed task.
     pub async fn release_task(&self, claim: &ClaimRef) -> Result<TaskChanged> {
-        self.ask(ReleaseTask {
+        let body = ReleaseTask {
             key: claim.key.clone(),
             token: claim.token,
-        })
-        .await
+        };
+        self.ask(body).await
     }
 
     /// Requests an approval and returns its key.
@@ -314,7 +320,7 @@ impl Player {
 
     /// Fetches the verdict on this client's own approval request.
     pub async fn consume(&self, approval: &str) -> Consumed {
-        self.ask(verdict(approval, None))
+        self.ask(consume_request(approval, None))
             .await
             .expect("this client requested the approval")
     }

@@ -43,7 +43,7 @@ pub fn vote(approval: &str, verdict: Verdict) -> CastVote {
 
 /// Builds a request for a verdict, with or without an idempotency key.
 #[must_use]
-pub fn verdict(approval: &str, key: Option<&str>) -> ConsumeApproval {
+pub fn consume_request(approval: &str, key: Option<&str>) -> ConsumeApproval {
     ConsumeApproval {
         approval: approval.to_owned(),
         key: key.map(str::to_owned),
@@ -52,8 +52,8 @@ pub fn verdict(approval: &str, key: Option<&str>) -> ConsumeApproval {
 
 /// Returns a lock request that queues.
 #[must_use]
-pub fn locking(paths: &[&str]) -> AcquireLock {
-    AcquireLock::new(paths.iter().map(|p| lock_path(p)).collect())
+pub fn lock_request(paths: &[&str]) -> AcquireLock {
+    AcquireLock::new(paths.iter().map(|path| lock_path(path)).collect())
 }
 
 /// Returns a named lane.
@@ -70,12 +70,12 @@ pub fn lock_path(text: &str) -> LockPath {
 
 /// Parses an ID.
 #[must_use]
-pub fn id(typed: &str) -> IdPrefix {
-    IdPrefix::parse("id", typed).expect("hex digits")
+pub fn id_prefix(input: &str) -> IdPrefix {
+    IdPrefix::parse("id", input).expect("hex digits")
 }
 
 /// Returns owned strings.
 #[must_use]
 pub fn strings(list: &[&str]) -> Vec<String> {
-    list.iter().map(|s| (*s).to_owned()).collect()
+    list.iter().map(|text| (*text).to_owned()).collect()
 }

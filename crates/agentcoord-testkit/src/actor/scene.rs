@@ -13,7 +13,7 @@ use agentcoord_core::store::{Backend, Store};
 use agentcoord_core::task::{Task, TaskDetail, TaskQueue};
 
 use super::player::Player;
-use super::requests::{id, lock_path, registration, strings};
+use super::requests::{id_prefix, lock_path, registration, strings};
 use crate::clock::ManualClock;
 use crate::harness::Harness;
 
@@ -47,11 +47,13 @@ impl Scene {
     }
 
     /// Advances the clock.
+    // RENAME: advance
     pub async fn pass(&self, ms: u64) {
         self.harness.advance(Duration::from_millis(ms)).await;
     }
 
     /// Advances the clock by a session's TTL, as if other processes were using the backend in the meantime.
+    // RENAME: expire_sessions
     pub async fn outlive_sessions(&self) {
         for _ in 0..2 {
             // Advance in two stages, because a session only expires once a step has found it silent and another half of
@@ -82,22 +84,30 @@ impl Scene {
     }
 
     /// Registers an agent with capabilities.
-    pub async fn able(&self, name: &str, capabilities: &[&str]) -> Player {
-        let capabilities = strings(capabilities);
-        self.agent_as(Register {
-            capabilities,
+    pub async fn capable_agent(&self, name: &str, capabilities: &[&str]) -> Player {
+        let body = Register {
+            capabilities: strings(capabilities),
             ..registration(name)
-        })
-        .await
+        };
+        self.agent_as(body).await
+    }
+
+    /// Registers a child session for the same agent, as each `locks run` does.
+    pub async fn child_session(&self, parent: &Player) -> Player {
+        let body = Register {
+            parent: Some(parent.owner()),
+            ..registration(parent.name())
+        };
+        self.agent_as(body).await
     }
 
     /// Registers an agent with the given registration.
     pub async fn agent_as(&self, body: impl Into<RegisterAgent>) -> Player {
         let body = body.into();
-        let mut player = Player::new(self.harness.peer().await, Actor::System, &body.register.name);
-        let registered = player.ask(body).await.expect("a fresh registration is accepted");
-        player.become_session(&registered);
-        player
+        let mut client = Player::new(self.harness.peer().await, Actor::System, &body.register.name);
+        let registered = client.ask(body).await.expect("a fresh registration is accepted");
+        client.become_session(&registered);
+        client
     }
 
     /// Returns the last commit sequence number.
@@ -111,20 +121,22 @@ impl Scene {
     }
 
     /// Returns the wake-ups after a commit, in order.
-    pub async fn wakes(&self, after: Csn) -> Vec<String> {
-        self.events(after).await.into_iter().flat_map(|e| e.wakes).collect()
+    pub async fn wakeups(&self, after: Csn) -> Vec<String> {
+        self.events(after)
+            .await
+            .into_iter()
+            .flat_map(|event| event.wakes)
+            .collect()
     }
 
     /// Processes everything that's due.
     pub async fn settle(&self) {
         let system = self.system().await;
         for _ in 0..1_000 {
-            let ticked = system
-                .ask(Tick {
-                    most: limits::WORK_PER_STEP as u64,
-                })
-                .await
-                .expect("a tick is accepted");
+            let tick = Tick {
+                most: limits::WORK_PER_STEP as u64,
+            };
+            let ticked = system.ask(tick).await.expect("a tick is accepted");
             if ticked.next_in != Some(0) {
                 return;
             }
@@ -138,39 +150,35 @@ impl Scene {
 
     /// Returns a task by its key.
     pub async fn task(&self, key: &str) -> Task {
-        TaskQueue::find(&self.store, &id(key)).await.expect("the task exists")
+        TaskQueue::find(&self.store, &id_prefix(key))
+            .await
+            .expect("the task exists")
     }
 
     /// Returns a task with its details.
     pub async fn detail(&self, key: &str) -> TaskDetail {
-        TaskQueue::show(&self.store, &id(key)).await.expect("the task exists")
+        TaskQueue::show(&self.store, &id_prefix(key))
+            .await
+            .expect("the task exists")
     }
 
     /// Returns the names of a path's holders.
     pub async fn holders(&self, path: &str) -> Vec<String> {
-        let state = self
-            .store
-            .locks()
-            .at(&lock_path(path))
-            .await
-            .expect("the path can be inspected");
+        let locks = self.store.locks();
+        let state = locks.at(&lock_path(path)).await.expect("the path can be inspected");
         state
             .holders
             .into_iter()
-            .filter(|h| h.offer.is_none())
-            .map(|h| h.record.name)
+            .filter(|holder| holder.offer.is_none())
+            .map(|holder| holder.record.name)
             .collect()
     }
 
     /// Returns the names of a path's waiters, oldest first.
     pub async fn waiters(&self, path: &str) -> Vec<String> {
-        let state = self
-            .store
-            .locks()
-            .at(&lock_path(path))
-            .await
-            .expect("the path can be inspected");
-        state.waiters.into_iter().map(|w| w.record.name).collect()
+        let locks = self.store.locks();
+        let state = locks.at(&lock_path(path)).await.expect("the path can be inspected");
+        state.waiters.into_iter().map(|waiter| waiter.record.name).collect()
     }
 
     /// Returns whether a token currently protects a path.

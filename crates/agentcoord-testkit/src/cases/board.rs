@@ -8,12 +8,8 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
 
-use crate::actor::{Scene, id, strings};
-use crate::refused;
-
-fn message(thread: &str, text: &str) -> PostMessage {
-    PostMessage::new(thread, text)
-}
+use crate::actor::{Scene, assert_invalid, assert_refused, id_prefix, strings};
+use crate::assert_err;
 
 /// Checks that concurrent posts are all kept and are read back in a consistent order.
 pub async fn concurrent_posts_are_all_kept(scene: Scene) {
@@ -23,53 +19,50 @@ pub async fn concurrent_posts_are_all_kept(scene: Scene) {
         .await
         .expect("accepted")
         .thread;
-    let mut running = Vec::new();
+
+    let mut handles = Vec::new();
     for number in 0..6 {
-        let (agent, thread) = (scene.agent(&format!("agent {number}")).await, thread.clone());
-        running.push(tokio::spawn(async move {
-            for turn in 0..10 {
+        let agent = scene.agent(&format!("agent {number}")).await;
+        let thread = thread.clone();
+        handles.push(tokio::spawn(async move {
+            for round in 0..10 {
                 agent
-                    .ask(message(&thread, &format!("{number}/{turn}")))
+                    .ask(PostMessage::new(&thread, &format!("{number}/{round}")))
                     .await
                     .expect("accepted");
             }
         }));
     }
-    for task in running {
-        task.await.expect("no panic");
+    for handle in handles {
+        handle.await.expect("no panic");
     }
-    let found = scene.store().board().find(&id(&thread)).await.expect("there");
-    let messages = scene
-        .store()
-        .board()
-        .messages(&found, 0, 1_000)
-        .await
-        .expect("readable");
+
+    let found = scene.store().board().find(&id_prefix(&thread)).await.expect("there");
+    let messages = scene.store().board().messages(&found, 0, 1_000).await;
+    let messages = messages.expect("readable");
     assert_eq!(messages.len(), 60);
     assert!(messages.iter().zip(1..).all(|(m, number)| m.number == number));
+
     for number in 0..6 {
-        let mine: Vec<&str> = messages
+        let by_author: Vec<&str> = messages
             .iter()
             .map(|m| m.content.as_str())
             .filter(|c| c.starts_with(&format!("{number}/")))
             .collect();
-        assert_eq!(mine, (0..10).map(|turn| format!("{number}/{turn}")).collect::<Vec<_>>());
+        assert_eq!(
+            by_author,
+            (0..10).map(|round| format!("{number}/{round}")).collect::<Vec<_>>()
+        );
     }
+
     let tail = scene.store().board().messages(&found, 58, 10).await.expect("readable");
     assert_eq!(tail, messages[58..]);
-    assert_eq!(
-        scene
-            .store()
-            .board()
-            .messages(&found, u64::MAX, 10)
-            .await
-            .expect("readable"),
-        []
-    );
+    let past_end = scene.store().board().messages(&found, u64::MAX, 10).await;
+    assert_eq!(past_end.expect("readable"), []);
 }
 
 /// Checks that a thread with an opening message is read back with its title, author, priority, link and text unchanged.
-pub async fn a_thread_is_read_as_it_was_posted(scene: Scene) {
+pub async fn thread_is_read_back_unchanged(scene: Scene) {
     let ada = scene.agent("ada").await;
     let text = "first line\nsecond \u{1F980}".to_owned();
     let body = OpenThread {
@@ -79,7 +72,8 @@ pub async fn a_thread_is_read_as_it_was_posted(scene: Scene) {
         ..OpenThread::new("How?", Some(text.clone()))
     };
     let key = ada.ask(body).await.expect("accepted").thread;
-    let thread = scene.store().board().find(&id(&key)).await.expect("there");
+
+    let thread = scene.store().board().find(&id_prefix(&key)).await.expect("there");
     assert_eq!(
         (thread.title.as_str(), thread.posted_by.as_str(), thread.count),
         ("How?", "agent:ada", 1)
@@ -88,36 +82,44 @@ pub async fn a_thread_is_read_as_it_was_posted(scene: Scene) {
         (thread.priority, thread.link.as_deref()),
         (ThreadPriority::High, Some("src/main.rs"))
     );
+
     let messages = scene.store().board().messages(&thread, 0, 10).await.expect("readable");
     assert_eq!(
         (messages[0].content.as_str(), messages[0].author.as_str()),
         (text.as_str(), "agent:ada")
     );
-    let again = scene
-        .human("grace")
-        .await
-        .ask(message(&key, "because"))
-        .await
-        .expect("accepted");
+
+    let grace = scene.human("grace").await;
+    let again = grace.ask(PostMessage::new(&key, "because")).await.expect("accepted");
     assert_eq!(again.messages, 2);
 }
 
 /// Checks that a post can refer to a thread by its short ID or any longer form, and that an unknown ID writes nothing.
-pub async fn a_thread_is_named_by_any_longer_form_of_its_id(scene: Scene) {
+pub async fn thread_is_found_by_any_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("a question", None);
-    let whole = body.id.clone();
+    let full_id = body.id.clone();
     let key = ada.ask(body).await.expect("accepted").thread;
-    for typed in [key.as_str(), &whole.as_str()[..12], whole.as_str()] {
-        assert_eq!(ada.ask(message(typed, "hello")).await.expect("there").thread, key);
+
+    for input in [key.as_str(), &full_id.as_str()[..12], full_id.as_str()] {
+        assert_eq!(
+            ada.ask(PostMessage::new(input, "hello")).await.expect("there").thread,
+            key
+        );
     }
+
     let before = scene.csn().await;
-    refused!(ada.ask(message("0000000000", "hello")).await, Error::NotFound { .. });
+    assert_err!(
+        ada.ask(PostMessage::new("0000000000", "hello")).await,
+        Error::NotFound { .. }
+    );
     assert_eq!(scene.csn().await, before);
+
+    let prefix = id_prefix(&full_id.as_str()[..4]);
     let found = scene
         .store()
         .board()
-        .find(&id(&whole.as_str()[..4]))
+        .find(&prefix)
         .await
         .expect("a short unique prefix will do");
     assert_eq!(found.key, key);
@@ -127,18 +129,18 @@ pub async fn a_thread_is_named_by_any_longer_form_of_its_id(scene: Scene) {
 pub async fn an_ambiguous_prefix_lists_the_candidates(scene: Scene) {
     let ada = scene.agent("ada").await;
     for tail in ["1", "2"] {
-        let whole: Id = format!("abcd000{tail}00000000000000000000000{tail}")
+        let full_id: Id = format!("abcd000{tail}00000000000000000000000{tail}")
             .parse()
             .expect("hex digits");
-        ada.ask(OpenThread {
-            id: whole,
+        let request = OpenThread {
+            id: full_id,
             ..OpenThread::new("a question", None)
-        })
-        .await
-        .expect("accepted");
+        };
+        ada.ask(request).await.expect("accepted");
     }
-    let found = scene.store().board().find(&id("abcd")).await;
-    refused!(found, Error::Ambiguous { candidates, .. } if candidates == ["abcd0001", "abcd0002"]);
+
+    let found = scene.store().board().find(&id_prefix("abcd")).await;
+    assert_err!(found, Error::Ambiguous { candidates, .. } if candidates == ["abcd0001", "abcd0002"]);
 }
 
 /// Checks that threads are listed by priority, then newest first. Resolved ones are listed only on request.
@@ -152,37 +154,31 @@ pub async fn threads_are_listed_urgent_then_newest(scene: Scene) {
         ("high", ThreadPriority::High),
         ("done", ThreadPriority::High),
     ] {
-        keys.push(
-            ada.ask(OpenThread {
-                priority,
-                ..OpenThread::new(title, None)
-            })
-            .await
-            .expect("accepted")
-            .thread,
-        );
+        let request = OpenThread {
+            priority,
+            ..OpenThread::new(title, None)
+        };
+        keys.push(ada.ask(request).await.expect("accepted").thread);
     }
-    let resolve = |status| UpdateThread::to(&keys[4], status);
-    ada.ask(resolve(ThreadStatus::Resolved)).await.expect("there");
+
+    let resolve = UpdateThread::to(&keys[4], ThreadStatus::Resolved);
+    ada.ask(resolve).await.expect("there");
+
     let list = async |statuses: Vec<ThreadStatus>, limit, cursor| {
-        let page = scene
-            .store()
-            .board()
-            .list(&ThreadFilter {
-                statuses,
-                limit,
-                cursor,
-                ..ThreadFilter::default()
-            })
-            .await
-            .expect("readable");
-        (
-            page.items.into_iter().map(|t| t.record.title).collect::<Vec<_>>(),
-            page.cursor,
-        )
+        let filter = ThreadFilter {
+            statuses,
+            limit,
+            cursor,
+            ..ThreadFilter::default()
+        };
+        let page = scene.store().board().list(&filter).await.expect("readable");
+        let titles: Vec<_> = page.items.into_iter().map(|thread| thread.record.title).collect();
+        (titles, page.cursor)
     };
+
     assert_eq!(list(Vec::new(), 10, None).await.0, ["high", "new", "old", "low"]);
     assert_eq!(list(vec![ThreadStatus::Resolved], 10, None).await.0, ["done"]);
+
     let (first, cursor) = list(Vec::new(), 3, None).await;
     assert_eq!(first, ["high", "new", "old"]);
     assert_eq!(list(Vec::new(), 3, cursor).await.0, ["low"]);
@@ -197,23 +193,26 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
         ..OpenThread::new("a question", None)
     };
     let key = ada.ask(body).await.expect("accepted").thread;
-    let look = async || scene.store().board().find(&id(&key)).await.expect("there");
-    let answer = PostMessage {
+    let fetch = async || scene.store().board().find(&id_prefix(&key)).await.expect("there");
+
+    let replied = PostMessage {
         status: Some(ThreadStatus::Resolved),
-        ..message(&key, "because")
+        ..PostMessage::new(&key, "because")
     };
-    assert_eq!(ada.ask(answer).await.expect("there").messages, 1);
+    assert_eq!(ada.ask(replied).await.expect("there").messages, 1);
     assert_eq!(
-        (look().await.status, look().await.resolved_at.is_some()),
+        (fetch().await.status, fetch().await.resolved_at.is_some()),
         (ThreadStatus::Resolved, true)
     );
+
     ada.ask(UpdateThread::to(&key, ThreadStatus::Active))
         .await
         .expect("there");
     assert_eq!(
-        (look().await.status, look().await.resolved_at),
+        (fetch().await.status, fetch().await.resolved_at),
         (ThreadStatus::Active, None)
     );
+
     let tagged = async |tag: &str| {
         let filter = ThreadFilter {
             tag: Some(tag.to_owned()),
@@ -226,6 +225,7 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
         (tagged("api").await, tagged("docs").await, tagged("ops").await),
         (1, 1, 0)
     );
+
     let tags = Some(strings(&["ops"]));
     let change = UpdateThread {
         thread: key.clone(),
@@ -235,31 +235,30 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
     };
     ada.ask(change).await.expect("there");
     assert_eq!(
-        (look().await.priority, look().await.status),
+        (fetch().await.priority, fetch().await.status),
         (ThreadPriority::High, ThreadStatus::Active)
     );
     assert_eq!((tagged("api").await, tagged("ops").await), (0, 1));
-    refused!(
+
+    assert_err!(
         ada.ask(UpdateThread::to("0000000000", ThreadStatus::Active)).await,
         Error::NotFound { .. }
     );
 }
 
 /// Checks that a listing applies its filters to every page.
-pub async fn a_listing_keeps_to_its_filters(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn thread_filters_apply_to_every_page(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     for number in 0..5 {
         let body = OpenThread {
             link: (number % 2 == 0).then(|| "src/main.rs".to_owned()),
             ..OpenThread::new(format!("thread {number}"), None)
         };
-        if number == 4 {
-            bob.ask(body).await
-        } else {
-            ada.ask(body).await
-        }
-        .expect("accepted");
+        let author = if number == 4 { &bob } else { &ada };
+        author.ask(body).await.expect("accepted");
     }
+
     let filter = ThreadFilter {
         link: Some("src/main.rs".to_owned()),
         posted_by: Some("agent:ada".to_owned()),
@@ -267,6 +266,7 @@ pub async fn a_listing_keeps_to_its_filters(scene: Scene) {
         ..ThreadFilter::default()
     };
     let first = scene.store().board().list(&filter).await.expect("readable");
+
     let rest = ThreadFilter {
         cursor: first.cursor,
         limit: 10,
@@ -280,15 +280,13 @@ pub async fn a_listing_keeps_to_its_filters(scene: Scene) {
         .map(|t| t.record.title)
         .collect();
     assert_eq!((titles, rest.cursor), (strings(&["thread 2", "thread 0"]), None));
-    let alien = ThreadFilter {
+
+    let bad_cursor = ThreadFilter {
         cursor: Some("00".to_owned()),
         limit: 1,
         ..ThreadFilter::default()
     };
-    refused!(
-        scene.store().board().list(&alien).await,
-        Error::Invalid { field: "cursor", .. }
-    );
+    assert_invalid(scene.store().board().list(&bad_cursor).await, "cursor");
 }
 
 /// Checks that reusing an idempotency key posts nothing and returns the original post, or is refused if the content
@@ -300,14 +298,16 @@ pub async fn a_repeated_key_posts_once(scene: Scene) {
         ..OpenThread::new("a question", Some("why?".to_owned()))
     };
     let first = ada.ask(open().seal()).await.expect("accepted");
+
     let reply = || PostMessage {
         key: Some("deploy".to_owned()),
-        ..message(&first.thread, "because")
+        ..PostMessage::new(&first.thread, "because")
     };
-    let answer = ada.ask(reply().seal()).await.expect("accepted");
-    ada.ask(message(&first.thread, "something else"))
+    let replied = ada.ask(reply().seal()).await.expect("accepted");
+    ada.ask(PostMessage::new(&first.thread, "something else"))
         .await
         .expect("accepted");
+
     let before = scene.csn().await;
     let again = ada.ask(open().seal()).await.expect("accepted");
     assert_eq!(
@@ -316,22 +316,18 @@ pub async fn a_repeated_key_posts_once(scene: Scene) {
     );
     let again = ada.ask(reply().seal()).await.expect("accepted");
     assert_eq!(
-        (again.messages, again.duplicate, answer.duplicate),
-        (answer.messages, true, false)
+        (again.messages, again.duplicate, replied.duplicate),
+        (replied.messages, true, false)
     );
+
     assert_eq!(scene.csn().await, before);
+
     let other = OpenThread {
         title: "another".to_owned(),
         ..open()
     };
-    refused!(
-        ada.ask(other.seal()).await,
-        Error::Refused {
-            policy: "key_reused",
-            ..
-        }
-    );
-    refused!(ada.ask(reply()).await, Error::Invalid { field: "digest", .. });
+    assert_refused(ada.ask(other.seal()).await, "key_reused");
+    assert_invalid(ada.ask(reply()).await, "digest");
 }
 
 /// Checks that a search covers titles, tags and messages of open and resolved threads, ignores case, and returns each
@@ -344,29 +340,29 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
         .expect("accepted")
         .thread;
     let tags = strings(&["cache"]);
-    let tag = ada
-        .ask(OpenThread {
-            tags,
-            ..OpenThread::new("a tag", None)
-        })
-        .await
-        .expect("accepted")
-        .thread;
+    let request = OpenThread {
+        tags,
+        ..OpenThread::new("a tag", None)
+    };
+    let tag = ada.ask(request).await.expect("accepted").thread;
     let text = ada
         .ask(OpenThread::new("a text", Some("nothing here".to_owned())))
         .await
         .expect("accepted")
         .thread;
-    ada.ask(message(&text, "line one\nwarm the CACHE first\nline three"))
+    ada.ask(PostMessage::new(&text, "line one\nwarm the CACHE first\nline three"))
         .await
         .expect("accepted");
-    ada.ask(message(&text, "the cache again")).await.expect("accepted");
+    ada.ask(PostMessage::new(&text, "the cache again"))
+        .await
+        .expect("accepted");
     ada.ask(OpenThread::new("none of it", Some("no".to_owned())))
         .await
         .expect("accepted");
     ada.ask(UpdateThread::to(&title, ThreadStatus::Resolved))
         .await
         .expect("there");
+
     let mut search = Search {
         text: "cache".to_owned(),
         limit: 1,
@@ -382,6 +378,7 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
             None => break,
         }
     }
+
     let line = "warm the CACHE first".to_owned();
     let in_text = Place::Message {
         number: 2,
@@ -394,25 +391,24 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
         (title, Place::Title),
     ];
     assert_eq!(found, expected);
-    let nothing = Search {
+
+    let blank = Search {
         text: " ".to_owned(),
         limit: 1,
         cursor: None,
     };
-    refused!(
-        scene.store().board().search(&nothing).await,
-        Error::Invalid { field: "text", .. }
-    );
+    assert_invalid(scene.store().board().search(&blank).await, "text");
 }
 
 /// Checks that a search continues across pages when a thread has more messages than a single page scans.
-pub async fn a_search_goes_on_inside_a_long_thread(scene: Scene) {
+pub async fn search_resumes_inside_a_long_thread(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;
     for _ in 0..limits::MESSAGES_PER_LOOK + 10 {
-        ada.ask(message(&key, "hay")).await.expect("accepted");
+        ada.ask(PostMessage::new(&key, "hay")).await.expect("accepted");
     }
-    ada.ask(message(&key, "a needle")).await.expect("accepted");
+    ada.ask(PostMessage::new(&key, "a needle")).await.expect("accepted");
+
     let search = Search {
         text: "needle".to_owned(),
         limit: 10,
@@ -420,6 +416,7 @@ pub async fn a_search_goes_on_inside_a_long_thread(scene: Scene) {
     };
     let first = scene.store().board().search(&search).await.expect("readable");
     assert!(first.items.is_empty() && first.cursor.is_some());
+
     let search = Search {
         cursor: first.cursor,
         ..search
@@ -433,11 +430,12 @@ pub async fn a_thread_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("first", None);
     ada.ask(body.clone()).await.expect("accepted");
+
     let again = OpenThread {
         title: "second".to_owned(),
         ..body
     };
-    refused!(ada.ask(again).await, Error::Refused { policy: "id_taken", .. });
+    assert_refused(ada.ask(again).await, "id_taken");
 }
 
 /// Checks that invalid input is refused before anything is written, with an error that names the field.
@@ -445,6 +443,7 @@ pub async fn bad_posts_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
     let good = OpenThread::new("a question", None);
+
     for (field, bad) in [
         (
             "title",
@@ -496,20 +495,13 @@ pub async fn bad_posts_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        refused!(ada.ask(bad).await, Error::Invalid { field: named, .. } if named == field);
+        assert_invalid(ada.ask(bad).await, field);
     }
-    refused!(
-        ada.ask(message("not hex", "x")).await,
-        Error::Invalid { field: "thread", .. }
-    );
-    refused!(
-        ada.ask(message("01234567", "")).await,
-        Error::Invalid { field: "message", .. }
-    );
+
+    assert_invalid(ada.ask(PostMessage::new("not hex", "x")).await, "thread");
+    assert_invalid(ada.ask(PostMessage::new("01234567", "")).await, "message");
     let long = "x".repeat(limits::BLOB_BYTES + 1);
-    refused!(
-        ada.ask(message("01234567", &long)).await,
-        Error::Invalid { field: "message", .. }
-    );
+    assert_invalid(ada.ask(PostMessage::new("01234567", &long)).await, "message");
+
     assert_eq!(scene.csn().await, before);
 }

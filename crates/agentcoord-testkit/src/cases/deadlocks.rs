@@ -4,47 +4,49 @@ use agentcoord_core::error::Waits;
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockMode};
 
-use crate::actor::{Player, Scene, contended, granted, lane, locking, queued};
+use crate::actor::{Player, Scene, expect_contended, granted, lane, lock_request, queued};
 
 /// Returns the cycle from an acquire that's expected to have reported a deadlock.
-fn cycle_of(outcome: Acquire) -> Vec<Waits> {
+fn expect_deadlock(outcome: Acquire) -> Vec<Waits> {
     match outcome {
         Acquire::Deadlock { cycle } => cycle,
         other => panic!("no deadlock: {other:?}"),
     }
 }
 
-fn names(cycle: &[Waits]) -> Vec<&str> {
+fn agent_names(cycle: &[Waits]) -> Vec<&str> {
     cycle.iter().map(|w| w.name.as_str()).collect()
 }
 
-async fn share(player: &Player, paths: &[&str]) -> Acquire {
-    player
-        .ask(AcquireLock {
-            mode: LockMode::Shared,
-            ..locking(paths)
-        })
-        .await
-        .expect("well-formed")
+async fn lock_shared(client: &Player, paths: &[&str]) -> Acquire {
+    let request = AcquireLock {
+        mode: LockMode::Shared,
+        ..lock_request(paths)
+    };
+    client.ask(request).await.expect("well-formed")
 }
 
 /// Checks that a request that would cause a deadlock isn't queued, and that the response describes the cycle with its
 /// paths and intents.
-pub async fn a_deadlock_is_answered_when_it_would_arise(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn request_that_would_deadlock_is_refused(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let first = ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
+
     let waiting = AcquireLock {
         intent: Some("needs both".to_owned()),
-        ..locking(&["b"])
+        ..lock_request(&["b"])
     };
     queued(ada.ask(waiting).await.expect("accepted"));
+
     let closing = AcquireLock {
         intent: Some("the other way round".to_owned()),
-        ..locking(&["a"])
+        ..lock_request(&["a"])
     };
-    let cycle = cycle_of(bob.ask(closing).await.expect("accepted"));
-    assert_eq!(names(&cycle), ["bob", "ada"]);
+    let cycle = expect_deadlock(bob.ask(closing).await.expect("accepted"));
+
+    assert_eq!(agent_names(&cycle), ["bob", "ada"]);
     assert_eq!((cycle[0].path.as_str(), cycle[1].path.as_str()), ("a", "b"));
     assert_eq!(cycle[0].intent.as_deref(), Some("the other way round"));
     assert_eq!(cycle[1].intent.as_deref(), Some("needs both"));
@@ -55,11 +57,14 @@ pub async fn a_deadlock_is_answered_when_it_would_arise(scene: Scene) {
 
 /// Checks that a deadlock is reported to whichever of the two requests comes second.
 pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     let held = bob.hold(&["b"]).await;
     let ticket = queued(bob.lock(&["a"]).await);
-    assert_eq!(names(&cycle_of(ada.lock(&["b"]).await)), ["ada", "bob"]);
+
+    assert_eq!(agent_names(&expect_deadlock(ada.lock(&["b"]).await)), ["ada", "bob"]);
+
     bob.release(held.number).await.expect("held");
     assert_eq!(
         queued(bob.confirm_lock(&ticket).await),
@@ -70,108 +75,120 @@ pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
 }
 
 /// Checks that deadlocks among three and six agents are detected, and that the cycle lists every agent in order.
-pub async fn a_deadlock_of_many_is_found(scene: Scene) {
-    for many in [3, 6] {
+pub async fn long_deadlock_cycle_is_found(scene: Scene) {
+    for size in [3, 6] {
         let mut agents = Vec::new();
-        for number in 0..many {
-            let agent = scene.agent(&format!("{many}/{number}")).await;
-            agent.hold(&[&format!("{many}/{number}")]).await;
+        for number in 0..size {
+            let agent = scene.agent(&format!("{size}/{number}")).await;
+            agent.hold(&[&format!("{size}/{number}")]).await;
             agents.push(agent);
         }
-        for (number, agent) in agents.iter().enumerate().take(many - 1) {
-            queued(agent.lock(&[&format!("{many}/{}", number + 1)]).await);
+
+        for (number, agent) in agents.iter().enumerate().take(size - 1) {
+            queued(agent.lock(&[&format!("{size}/{}", number + 1)]).await);
         }
-        let cycle = cycle_of(agents[many - 1].lock(&[&format!("{many}/0")]).await);
-        let mut expected = vec![format!("{many}/{}", many - 1)];
-        expected.extend((0..many - 1).map(|number| format!("{many}/{number}")));
-        assert_eq!(names(&cycle), expected);
+
+        let cycle = expect_deadlock(agents[size - 1].lock(&[&format!("{size}/0")]).await);
+        let mut expected = vec![format!("{size}/{}", size - 1)];
+        expected.extend((0..size - 1).map(|number| format!("{size}/{number}")));
+        assert_eq!(agent_names(&cycle), expected);
     }
 }
 
 /// Checks that two readers deadlock if each wants to write what the other is reading.
-pub async fn a_deadlock_of_readers_is_found(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+pub async fn reader_deadlock_is_found(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     for reader in [&ada, &eve] {
-        granted(share(reader, &["a"]).await);
+        granted(lock_shared(reader, &["a"]).await);
     }
     for reader in [&bob, &eve] {
-        granted(share(reader, &["b"]).await);
+        granted(lock_shared(reader, &["b"]).await);
     }
+
     queued(ada.lock(&["b"]).await);
-    assert_eq!(names(&cycle_of(bob.lock(&["a"]).await)), ["bob", "ada"]);
-    queued(share(&scene.agent("late").await, &["b"]).await);
+    assert_eq!(agent_names(&expect_deadlock(bob.lock(&["a"]).await)), ["bob", "ada"]);
+    queued(lock_shared(&scene.agent("late").await, &["b"]).await);
 }
 
 /// Checks that a deadlock is detected when it involves an agent that holds nothing but is ahead in the queue.
 pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     bob.hold(&["x"]).await;
     eve.hold(&["b"]).await;
+
     queued(ada.lock(&["a", "b"]).await);
     queued(eve.lock(&["x"]).await);
-    assert_eq!(names(&cycle_of(bob.lock(&["a"]).await)), ["bob", "ada", "eve"]);
+    assert_eq!(
+        agent_names(&expect_deadlock(bob.lock(&["a"]).await)),
+        ["bob", "ada", "eve"]
+    );
 }
 
 /// Checks that a request for several paths waits for the holders of all of them.
 pub async fn a_deadlock_over_one_of_several_paths_is_found(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     ada.hold(&["a1", "a2"]).await;
     bob.hold(&["b"]).await;
     eve.hold(&["e"]).await;
+
     queued(bob.lock(&["a2", "e", "free"]).await);
-    assert_eq!(names(&cycle_of(ada.lock(&["b", "other"]).await)), ["ada", "bob"]);
-    assert_eq!(names(&cycle_of(eve.lock(&["b"]).await)), ["eve", "bob"]);
+    assert_eq!(
+        agent_names(&expect_deadlock(ada.lock(&["b", "other"]).await)),
+        ["ada", "bob"]
+    );
+    assert_eq!(agent_names(&expect_deadlock(eve.lock(&["b"]).await)), ["eve", "bob"]);
 }
 
 /// Checks that deadlocks involving subtrees are detected.
 pub async fn a_deadlock_over_subtrees_is_found(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["src/"]).await;
     bob.hold(&["docs/guide/a"]).await;
+
     queued(bob.lock(&["src/deep/b"]).await);
-    assert_eq!(names(&cycle_of(ada.lock(&["docs/"]).await)), ["ada", "bob"]);
+    assert_eq!(
+        agent_names(&expect_deadlock(ada.lock(&["docs/"]).await)),
+        ["ada", "bob"]
+    );
 }
 
 /// Checks that two lanes in one process deadlock if they wait for each other. A single lane never deadlocks with
 /// itself.
-pub async fn lanes_of_one_program_can_deadlock(scene: Scene) {
+pub async fn lanes_in_one_process_can_deadlock(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let of = |name: &str, path: &str| AcquireLock {
+    let lane_request = |name: &str, path: &str| AcquireLock {
         lane: lane(name),
-        ..locking(&[path])
+        ..lock_request(&[path])
     };
-    granted(ada.ask(of("one", "a")).await.expect("accepted"));
-    granted(ada.ask(of("two", "b")).await.expect("accepted"));
-    granted(ada.ask(of("one", "a")).await.expect("accepted"));
-    queued(ada.ask(of("one", "b")).await.expect("accepted"));
-    cycle_of(ada.ask(of("two", "a")).await.expect("accepted"));
+
+    granted(ada.ask(lane_request("one", "a")).await.expect("accepted"));
+    granted(ada.ask(lane_request("two", "b")).await.expect("accepted"));
+    granted(ada.ask(lane_request("one", "a")).await.expect("accepted"));
+
+    queued(ada.ask(lane_request("one", "b")).await.expect("accepted"));
+    expect_deadlock(ada.ask(lane_request("two", "a")).await.expect("accepted"));
 }
 
 /// Checks that a chain of waits isn't a deadlock, and that every request is eventually granted.
-pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+pub async fn wait_chain_is_not_a_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let one = ada.hold(&["a"]).await;
     let two = bob.hold(&["b"]).await;
     eve.hold(&["c"]).await;
+
     let third = queued(eve.lock(&["b"]).await);
     let second = queued(bob.lock(&["a"]).await);
     queued(scene.agent("dan").await.lock(&["a", "b", "c"]).await);
+
     ada.release(one.number).await.expect("held");
     granted(bob.confirm_lock(&second).await);
     bob.release(two.number).await.expect("held");
@@ -179,65 +196,66 @@ pub async fn a_chain_of_waits_is_no_deadlock(scene: Scene) {
 }
 
 /// Checks that waiting behind another lane in the same process isn't a deadlock if that lane holds nothing.
-pub async fn waiting_without_holding_is_no_deadlock(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+pub async fn waiters_without_locks_do_not_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     ada.hold(&["a"]).await;
-    queued(
-        bob.ask(AcquireLock {
-            lane: lane("first"),
-            ..locking(&["a", "b"])
-        })
-        .await
-        .expect("accepted"),
-    );
+
+    let request = AcquireLock {
+        lane: lane("first"),
+        ..lock_request(&["a", "b"])
+    };
+    queued(bob.ask(request).await.expect("accepted"));
     queued(eve.lock(&["b", "a"]).await);
-    queued(
-        bob.ask(AcquireLock {
-            lane: lane("second"),
-            ..locking(&["b"])
-        })
-        .await
-        .expect("accepted"),
-    );
+    let request = AcquireLock {
+        lane: lane("second"),
+        ..lock_request(&["b"])
+    };
+    queued(bob.ask(request).await.expect("accepted"));
 }
 
 /// Checks that shared locks do not wait for each other.
-pub async fn sharing_is_no_deadlock(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    granted(share(&ada, &["a"]).await);
-    granted(share(&bob, &["b"]).await);
-    granted(share(&ada, &["b"]).await);
-    granted(share(&bob, &["a"]).await);
+pub async fn shared_locks_do_not_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    granted(lock_shared(&ada, &["a"]).await);
+    granted(lock_shared(&bob, &["b"]).await);
+    granted(lock_shared(&ada, &["b"]).await);
+    granted(lock_shared(&bob, &["a"]).await);
 }
 
 /// Checks that no deadlock is reported once a release or withdrawal has broken the cycle.
-pub async fn a_broken_cycle_is_no_deadlock(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn broken_cycle_is_not_a_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let held = ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
-    let op = ada.op(locking(&["b"]));
+
+    let op = ada.op(lock_request(&["b"]));
     queued(ada.send(&op).await.expect("accepted"));
-    cycle_of(bob.lock(&["a"]).await);
+    expect_deadlock(bob.lock(&["a"]).await);
+
     ada.withdraw_lock(op.request).await;
     queued(bob.lock(&["a"]).await);
+
     ada.release(held.number).await.expect("held");
     queued(ada.lock(&["b"]).await);
 }
 
 /// Checks that a cycle through an ended session is not a deadlock.
-pub async fn ended_sessions_are_in_no_deadlock(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn ended_sessions_cannot_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
     queued(ada.lock(&["b"]).await);
+
     for _ in 0..4 {
         scene.pass(limits::SESSION_TTL / 4).await;
         bob.beat().await;
     }
+
     match bob.lock(&["a"]).await {
         Acquire::Granted(_) | Acquire::Queued { .. } => {}
         other => panic!("the waiting agents have exited: {other:?}"),
@@ -245,34 +263,40 @@ pub async fn ended_sessions_are_in_no_deadlock(scene: Scene) {
 }
 
 /// Checks that a non-waiting request gets a list of conflicts instead of a deadlock.
-pub async fn a_request_that_does_not_wait_is_no_deadlock(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn try_lock_never_reports_a_deadlock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
+
     queued(ada.lock(&["b"]).await);
-    contended(bob.try_lock(&["a"]).await);
+    expect_contended(bob.try_lock(&["a"]).await);
 }
 
 /// Checks that a deadlock is found even behind a long queue for a path.
-pub async fn a_deadlock_is_found_behind_a_crowd(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn deadlock_is_found_behind_a_long_queue(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["hot"]).await;
     bob.hold(&["b"]).await;
+
     let crowd = scene.agent("crowd").await;
     for number in 0..150 {
         let body = AcquireLock {
             lane: lane(&format!("{number}")),
-            ..locking(&["hot"])
+            ..lock_request(&["hot"])
         };
         queued(crowd.ask(body).await.expect("accepted"));
     }
+
     let ticket = queued(scene.agent("eve").await.lock(&["b"]).await);
-    let waiting = bob.op(locking(&["hot"]));
+    let waiting = bob.op(lock_request(&["hot"]));
     assert!(!ticket.as_str().is_empty());
     queued(
         bob.send(&waiting)
             .await
             .expect("no cycle, even though another agent is waiting for bob"),
     );
-    assert_eq!(names(&cycle_of(ada.lock(&["b"]).await)), ["ada", "bob"]);
+
+    assert_eq!(agent_names(&expect_deadlock(ada.lock(&["b"]).await)), ["ada", "bob"]);
 }

@@ -5,8 +5,8 @@ use agentcoord_core::lock::AcquireLock;
 use agentcoord_core::owner::Lane;
 use agentcoord_core::task::{Claim, ClaimRef, DelegateTask, TaskStatus};
 
-use crate::actor::{Player, Scene, granted, locking};
-use crate::refused;
+use crate::actor::{Player, Scene, granted, lock_request};
+use crate::assert_err;
 
 fn delegate(claim: &ClaimRef, to: &Player, lease: Option<u64>) -> DelegateTask {
     DelegateTask {
@@ -27,14 +27,14 @@ pub async fn delegated_claim_outlives_the_session_that_made_it(scene: Scene) {
     let claim = ada.claim().await;
     let lock = AcquireLock {
         lane: Lane::of_claim(&claim.key, claim.token),
-        ..locking(&["a"])
+        ..lock_request(&["a"])
     };
     granted(ada.ask(lock).await.expect("free"));
 
     ada.ask(delegate(&claim, &queue, None)).await.expect("claimed");
 
     assert!(scene.holders("a").await.is_empty());
-    refused!(ada.complete(&claim).await, Error::Stale { .. });
+    assert_err!(ada.complete(&claim).await, Error::Stale { .. });
     ada.leave().await;
     assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
 
@@ -57,7 +57,7 @@ pub async fn delegated_claim_can_be_passed_back(scene: Scene) {
     queue.ask(delegate(&claim, &ada, Some(1_000))).await.expect("delegated");
 
     assert_eq!(scene.task(&key).await.session.as_ref(), Some(ada.session()));
-    refused!(queue.complete(&claim).await, Error::Stale { .. });
+    assert_err!(queue.complete(&claim).await, Error::Stale { .. });
 
     scene.pass(1_000).await;
     scene.settle().await;
@@ -71,9 +71,9 @@ pub async fn only_the_holder_delegates_and_only_to_a_live_session(scene: Scene) 
     ada.create_titled("a task").await;
     let claim = ada.claim().await;
 
-    refused!(bob.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
+    assert_err!(bob.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
     bob.leave().await;
-    refused!(ada.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
+    assert_err!(ada.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
 
     ada.complete(&claim).await.expect("still claimed");
 }

@@ -4,38 +4,40 @@ use agentcoord_core::Error;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::limits;
 use agentcoord_core::task::{
-    Claim, CreateTasks, DependencyState, NewTask, SettleTask, SnoozeTask, TaskStatus, WakeTask,
+    Claim, CreateTasks, Dependency, DependencyState, NewTask, SettleTask, SnoozeTask, TaskStatus, WakeTask,
 };
+use agentcoord_core::time::Clock;
 
 use crate::actor::{Player, Scene, claimed, waiting};
-use crate::refused;
+use crate::assert_err;
 
-fn after(title: &str, depends_on: &[&str]) -> NewTask {
+fn dependent_task(title: &str, depends_on: &[&str]) -> NewTask {
     NewTask {
         depends_on: depends_on.iter().map(|id| (*id).to_owned()).collect(),
         ..NewTask::titled(title)
     }
 }
 
-async fn complete(player: &Player, key: &str) {
-    let claim = claimed(player.claim_id(key).await.expect("pending"));
-    player.complete(&claim).await.expect("claimed");
+async fn claim_and_complete(client: &Player, key: &str) {
+    let claim = claimed(client.claim_id(key).await.expect("pending"));
+    client.complete(&claim).await.expect("claimed");
 }
 
 /// Creates several copies of the given task, processes any deferred work, and returns their keys.
-async fn crowd(scene: &Scene, player: &Player, number: usize, like: &NewTask) -> Vec<String> {
+async fn create_copies(scene: &Scene, client: &Player, count: usize, template: &NewTask) -> Vec<String> {
     let mut keys = Vec::new();
-    while keys.len() < number {
-        let many = (number - keys.len()).min(limits::CREATE_CHUNK);
-        let tasks = (0..many)
+    while keys.len() < count {
+        let chunk_size = (count - keys.len()).min(limits::CREATE_CHUNK);
+        let tasks = (0..chunk_size)
             .map(|_| NewTask {
                 id: NewTask::titled("").id,
-                ..like.clone()
+                ..template.clone()
             })
             .collect();
-        let created = player.ask(CreateTasks::new(tasks)).await.expect("accepted");
+        let created = client.ask(CreateTasks::new(tasks)).await.expect("accepted");
         keys.extend(created.items.into_iter().map(|item| item.key));
     }
+
     scene.settle().await;
     keys
 }
@@ -43,10 +45,10 @@ async fn crowd(scene: &Scene, player: &Player, number: usize, like: &NewTask) ->
 /// Asserts that no step since the given commit changed more records than its limit allows.
 async fn assert_bounded(scene: &Scene, since: Csn) {
     // An operation still changes a few records of its own when its step is already full.
-    let most = limits::WORK_PER_STEP + 16;
+    let max_images = limits::WORK_PER_STEP + 16;
     for event in scene.events(since).await {
         assert!(
-            event.images.len() <= most,
+            event.images.len() <= max_images,
             "{} touched {} records",
             event.verb,
             event.images.len()
@@ -55,141 +57,155 @@ async fn assert_bounded(scene: &Scene, since: Csn) {
 }
 
 /// Checks that a task is blocked until all its dependencies are completed, and is then handed out once.
-pub async fn a_task_waits_for_what_it_depends_on(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let (one, two) = (ada.create_titled("one").await, ada.create_titled("two").await);
-    let last = ada
-        .create(NewTask {
-            priority: 5,
-            ..after("last", &[&one, &two])
-        })
-        .await;
+pub async fn task_waits_for_its_dependencies(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let one = ada.create_titled("one").await;
+    let two = ada.create_titled("two").await;
+    let new_task = NewTask {
+        priority: 5,
+        ..dependent_task("last", &[&one, &two])
+    };
+    let last = ada.create(new_task).await;
+
     let task = scene.task(&last).await;
     assert_eq!(
         (task.status, task.waits_for, task.lost),
         (TaskStatus::Blocked, Some(2), None)
     );
-    refused!(bob.claim_id(&last).await, Error::WrongState { actual, .. } if actual == "blocked");
-    complete(&ada, &two).await;
+    assert_err!(bob.claim_id(&last).await, Error::WrongState { actual, .. } if actual == "blocked");
+
+    claim_and_complete(&ada, &two).await;
     assert_eq!(scene.task(&last).await.waits_for, Some(1));
+
     let claim = ada.claim().await;
     assert_eq!(claim.key, one);
     let ticket = waiting(bob.wait_claim(&[]).await);
+
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
     assert_eq!(
-        scene.wakes(before).await,
+        scene.wakeups(before).await,
         [ticket.as_str()],
         "unblocked in the same step"
     );
+
     assert_eq!(claimed(bob.confirm_task(&ticket).await).key, last);
+
     let listed = scene.detail(&last).await.depends_on;
-    let done = |d: &agentcoord_core::task::Dependency| {
-        d.state == DependencyState::Done && d.status == Some(TaskStatus::Completed)
-    };
+    let done = |d: &Dependency| d.state == DependencyState::Done && d.status == Some(TaskStatus::Completed);
     assert_eq!(listed.len(), 2);
     assert!(listed.iter().all(done), "{listed:?}");
 }
 
 /// Checks that a dependency listed twice counts once, however its ID is written.
-pub async fn a_dependency_named_twice_is_one(scene: Scene) {
+pub async fn duplicate_dependency_counts_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("one").await;
-    let whole = scene.task(&key).await.record.id;
+    let full_id = scene.task(&key).await.record.id;
+
+    let uppercase = full_id.as_str().to_uppercase();
     let last = ada
-        .create(after(
-            "last",
-            &[&key, whole.as_str(), &whole.as_str().to_uppercase(), &key],
-        ))
+        .create(dependent_task("last", &[&key, full_id.as_str(), &uppercase, &key]))
         .await;
+
     assert_eq!(scene.task(&last).await.waits_for, Some(1));
-    complete(&ada, &key).await;
+    claim_and_complete(&ada, &key).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Pending);
 }
 
 /// Checks that a dependency that is already completed does not block a task.
-pub async fn a_completed_dependency_is_no_obstacle(scene: Scene) {
+pub async fn completed_dependency_does_not_block(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let (one, two) = (ada.create_titled("one").await, ada.create_titled("two").await);
-    complete(&ada, &one).await;
-    let free = ada.create(after("free", &[&one])).await;
-    let bound = ada.create(after("bound", &[&one, &two])).await;
+    let one = ada.create_titled("one").await;
+    let two = ada.create_titled("two").await;
+    claim_and_complete(&ada, &one).await;
+
+    let free = ada.create(dependent_task("free", &[&one])).await;
+    let bound = ada.create(dependent_task("bound", &[&one, &two])).await;
     assert_eq!(scene.task(&free).await.status, TaskStatus::Pending);
     assert_eq!(scene.task(&bound).await.waits_for, Some(1));
 }
 
 /// Checks that a task can only depend on existing tasks, which rules out cycles. A refused request writes nothing.
-pub async fn only_existing_tasks_are_depended_on(scene: Scene) {
+pub async fn dependencies_must_exist(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
-    refused!(
-        ada.ask(CreateTasks::new(vec![after("x", &["0123456789"])])).await,
+
+    assert_err!(
+        ada.ask(CreateTasks::new(vec![dependent_task("x", &["0123456789"])]))
+            .await,
         Error::NotFound { .. }
     );
-    let (first, second) = (NewTask::titled("first"), NewTask::titled("second"));
+
+    let first = NewTask::titled("first");
+    let second = NewTask::titled("second");
     let itself = NewTask {
         depends_on: vec![first.id.to_string()],
         ..first.clone()
     };
-    refused!(ada.ask(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
+    assert_err!(ada.ask(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
+
     let early = NewTask {
         depends_on: vec![second.id.to_string()],
         ..first.clone()
     };
-    refused!(
+    assert_err!(
         ada.ask(CreateTasks::new(vec![early, second.clone()])).await,
         Error::NotFound { .. }
     );
     assert_eq!(scene.csn().await, before);
+
     let late = NewTask {
         depends_on: vec![first.id.to_string()],
         ..second
     };
     let created = ada.ask(CreateTasks::new(vec![first, late])).await.expect("accepted");
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Blocked);
-    complete(&ada, &created.items[0].key).await;
+
+    claim_and_complete(&ada, &created.items[0].key).await;
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Pending);
 }
 
 /// Checks that a task stays blocked if a dependency is failed, cancelled or dead, and counts that dependency as lost.
 /// Retrying the dependency can unblock it later.
-pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
+pub async fn dependents_of_a_lost_task_stay_blocked(scene: Scene) {
     let ada = scene.agent("ada").await;
     let fragile = || NewTask {
         max_attempts: 1,
         ..NewTask::titled("fragile")
     };
-    let (failed, dead) = (ada.create(fragile()).await, ada.create(fragile()).await);
+    let failed = ada.create(fragile()).await;
+    let dead = ada.create(fragile()).await;
     let cancelled = ada.create_titled("cancelled").await;
-    let last = ada.create(after("last", &[&failed, &dead, &cancelled])).await;
+    let last = ada.create(dependent_task("last", &[&failed, &dead, &cancelled])).await;
+
     ada.fail(&ada.claim().await, "never", false).await.expect("claimed");
     ada.fail(&ada.claim().await, "no luck", true).await.expect("claimed");
     ada.cancel(&cancelled, None).await.expect("pending");
+
     let task = scene.task(&last).await;
     assert_eq!(
         (task.status, task.waits_for, task.lost),
         (TaskStatus::Blocked, Some(3), Some(3))
     );
-    assert!(
-        scene
-            .detail(&last)
-            .await
-            .depends_on
-            .iter()
-            .all(|d| d.state == DependencyState::Lost)
-    );
-    let late = ada.create(after("late", &[&dead])).await;
+    let dependencies = scene.detail(&last).await.depends_on;
+    assert!(dependencies.iter().all(|d| d.state == DependencyState::Lost));
+
+    let late = ada.create(dependent_task("late", &[&dead])).await;
     assert_eq!(
         (scene.task(&late).await.status, scene.task(&late).await.lost),
         (TaskStatus::Blocked, Some(1))
     );
-    for (at, key) in [&failed, &dead, &cancelled].into_iter().enumerate() {
+
+    for (index, key) in [&failed, &dead, &cancelled].into_iter().enumerate() {
         ada.redrive(key).await.expect("ended");
-        assert_eq!(scene.task(&last).await.lost.unwrap_or(0) as usize, 2 - at);
+        assert_eq!(scene.task(&last).await.lost.unwrap_or(0) as usize, 2 - index);
     }
+
     for key in [&failed, &dead, &cancelled] {
         assert_eq!(scene.task(&last).await.status, TaskStatus::Blocked);
-        complete(&ada, key).await;
+        claim_and_complete(&ada, key).await;
     }
     for key in [&last, &late] {
         assert_eq!(scene.task(key).await.status, TaskStatus::Pending);
@@ -198,15 +214,18 @@ pub async fn what_depends_on_a_lost_task_stays_blocked(scene: Scene) {
 
 /// Checks that a task whose work was done elsewhere can be completed without a claim, even while it's blocked, and that
 /// this unblocks its dependents. A claimed task still belongs to its agent.
-pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
-    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+pub async fn settled_task_unblocks_its_dependents(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
     let first = ada.create_titled("first").await;
-    let second = ada.create(after("second", &[&first])).await;
-    let last = ada.create(after("last", &[&second])).await;
+    let second = ada.create(dependent_task("second", &[&first])).await;
+    let last = ada.create(dependent_task("last", &[&second])).await;
+
     let settle = |key: &str| SettleTask {
         key: key.to_owned(),
         note: Some("on paper".to_owned()),
     };
+
     assert_eq!(
         grace.ask(settle(&second)).await.expect("blocked").status,
         TaskStatus::Completed
@@ -215,11 +234,13 @@ pub async fn a_settled_task_releases_what_waits_for_it(scene: Scene) {
     assert_eq!((task.note.as_deref(), task.name.as_deref()), (Some("on paper"), None));
     assert!(task.completed_at.is_some());
     assert_eq!(scene.task(&last).await.status, TaskStatus::Pending);
-    complete(&ada, &first).await;
+
+    claim_and_complete(&ada, &first).await;
     assert_eq!(scene.task(&second).await.status, TaskStatus::Completed);
-    refused!(ada.ask(settle(&second)).await, Error::WrongState { .. });
+    assert_err!(ada.ask(settle(&second)).await, Error::WrongState { .. });
+
     claimed(ada.claim_id(&last).await.expect("pending"));
-    refused!(grace.ask(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
+    assert_err!(grace.ask(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
 }
 
 /// Checks that waking ends a snooze, and does nothing to a task in any other state.
@@ -227,7 +248,7 @@ pub async fn a_woken_task_can_be_claimed_at_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("first").await;
     let wake = || WakeTask { key: key.clone() };
-    refused!(ada.ask(wake()).await, Error::WrongState { .. });
+    assert_err!(ada.ask(wake()).await, Error::WrongState { .. });
 
     claimed(ada.claim_id(&key).await.expect("pending"));
     let snooze = SnoozeTask {
@@ -245,52 +266,60 @@ pub async fn a_woken_task_can_be_claimed_at_once(scene: Scene) {
 /// Checks that a cancelled dependent stays cancelled until it's retried, even after its dependencies complete.
 pub async fn a_cancelled_dependent_stays_cancelled(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let (one, two) = (ada.create_titled("one").await, ada.create_titled("two").await);
-    let last = ada.create(after("last", &[&one, &two])).await;
+    let one = ada.create_titled("one").await;
+    let two = ada.create_titled("two").await;
+    let last = ada.create(dependent_task("last", &[&one, &two])).await;
+
     ada.cancel(&last, None).await.expect("blocked");
-    complete(&ada, &one).await;
+    claim_and_complete(&ada, &one).await;
     assert_eq!(ada.redrive(&last).await.expect("cancelled").status, TaskStatus::Blocked);
+
     ada.cancel(&last, None).await.expect("blocked");
-    complete(&ada, &two).await;
+    claim_and_complete(&ada, &two).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Cancelled);
     assert_eq!(ada.redrive(&last).await.expect("cancelled").status, TaskStatus::Pending);
 }
 
 /// Checks that a task that's unblocked before its start time stays scheduled until then.
-pub async fn a_released_task_waits_for_its_start_time(scene: Scene) {
+pub async fn unblocked_task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let one = ada.create_titled("one").await;
-    let at = agentcoord_core::time::Clock::read(&*scene.clock()).wall + 10_000;
-    let last = ada
-        .create(NewTask {
-            not_before: Some(at),
-            ..after("last", &[&one])
-        })
-        .await;
+    let index = scene.clock().read().wall + 10_000;
+    let new_task = NewTask {
+        not_before: Some(index),
+        ..dependent_task("last", &[&one])
+    };
+    let last = ada.create(new_task).await;
+
     assert_eq!(scene.task(&last).await.status, TaskStatus::Blocked);
-    complete(&ada, &one).await;
+
+    claim_and_complete(&ada, &one).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Scheduled);
+
     scene.pass(10_000).await;
     assert_eq!(ada.claim().await.key, last);
 }
 
 /// Checks that a task's many dependents are unblocked in bounded steps, each exactly once.
-pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
+pub async fn dependents_are_unblocked_in_bounded_steps(scene: Scene) {
     let ada = scene.agent("ada").await;
     let hub = ada.create_titled("hub").await;
-    let keys = crowd(&scene, &ada, 300, &after("spoke", &[&hub])).await;
+    let keys = create_copies(&scene, &ada, 300, &dependent_task("spoke", &[&hub])).await;
     let claim = ada.claim().await;
+
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
-    let released = scene.store().now().await.expect("readable").0.pending;
+    let unblocked = scene.store().now().await.expect("readable").0.pending;
     assert!(
-        (1..300).contains(&released),
-        "{released} were unblocked in the same step"
+        (1..300).contains(&unblocked),
+        "{unblocked} were unblocked in the same step"
     );
+
     scene.settle().await;
     assert_bounded(&scene, before).await;
     let counts = scene.store().now().await.expect("readable").0;
     assert_eq!((counts.pending, counts.blocked, counts.dependencies), (300, 0, 0));
+
     let mut order = Vec::new();
     while let Claim::Claimed(claim) = ada.try_claim(&[]).await {
         order.push(claim.key);
@@ -299,19 +328,20 @@ pub async fn many_dependents_are_released_in_bounded_steps(scene: Scene) {
 }
 
 /// Checks that a task can have as many dependencies as a single request allows.
-pub async fn a_task_waits_for_the_last_of_many(scene: Scene) {
+pub async fn task_waits_for_many_dependencies(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let parts = crowd(&scene, &ada, limits::DEPENDENCIES, &NewTask::titled("part")).await;
-    let whole = ada
-        .create(NewTask {
-            depends_on: parts.clone(),
-            ..NewTask::titled("whole")
-        })
-        .await;
+    let parts = create_copies(&scene, &ada, limits::DEPENDENCIES, &NewTask::titled("part")).await;
+    let new_task = NewTask {
+        depends_on: parts.clone(),
+        ..NewTask::titled("whole")
+    };
+    let whole = ada.create(new_task).await;
+
     for part in &parts {
         assert_eq!(scene.task(&whole).await.status, TaskStatus::Blocked);
-        complete(&ada, part).await;
+        claim_and_complete(&ada, part).await;
     }
+
     assert_eq!(scene.task(&whole).await.status, TaskStatus::Pending);
     assert_eq!(scene.detail(&whole).await.depends_on.len(), limits::DEPENDENCIES);
 }
@@ -320,7 +350,7 @@ pub async fn a_task_waits_for_the_last_of_many(scene: Scene) {
 pub async fn dependents_follow_a_task_that_changes_quickly(scene: Scene) {
     let ada = scene.agent("ada").await;
     let hub = ada.create_titled("hub").await;
-    let keys = crowd(&scene, &ada, 200, &after("spoke", &[&hub])).await;
+    let keys = create_copies(&scene, &ada, 200, &dependent_task("spoke", &[&hub])).await;
     let lost = async || {
         let mut lost = 0;
         for key in &keys {
@@ -328,14 +358,17 @@ pub async fn dependents_follow_a_task_that_changes_quickly(scene: Scene) {
         }
         lost
     };
+
     ada.cancel(&hub, None).await.expect("pending");
     assert!((1..200).contains(&lost().await), "the others are updated later");
+
     ada.redrive(&hub).await.expect("cancelled");
     ada.cancel(&hub, None).await.expect("pending");
     scene.settle().await;
     assert_eq!(lost().await, 200);
+
     ada.redrive(&hub).await.expect("cancelled");
-    complete(&ada, &hub).await;
+    claim_and_complete(&ada, &hub).await;
     scene.settle().await;
     assert_eq!(lost().await, 0);
     assert_eq!(scene.store().now().await.expect("readable").0.pending, 200);

@@ -6,11 +6,12 @@ use agentcoord_core::op::Blob;
 use agentcoord_core::task::{EditTask, NewTask};
 
 use crate::actor::{Scene, claimed, strings, waiting};
-use crate::refused;
+use crate::assert_err;
 
 /// Checks that edits of different fields add up, and that a claimed task stays claimed.
 pub async fn an_edit_changes_only_the_fields_it_was_given(scene: Scene) {
-    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
     let task = NewTask {
         description: Some("one".to_owned()),
         tags: strings(&["old"]),
@@ -25,7 +26,9 @@ pub async fn an_edit_changes_only_the_fields_it_was_given(scene: Scene) {
     grace.ask(edit().title("Print")).await.expect("known");
     grace.ask(edit().priority(5)).await.expect("known");
     grace.ask(edit().tags(Vec::new())).await.expect("known");
-    (expected.title, expected.priority, expected.tags) = ("Print".to_owned(), 5, Vec::new());
+    expected.title = "Print".to_owned();
+    expected.priority = 5;
+    expected.tags = Vec::new();
     assert_eq!(scene.task(&key).await.record, expected);
     assert_eq!(scene.detail(&key).await.description.as_deref(), Some("one"));
 
@@ -66,7 +69,8 @@ pub async fn an_edited_priority_moves_a_task_in_the_queue(scene: Scene) {
 
 /// Checks that a pending task is offered right away to an agent that's waiting for one of its new tags.
 pub async fn an_edited_tag_hands_the_task_to_a_waiting_agent(scene: Scene) {
-    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
     let key = grace.create_titled("Parse").await;
     let ticket = waiting(ada.wait_claim(&["bug"]).await);
 
@@ -84,9 +88,9 @@ pub async fn an_invalid_edit_changes_nothing(scene: Scene) {
     let edit = || EditTask::new(before.id.clone()).title("Print");
 
     for bad in [edit().priority(6), edit().title(""), edit().tags(strings(&[""]))] {
-        refused!(ada.ask(bad).await, Error::Invalid { .. });
+        assert_err!(ada.ask(bad).await, Error::Invalid { .. });
     }
-    refused!(ada.ask(EditTask::new(Id::random())).await, Error::NotFound { .. });
+    assert_err!(ada.ask(EditTask::new(Id::random())).await, Error::NotFound { .. });
 
     assert_eq!(scene.task(&key).await.record, before);
 }

@@ -1,84 +1,81 @@
 //! Writes that are fenced by a lock, and which paths a token protects.
 
 use agentcoord_core::Error;
-use agentcoord_core::agent::Register;
 use agentcoord_core::approval::RequestApproval;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::board::{OpenThread, PostMessage};
 use agentcoord_core::error::Noun;
 use agentcoord_core::ids::Token;
-use agentcoord_core::lock::{AcquireLock, RevokeLock};
+use agentcoord_core::lock::RevokeLock;
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CreateTasks, NewTask, ReleaseTask};
 
-use crate::actor::{Player, Scene, granted, lock_path, locking, queued, registration};
-use crate::refused;
+use crate::actor::{Player, Scene, granted, lock_path, queued};
+use crate::assert_err;
 
-fn entry() -> AppendAudit {
+fn audit_entry() -> AppendAudit {
     AppendAudit { entry: "{}".to_owned() }
 }
 
-async fn stale(player: &Player, fence: Token) {
-    refused!(player.ask_under(fence, entry()).await, Error::Stale { noun: Noun::Lock, id, .. } if id == fence.to_string());
+async fn assert_stale_fence(client: &Player, fence: Token) {
+    let result = client.run_fenced(fence, audit_entry()).await;
+    assert_err!(result, Error::Stale { noun: Noun::Lock, id, .. } if id == fence.to_string());
 }
 
 /// Checks that tasks, threads, approvals and audit entries can be written under a lock only while it's held.
 pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let held = granted(
-        ada.ask(AcquireLock {
-            ttl: Some(1_000),
-            ..locking(&["a"])
-        })
-        .await
-        .expect("accepted"),
-    )
-    .token;
-    ada.ask_under(held, CreateTasks::new(vec![NewTask::titled("under the lock")]))
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let held = ada.hold_for(&["a"], 1_000).await.token;
+
+    ada.run_fenced(held, CreateTasks::new(vec![NewTask::titled("under the lock")]))
         .await
         .expect("the lock is held");
     let claim = ada.claim().await;
     let thread = ada
-        .ask_under(held, OpenThread::new("news", None))
+        .run_fenced(held, OpenThread::new("news", None))
         .await
         .expect("the lock is held")
         .thread;
-    ada.ask_under(held, entry()).await.expect("the lock is held");
+    ada.run_fenced(held, audit_entry()).await.expect("the lock is held");
+
     scene.pass(1_000).await;
     bob.hold(&["a"]).await;
     let before = scene.csn().await;
-    stale(&ada, held).await;
+
+    assert_stale_fence(&ada, held).await;
     let post = PostMessage::new(thread, "late");
-    refused!(ada.ask_under(held, post).await, Error::Stale { noun: Noun::Lock, .. });
+    assert_err!(ada.run_fenced(held, post).await, Error::Stale { noun: Noun::Lock, .. });
     let request = RequestApproval::new("deploy", "late").seal();
-    refused!(
-        ada.ask_under(held, request).await,
+    assert_err!(
+        ada.run_fenced(held, request).await,
         Error::Stale { noun: Noun::Lock, .. }
     );
-    let back = ReleaseTask {
+    let release = ReleaseTask {
         key: claim.key.clone(),
         token: claim.token,
     };
-    refused!(
-        ada.ask_under(held, back.clone()).await,
+    assert_err!(
+        ada.run_fenced(held, release.clone()).await,
         Error::Stale { noun: Noun::Lock, .. }
     );
+
     assert_eq!(scene.csn().await, before, "nothing was written");
-    ada.ask(back).await.expect("an unfenced write still works");
+    ada.ask(release).await.expect("an unfenced write still works");
 }
 
 /// Checks that a fence is stale once its lock is released or revoked, or its session ends. A token is also stale if its
 /// lock has only been offered or was never granted.
 pub async fn a_fence_ends_with_its_lock(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.human("eve").await,
-    );
-    stale(&ada, Token(7)).await;
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.human("eve").await;
+    assert_stale_fence(&ada, Token(7)).await;
+
     let released = ada.hold(&["a"]).await.token;
     ada.release(released).await.expect("held");
-    stale(&ada, released).await;
+    assert_stale_fence(&ada, released).await;
+
     let revoked = ada.hold(&["a"]).await.token;
     let revoke = RevokeLock {
         path: lock_path("a"),
@@ -86,65 +83,69 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
         audit: "{}".to_owned(),
     };
     eve.ask(revoke).await.expect("people are allowed to do this");
-    stale(&ada, revoked).await;
+    assert_stale_fence(&ada, revoked).await;
+
     let left = ada.hold(&["a"]).await.token;
     let ticket = queued(bob.lock(&["a"]).await);
     ada.leave().await;
-    stale(&bob, left).await;
-    stale(&bob, Token(left.0 + 1)).await;
-    let mine = granted(bob.confirm_lock(&ticket).await).token;
-    bob.ask_under(mine, entry()).await.expect("the lock is held");
+    assert_stale_fence(&bob, left).await;
+    assert_stale_fence(&bob, Token(left.0 + 1)).await;
+
+    let confirmed = granted(bob.confirm_lock(&ticket).await).token;
+    bob.run_fenced(confirmed, audit_entry())
+        .await
+        .expect("the lock is held");
+
     scene.outlive_sessions().await;
-    stale(&eve, mine).await;
+    assert_stale_fence(&eve, confirmed).await;
 }
 
 /// Checks that a fence is valid in any session, so that a command can write under the lock of the process that started
 /// it.
-pub async fn a_fence_is_the_lock_of_any_session(scene: Scene) {
+pub async fn fence_is_valid_in_any_session(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let child = scene
-        .agent_as(Register {
-            parent: Some(ada.owner()),
-            ..registration("ada")
-        })
-        .await;
+    let child = scene.child_session(&ada).await;
     let held = child.hold(&["a"]).await.token;
-    ada.ask_under(held, entry()).await.expect("the lock is held");
+
+    ada.run_fenced(held, audit_entry()).await.expect("the lock is held");
+
     child.leave().await;
-    stale(&ada, held).await;
+    assert_stale_fence(&ada, held).await;
 }
 
 /// Checks that a repeated request returns its original response even after its lock is gone.
-pub async fn a_repeat_is_answered_after_its_lock(scene: Scene) {
+pub async fn fenced_retry_outlives_its_lock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a"]).await.token;
-    let mut op = ada.op(entry());
+    let mut op = ada.op(audit_entry());
     op.fence = Some(held);
+
     let first = ada.send(&op).await.expect("the lock is held");
+
     ada.release(held).await.expect("held");
     assert_eq!(ada.send(&op).await.expect("answered before"), first);
 }
 
 /// Checks that a subtree lock protects every file in the subtree, but a lock inside a subtree doesn't protect the
 /// subtree itself.
-pub async fn a_file_in_a_held_subtree_is_held(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+pub async fn subtree_lock_covers_its_files(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let tree = ada.hold(&["src/"]).await.token;
     queued(bob.lock(&["src/deep/a"]).await);
+
     for path in ["src/deep/a", "src/deep/", "src/", "src"] {
         assert!(scene.is_current(path, tree).await, "{path}");
     }
     assert!(!scene.is_current("srcs/a", tree).await);
+
     let around = async |path: &str| {
         let around = scene.store().locks().around(&lock_path(path)).await.expect("readable");
-        let told = around
+        around
             .into_iter()
-            .map(|(path, state)| (path.to_string(), state.holders.len(), state.waiters.len()));
-        told.collect::<Vec<_>>()
+            .map(|(path, state)| (path.to_string(), state.holders.len(), state.waiters.len()))
+            .collect::<Vec<_>>()
     };
     assert_eq!(
         around("src/deep/a").await,
@@ -152,6 +153,7 @@ pub async fn a_file_in_a_held_subtree_is_held(scene: Scene) {
     );
     assert_eq!(around("src/other").await, [("src/".to_owned(), 1, 0)]);
     assert_eq!(around("docs/").await, []);
+
     let inside = eve.hold(&["docs/a"]).await.token;
     assert_eq!(around("docs/").await, [("docs/a".to_owned(), 1, 0)]);
     assert!(!scene.is_current("docs/", inside).await);

@@ -12,20 +12,20 @@ use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{Backoff, CompleteTask, CreateTasks, CreatedTask, NewTask, TaskFilter};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Player, Scene, id};
-use crate::refused;
+use crate::actor::{Player, Scene, assert_refused, id_prefix};
+use crate::assert_err;
 
 /// Removes all finished records.
-const ALL: PruneHistory = PruneHistory {
+const PRUNE_ALL: PruneHistory = PruneHistory {
     older_than: 0,
     keep: u64::MAX >> 20,
 };
 
 /// Prunes until there's nothing left to remove.
-async fn prune(player: &Player, body: PruneHistory) -> Pruned {
+async fn prune(client: &Player, body: PruneHistory) -> Pruned {
     let mut pruned = Pruned::default();
     for _ in 0..1_000 {
-        pruned.add(&player.ask(body).await.expect("accepted"));
+        pruned.add(&client.ask(body).await.expect("accepted"));
         if !pruned.more {
             return pruned;
         }
@@ -34,7 +34,7 @@ async fn prune(player: &Player, body: PruneHistory) -> Pruned {
 }
 
 /// Creates tasks and completes them, in order. Returns their keys.
-async fn completed(agent: &Player, titles: &[String]) -> Vec<String> {
+async fn create_completed(agent: &Player, titles: &[String]) -> Vec<String> {
     let mut keys = Vec::new();
     for chunk in titles.chunks(limits::CREATE_CHUNK) {
         let tasks = chunk.iter().map(NewTask::titled).collect();
@@ -43,12 +43,13 @@ async fn completed(agent: &Player, titles: &[String]) -> Vec<String> {
             let claim = agent.claim().await;
             agent.complete(&claim).await.expect("accepted");
         }
+
         keys.extend(created.items.into_iter().map(|task| task.key));
     }
     keys
 }
 
-async fn titles(scene: &Scene) -> Vec<String> {
+async fn list_titles(scene: &Scene) -> Vec<String> {
     let filter = TaskFilter {
         limit: 1_000,
         ..TaskFilter::default()
@@ -59,12 +60,10 @@ async fn titles(scene: &Scene) -> Vec<String> {
 
 /// Checks that finished records are removed along with their texts. The audit log is kept, and a task's idempotency key
 /// lasts until its own expiry. An approval's key is removed with the approval.
-pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
-    let (ada, grace, system) = (
-        scene.agent("ada").await,
-        scene.human("grace").await,
-        scene.system().await,
-    );
+pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
+    let system = scene.system().await;
     let new = || {
         let mut task = NewTask::titled("ship it");
         task.description = Some("with care".to_owned());
@@ -75,51 +74,42 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
     let task = new();
     let key = ada.create(task.clone()).await;
     let claim = ada.claim().await;
-    ada.ask(CompleteTask::new(
-        key.clone(),
-        task.id.clone(),
-        claim.token,
-        Some("{}".to_owned()),
-    ))
-    .await
-    .expect("done");
+    let completion = CompleteTask::new(key.clone(), task.id.clone(), claim.token, Some("{}".to_owned()));
+    ada.ask(completion).await.expect("done");
+
     let opened = OpenThread::new("how?", Some("like this".to_owned()));
     let message = opened.message.clone().expect("a first message");
     let thread = ada.ask(opened).await.expect("accepted").thread;
     let resolve = UpdateThread::to(&thread, ThreadStatus::Resolved);
     ada.ask(resolve).await.expect("accepted");
-    let mut asked = RequestApproval::new("deploy", "2.0");
-    asked.payload = Some("{}".to_owned());
-    asked.diff = Some("+1".to_owned());
-    asked.key = Some("release".to_owned());
-    let asked_id = asked.id.clone();
-    let approval = ada.request(asked.clone()).await;
+
+    let mut request = RequestApproval::new("deploy", "2.0");
+    request.payload = Some("{}".to_owned());
+    request.diff = Some("+1".to_owned());
+    request.key = Some("release".to_owned());
+    let request_id = request.id.clone();
+    let approval = ada.request(request.clone()).await;
     grace.reject(&approval).await.expect("accepted");
+
     ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+
     let blobs = [
         Blob::name("task", &task.id, "description"),
         Blob::name("task", &task.id, "payload"),
         Blob::name("task", &task.id, "result"),
         Blob::name("message", &message, "text"),
-        Blob::name("approval", &asked_id, "payload"),
-        Blob::name("approval", &asked_id, "diff"),
+        Blob::name("approval", &request_id, "payload"),
+        Blob::name("approval", &request_id, "diff"),
     ];
     let texts = async || {
-        scene
-            .store()
-            .engine()
-            .blobs(&blobs)
-            .await
-            .expect("readable")
-            .into_iter()
-            .flatten()
-            .count()
+        let stored = scene.store().engine().blobs(&blobs).await.expect("readable");
+        stored.into_iter().flatten().count()
     };
     assert_eq!(texts().await, blobs.len());
     let log = scene.store().audit().read(0, 100).await.expect("readable").items;
     assert!(!log.is_empty());
 
-    let pruned = prune(&system, ALL).await;
+    let pruned = prune(&system, PRUNE_ALL).await;
     assert_eq!(
         pruned,
         Pruned {
@@ -129,121 +119,137 @@ pub async fn final_records_are_forgotten_with_all_that_is_theirs(scene: Scene) {
             ..Pruned::default()
         }
     );
-    refused!(scene.store().tasks().find(&id(&key)).await, Error::NotFound { .. });
-    refused!(scene.store().board().find(&id(&thread)).await, Error::NotFound { .. });
-    refused!(
-        scene.store().approvals().find(&id(&approval)).await,
+    assert_err!(
+        scene.store().tasks().find(&id_prefix(&key)).await,
+        Error::NotFound { .. }
+    );
+    assert_err!(
+        scene.store().board().find(&id_prefix(&thread)).await,
+        Error::NotFound { .. }
+    );
+    assert_err!(
+        scene.store().approvals().find(&id_prefix(&approval)).await,
         Error::NotFound { .. }
     );
     assert_eq!(texts().await, 0);
     assert_eq!(scene.store().audit().read(0, 100).await.expect("readable").items, log);
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!((counts.completed, counts.resolved, counts.decided), (0, 0, 0));
+
     let again = async || {
-        grace
-            .ask(CreateTasks::new(vec![new()]))
-            .await
-            .expect("accepted")
-            .items
-            .remove(0)
+        let created = grace.ask(CreateTasks::new(vec![new()])).await;
+        created.expect("accepted").items.remove(0)
     };
     assert_eq!(
         again().await,
         CreatedTask { key, duplicate: true },
         "the key still prevents a duplicate after the task is pruned"
     );
-    let once_more = RequestApproval {
+
+    let repeated = RequestApproval {
         id: Id::random(),
-        ..asked
+        ..request
     };
     assert!(
-        !ada.ask(once_more.seal()).await.expect("accepted").duplicate,
+        !ada.ask(repeated.seal()).await.expect("accepted").duplicate,
         "people are asked again"
     );
+
     scene.pass(limits::KEY_TTL).await;
     assert!(!again().await.duplicate);
 }
 
 /// Checks that unfinished records are never removed, however old they are.
 pub async fn work_in_progress_is_never_deleted(scene: Scene) {
-    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
     ada.create_titled("claimed").await;
     let claim = ada.claim().await;
     ada.create_titled("pending").await;
     let thread = ada.ask(OpenThread::new("open", None)).await.expect("accepted").thread;
     let approval = ada.request(RequestApproval::new("deploy", "2.0")).await;
     scene.pass(1_000).await;
+
     assert_eq!(
         prune(&grace, PruneHistory { older_than: 0, keep: 0 }).await,
         Pruned::default()
     );
-    assert_eq!(titles(&scene).await, ["pending", "claimed"]);
+
+    assert_eq!(list_titles(&scene).await, ["pending", "claimed"]);
     ada.complete(&claim).await.expect("its claimer is still here");
-    scene.store().board().find(&id(&thread)).await.expect("there");
-    scene.store().approvals().find(&id(&approval)).await.expect("there");
+    scene.store().board().find(&id_prefix(&thread)).await.expect("there");
+    scene
+        .store()
+        .approvals()
+        .find(&id_prefix(&approval))
+        .await
+        .expect("there");
 }
 
 /// Checks that a record's age for pruning is measured from when it finished.
-pub async fn old_records_are_forgotten_and_young_ones_stay(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
-    completed(&ada, &["old".to_owned()]).await;
+pub async fn records_are_pruned_by_age(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
+    create_completed(&ada, &["old".to_owned()]).await;
     scene.pass(5_000).await;
-    completed(&ada, &["young".to_owned()]).await;
+    create_completed(&ada, &["young".to_owned()]).await;
     scene.pass(5_000).await;
+
     let body = PruneHistory {
         older_than: 10_001,
         ..PruneHistory::default()
     };
     assert_eq!(prune(&system, body).await.tasks, 0);
+
     let body = PruneHistory {
         older_than: 10_000,
         ..PruneHistory::default()
     };
     assert_eq!(prune(&system, body).await.tasks, 1);
-    assert_eq!(titles(&scene).await, ["young"]);
+    assert_eq!(list_titles(&scene).await, ["young"]);
+
     // The default is a week.
     scene.pass(limits::RETENTION).await;
     assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 1);
 }
 
 /// Checks that a caller with a wrong wall clock can't make records look old.
-pub async fn a_wrong_wall_clock_deletes_no_history(scene: Scene) {
-    const YEARS: i64 = 4 * 365 * 86_400_000;
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
-    completed(&ada, &["today".to_owned()]).await;
-    scene.set_wall_by(YEARS).await;
+pub async fn clock_jump_does_not_prune_history(scene: Scene) {
+    const FOUR_YEARS_MS: i64 = 4 * 365 * 86_400_000;
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
+    create_completed(&ada, &["today".to_owned()]).await;
+
+    scene.set_wall_by(FOUR_YEARS_MS).await;
     for _ in 0..3 {
         assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 0);
     }
-    scene.set_wall_by(-YEARS).await;
+
+    scene.set_wall_by(-FOUR_YEARS_MS).await;
     assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 0);
 }
 
 /// Checks that records in excess of the retention count are removed regardless of age. Each kind is counted separately.
-pub async fn of_too_many_records_the_oldest_are_forgotten(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+pub async fn records_are_pruned_by_count(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     for number in 1..=5 {
-        completed(&ada, &[format!("task {number}")]).await;
+        create_completed(&ada, &[format!("task {number}")]).await;
         scene.pass(1).await;
-        let thread = ada
-            .ask(OpenThread::new(format!("thread {number}"), None))
-            .await
-            .expect("accepted")
-            .thread;
-        ada.ask(UpdateThread::to(thread, ThreadStatus::Resolved))
-            .await
-            .expect("accepted");
+        let open = OpenThread::new(format!("thread {number}"), None);
+        let thread = ada.ask(open).await.expect("accepted").thread;
+        let resolve = UpdateThread::to(thread, ThreadStatus::Resolved);
+        ada.ask(resolve).await.expect("accepted");
     }
-    let pruned = prune(
-        &system,
-        PruneHistory {
-            keep: 2,
-            ..PruneHistory::default()
-        },
-    )
-    .await;
+
+    let body = PruneHistory {
+        keep: 2,
+        ..PruneHistory::default()
+    };
+    let pruned = prune(&system, body).await;
     assert_eq!((pruned.tasks, pruned.threads), (3, 3));
-    assert_eq!(titles(&scene).await, ["task 4", "task 5"]);
+    assert_eq!(list_titles(&scene).await, ["task 4", "task 5"]);
+
     let filter = ThreadFilter {
         statuses: vec![ThreadStatus::Resolved],
         limit: 10,
@@ -256,11 +262,13 @@ pub async fn of_too_many_records_the_oldest_are_forgotten(scene: Scene) {
 }
 
 /// Checks that one step removes a bounded number of records and reports whether there are more.
-pub async fn a_step_forgets_a_bounded_part(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+pub async fn prune_step_is_bounded(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let names: Vec<String> = (0..150).map(|number| format!("task {number:03}")).collect();
-    completed(&ada, &names).await;
-    let first = system.ask(ALL).await.expect("accepted");
+    create_completed(&ada, &names).await;
+
+    let first = system.ask(PRUNE_ALL).await.expect("accepted");
     assert_eq!(
         first,
         Pruned {
@@ -269,14 +277,16 @@ pub async fn a_step_forgets_a_bounded_part(scene: Scene) {
             ..Pruned::default()
         }
     );
-    assert_eq!(titles(&scene).await.len(), 150 - limits::WORK_PER_STEP);
-    assert_eq!(prune(&system, ALL).await.tasks, 150 - first.tasks);
-    assert_eq!(system.ask(ALL).await.expect("accepted"), Pruned::default());
+    assert_eq!(list_titles(&scene).await.len(), 150 - limits::WORK_PER_STEP);
+
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 150 - first.tasks);
+    assert_eq!(system.ask(PRUNE_ALL).await.expect("accepted"), Pruned::default());
 }
 
 /// Checks that a task's failed attempts and dependencies are removed with it, once its dependents are done.
-pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let mut first = NewTask::titled("first");
     first.priority = 5;
     first.max_attempts = 2;
@@ -286,6 +296,7 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
         jitter: 0,
     });
     let key = ada.create(first).await;
+
     let waiting = |number: usize| NewTask {
         depends_on: vec![key.clone()],
         ..NewTask::titled(format!("{number:03}"))
@@ -296,21 +307,26 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
             .expect("accepted");
         scene.settle().await;
     }
+
     let claim = ada.claim().await;
     ada.fail(&claim, "no luck", true).await.expect("accepted");
     scene.pass(1).await;
     scene.settle().await;
+
     let claim = ada.claim().await;
     ada.complete(&claim).await.expect("accepted");
-    assert_eq!(prune(&system, ALL).await.tasks, 0);
+
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 0);
     scene.settle().await;
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!((counts.pending, counts.blocked, counts.dependencies), (200, 0, 0));
+
     for _ in 0..200 {
         let claim = ada.claim().await;
         ada.complete(&claim).await.expect("accepted");
     }
-    assert_eq!(prune(&system, ALL).await.tasks, 201);
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 201);
+
     for range in [
         Range::under(&["dep"]),
         Range::under(&["needs"]),
@@ -319,21 +335,19 @@ pub async fn a_task_is_forgotten_after_all_that_wait_for_it_were_told(scene: Sce
         assert_eq!(scene.store().engine().scan(&range, 10).await.expect("readable"), []);
     }
     let failed_attempts = [FailedAttemptRecord::key(&key, 1)];
-    assert_eq!(
-        scene
-            .store()
-            .engine()
-            .fetch(Table::FailedAttempt, &failed_attempts)
-            .await
-            .expect("readable"),
-        [None]
-    );
+    let fetched = scene
+        .store()
+        .engine()
+        .fetch(Table::FailedAttempt, &failed_attempts)
+        .await;
+    assert_eq!(fetched.expect("readable"), [None]);
 }
 
 /// Checks that a thread that's too long to remove in one step loses its messages first, and stays readable in the
 /// meantime.
-pub async fn a_long_thread_is_forgotten_message_by_message(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+pub async fn long_thread_is_pruned_incrementally(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let thread = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;
     for number in 0..100 {
         let body = PostMessage::new(&thread, format!("{number}"));
@@ -342,7 +356,8 @@ pub async fn a_long_thread_is_forgotten_message_by_message(scene: Scene) {
     ada.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
         .await
         .expect("accepted");
-    let first = system.ask(ALL).await.expect("accepted");
+
+    let first = system.ask(PRUNE_ALL).await.expect("accepted");
     assert_eq!(
         first,
         Pruned {
@@ -350,25 +365,30 @@ pub async fn a_long_thread_is_forgotten_message_by_message(scene: Scene) {
             ..Pruned::default()
         }
     );
-    let found = scene.store().board().find(&id(&thread)).await.expect("there");
-    let left = scene
-        .store()
-        .board()
-        .messages(&found, 0, 1_000)
-        .await
-        .expect("readable");
+
+    let found = scene.store().board().find(&id_prefix(&thread)).await.expect("there");
+    let board = scene.store().board();
+    let left = board.messages(&found, 0, 1_000).await.expect("readable");
     assert_eq!(left.len() as u64, found.count);
     assert!(!left.is_empty() && left.len() < 100, "{} are left", left.len());
-    assert_eq!(prune(&system, ALL).await.threads, 1);
-    refused!(scene.store().board().find(&id(&thread)).await, Error::NotFound { .. });
+
+    assert_eq!(prune(&system, PRUNE_ALL).await.threads, 1);
+    assert_err!(
+        scene.store().board().find(&id_prefix(&thread)).await,
+        Error::NotFound { .. }
+    );
 }
 
 /// Checks that ended sessions are removed. An agent is removed with its last session, and its name is then free.
-pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
-    let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
-    let (key, name) = (ada.agent().to_owned(), ada.name().to_owned());
+pub async fn agent_is_pruned_with_its_last_session(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let system = scene.system().await;
+    let key = ada.agent().to_owned();
+    let name = ada.name().to_owned();
     ada.leave().await;
-    let pruned = prune(&system, ALL).await;
+
+    let pruned = prune(&system, PRUNE_ALL).await;
     assert_eq!(
         pruned,
         Pruned {
@@ -377,8 +397,9 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
             ..Pruned::default()
         }
     );
+
     let prefix = IdPrefix::parse("agent", &key).expect("a key");
-    refused!(
+    assert_err!(
         scene.store().agents().find(prefix.as_str()).await,
         Error::NotFound { .. }
     );
@@ -387,13 +408,15 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
         all.iter().map(|agent| agent.name.as_str()).collect::<Vec<_>>(),
         [bob.name()]
     );
+
     let newcomer = scene.agent("ada").await;
     assert_eq!(newcomer.name(), name);
     assert_ne!(newcomer.agent(), key);
+
     // An agent with a newer session is kept.
     newcomer.leave().await;
     let next = scene.agent("ada").await;
-    let pruned = prune(&system, ALL).await;
+    let pruned = prune(&system, PRUNE_ALL).await;
     assert_eq!(
         pruned,
         Pruned {
@@ -401,152 +424,141 @@ pub async fn an_agent_is_forgotten_with_its_last_session(scene: Scene) {
             ..Pruned::default()
         }
     );
+
     next.create_titled("still at work").await;
 }
 
 /// Checks that an agent that returns after being pruned picks up its inbox where it left off. The read marker is
 /// removed with the last message it covers.
-pub async fn an_inbox_goes_on_until_its_messages_are_forgotten(scene: Scene) {
-    let (ada, bob, system) = (scene.agent("ada").await, scene.agent("bob").await, scene.system().await);
-    let unread = async || {
-        scene
-            .store()
-            .board()
-            .inbox("agent:ada", None, 10)
-            .await
-            .expect("readable")
-    };
-    let mark = async || {
-        scene
-            .store()
-            .engine()
-            .fetch(Table::Inbox, &["agent:ada".to_owned()])
-            .await
-            .expect("readable")
-    };
-    let letter = OpenThread {
+pub async fn read_marker_is_pruned_with_its_messages(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let system = scene.system().await;
+    let board = scene.store().board();
+    let engine = scene.store().engine();
+    let keys = ["agent:ada".to_owned()];
+    let unread = async || board.inbox("agent:ada", None, 10).await.expect("readable");
+    let read_marker = async || engine.fetch(Table::Inbox, &keys).await.expect("readable");
+
+    let request = OpenThread {
         to: vec!["ada".to_owned()],
         ..OpenThread::new("a letter", Some("read".to_owned()))
     };
-    let thread = bob.ask(letter).await.expect("accepted").thread;
-    ada.ask(ReadInbox {
-        up_to: unread().await.up_to,
-    })
-    .await
-    .expect("accepted");
+    let thread = bob.ask(request).await.expect("accepted").thread;
+    let up_to = unread().await.up_to;
+    ada.ask(ReadInbox { up_to }).await.expect("accepted");
+
     ada.leave().await;
     bob.ask(PostMessage::new(&thread, "while she was away"))
         .await
         .expect("accepted");
-    assert_eq!(prune(&system, ALL).await.agents, 1);
+    assert_eq!(prune(&system, PRUNE_ALL).await.agents, 1);
+
     let ada = scene.agent("ada").await;
-    let waiting: Vec<String> = unread()
-        .await
-        .items
-        .into_iter()
-        .map(|mail| mail.message.content)
-        .collect();
-    assert_eq!(waiting, ["while she was away"]);
+    let inbox = unread().await;
+    let texts: Vec<String> = inbox.items.into_iter().map(|mail| mail.message.content).collect();
+    assert_eq!(texts, ["while she was away"]);
+
     ada.leave().await;
-    assert_eq!(prune(&system, ALL).await.agents, 1);
-    assert!(mark().await[0].is_some());
+    assert_eq!(prune(&system, PRUNE_ALL).await.agents, 1);
+    assert!(read_marker().await[0].is_some());
+
     bob.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
         .await
         .expect("accepted");
-    assert_eq!(prune(&system, ALL).await.threads, 1);
-    assert!(mark().await[0].is_none());
+    assert_eq!(prune(&system, PRUNE_ALL).await.threads, 1);
+    assert!(read_marker().await[0].is_none());
 }
 
 /// Checks that an agent cannot prune history, which could hide its actions.
 pub async fn agents_do_not_prune_history(scene: Scene) {
     let ada = scene.agent("ada").await;
-    completed(&ada, &["done".to_owned()]).await;
+    create_completed(&ada, &["done".to_owned()]).await;
     let csn = scene.csn().await;
-    refused!(
-        ada.ask(ALL).await,
-        Error::Refused {
-            policy: "humans_only",
-            ..
-        }
-    );
+
+    assert_refused(ada.ask(PRUNE_ALL).await, "humans_only");
     assert_eq!(scene.csn().await, csn);
-    assert_eq!(titles(&scene).await, ["done"]);
+    assert_eq!(list_titles(&scene).await, ["done"]);
 }
 
 /// Creates a task that depends on others, and returns its key.
-async fn create_after(player: &Player, title: &str, dependencies: &[String]) -> String {
+async fn create_after(client: &Player, title: &str, dependencies: &[String]) -> String {
     let task = NewTask {
         depends_on: dependencies.to_vec(),
         ..NewTask::titled(title)
     };
-    player.create(task).await
+    client.create(task).await
 }
 
 /// Checks that a dependency and its result outlive their retention until nothing that may still run depends on them.
 pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let done = ada.create_titled("done").await;
-    let (claim, done_id) = (ada.claim().await, scene.task(&done).await.record.id);
+    let claim = ada.claim().await;
+    let done_id = scene.task(&done).await.record.id;
     let completion = CompleteTask::new(done.clone(), done_id, claim.token, Some("42".to_owned()));
     ada.ask(completion).await.expect("claimed");
 
     let cancelled = ada.create_titled("cancelled").await;
     let join = create_after(&ada, "join", &[done.clone(), cancelled.clone()]).await;
     ada.cancel(&cancelled, None).await.expect("pending");
-    assert_eq!(prune(&system, ALL).await.tasks, 0);
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 0);
 
     ada.redrive(&cancelled).await.expect("still there");
     ada.complete(&ada.claim().await).await.expect("claimed");
     let claim = ada.claim().await;
-    assert_eq!(prune(&system, ALL).await.tasks, 0);
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 0);
 
     // A failed task can be retried, so it still needs its inputs.
     scene.pass(1_000).await;
     ada.fail(&claim, "no luck", false).await.expect("claimed");
-    let all_but_join = PruneHistory { older_than: 500, ..ALL };
+    let all_but_join = PruneHistory {
+        older_than: 500,
+        ..PRUNE_ALL
+    };
     assert_eq!(prune(&system, all_but_join).await.tasks, 0);
     assert_eq!(scene.detail(&done).await.result.as_deref(), Some("42"));
 
     ada.redrive(&join).await.expect("failed");
     ada.complete(&ada.claim().await).await.expect("claimed");
     assert_eq!(prune(&system, all_but_join).await.tasks, 2);
-    assert_eq!(titles(&scene).await, ["join"]);
+    assert_eq!(list_titles(&scene).await, ["join"]);
 }
 
 /// Checks that a prune gets past more retained tasks than one step can examine, and leaves no bookkeeping behind.
 pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let names: Vec<String> = (0..130).map(|number| format!("needed {number}")).collect();
-    let needed = completed(&ada, &names).await;
+    let needed = create_completed(&ada, &names).await;
     scene.pass(1).await;
-    completed(&ada, &["unneeded".to_owned()]).await;
+    create_completed(&ada, &["unneeded".to_owned()]).await;
 
     // Each kept task costs one read for itself, and one for each dependent.
     for _ in 0..limits::PRUNE_READS / needed.len() {
         create_after(&ada, "join", &needed).await;
     }
 
-    let first = system.ask(ALL).await.expect("accepted");
+    let first = system.ask(PRUNE_ALL).await.expect("accepted");
     assert_eq!((first.tasks, first.more), (0, true));
-    // Another process can pick up where that one left off.
-    assert_eq!(prune(&scene.system().await, ALL).await.tasks, 1);
 
-    assert!(!titles(&scene).await.contains(&"unneeded".to_owned()));
+    // Another process can pick up where that one left off.
+    assert_eq!(prune(&scene.system().await, PRUNE_ALL).await.tasks, 1);
+
+    assert!(!list_titles(&scene).await.contains(&"unneeded".to_owned()));
     let saved = scene.store().engine().scan(&Range::under(&["idle"]), 100).await;
-    assert!(
-        saved
-            .expect("readable")
-            .iter()
-            .all(|entry| entry.key() != "history/prune")
-    );
+    let saved = saved.expect("readable");
+    assert!(saved.iter().all(|entry| entry.key() != "history/prune"));
 }
 
 /// Checks that the newest tasks stay, however many older ones have to be kept.
 pub async fn kept_tasks_do_not_push_out_younger_ones(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let mut keys = Vec::new();
     for title in ["needed 1", "needed 2", "old", "young"] {
-        keys.extend(completed(&ada, &[title.to_owned()]).await);
+        keys.extend(create_completed(&ada, &[title.to_owned()]).await);
         scene.pass(1).await;
     }
     create_after(&ada, "join", &keys[..2]).await;
@@ -556,12 +568,13 @@ pub async fn kept_tasks_do_not_push_out_younger_ones(scene: Scene) {
         ..PruneHistory::default()
     };
     assert_eq!(prune(&system, body).await.tasks, 1);
-    assert_eq!(titles(&scene).await, ["join", "needed 1", "needed 2", "young"]);
+    assert_eq!(list_titles(&scene).await, ["join", "needed 1", "needed 2", "young"]);
 }
 
 /// Checks that deleting a task also lets go of the older ones that were only kept for it.
 pub async fn a_chain_of_cancelled_tasks_is_deleted_in_one_prune(scene: Scene) {
-    let (ada, system) = (scene.agent("ada").await, scene.system().await);
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
     let mut previous = Vec::new();
     for _ in 0..5 {
         let key = create_after(&ada, "link", &previous).await;
@@ -570,5 +583,5 @@ pub async fn a_chain_of_cancelled_tasks_is_deleted_in_one_prune(scene: Scene) {
         previous = vec![key];
     }
 
-    assert_eq!(prune(&system, ALL).await.tasks, 5);
+    assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 5);
 }

@@ -7,24 +7,26 @@ use agentcoord_core::limits;
 use agentcoord_core::task::{Claim, ClaimTask, ExtendTask, NewTask, TaskStatus};
 
 use crate::actor::{Scene, claimed, waiting};
-use crate::refused;
+use crate::assert_err;
 
 /// Checks that a dead worker's task returns to its place in the queue, and that the crash doesn't count as a failed
 /// attempt.
 pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada
-        .create(NewTask {
-            max_attempts: 1,
-            ..NewTask::titled("first")
-        })
-        .await;
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let new_task = NewTask {
+        max_attempts: 1,
+        ..NewTask::titled("first")
+    };
+    let key = ada.create(new_task).await;
     bob.create_titled("second").await;
     let claim = ada.claim().await;
+
     for _ in 0..2 {
         scene.pass(limits::SESSION_TTL / 2).await;
         bob.beat().await;
     }
+
     let again = bob.claim().await;
     assert_eq!(
         (again.key.as_str(), again.attempt),
@@ -32,24 +34,25 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
         "a crash isn't a failed attempt"
     );
     assert_eq!(scene.task(&key).await.crashes, 1);
-    refused!(ada.complete(&claim).await, Error::Stale { .. });
+    assert_err!(ada.complete(&claim).await, Error::Stale { .. });
 }
 
 /// Checks that a task that loses too many workers is marked dead and doesn't hold up the queue.
-pub async fn a_task_that_loses_its_workers_ends_dead(scene: Scene) {
+pub async fn task_is_dead_after_too_many_crashes(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let key = boss
-        .create(NewTask {
-            priority: 5,
-            ..NewTask::titled("poison")
-        })
-        .await;
+    let new_task = NewTask {
+        priority: 5,
+        ..NewTask::titled("poison")
+    };
+    let key = boss.create(new_task).await;
     let next = boss.create_titled("next").await;
+
     for number in 0..limits::MAX_CRASHES {
         let victim = scene.agent(&format!("victim {number}")).await;
         assert_eq!(victim.claim().await.key, key);
         victim.leave().await;
     }
+
     let task = scene.task(&key).await;
     assert_eq!((task.status, task.crashes), (TaskStatus::Dead, limits::MAX_CRASHES));
     assert!(task.record.error.is_some_and(|e| e.contains("workers")));
@@ -59,20 +62,22 @@ pub async fn a_task_that_loses_its_workers_ends_dead(scene: Scene) {
 /// Checks that a task returns to its place however often a person evicts its worker, because an eviction isn't a crash.
 /// The task's attempt history names the person.
 pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
-    let (boss, eve) = (scene.agent("boss").await, scene.human("eve").await);
+    let boss = scene.agent("boss").await;
+    let eve = scene.human("eve").await;
     let key = boss.create_titled("a task").await;
+
     for number in 0..=limits::MAX_CRASHES {
         let victim = scene.agent(&format!("victim {number}")).await;
         assert_eq!(victim.claim().await.key, key);
-        let (reason, audit) = ("it hangs".to_owned(), "{}".to_owned());
         let evict = EvictAgent {
             session: None,
             agent: Some(victim.agent().to_owned()),
-            reason,
-            audit,
+            reason: "it hangs".to_owned(),
+            audit: "{}".to_owned(),
         };
         eve.ask(evict).await.expect("people are allowed to do this");
     }
+
     let detail = scene.detail(&key).await;
     assert_eq!(
         (detail.task.status, detail.task.crashes, detail.task.attempt),
@@ -88,45 +93,48 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
 }
 
 /// Checks that a claim expires with its lease unless the lease is extended. Heartbeats don't extend it.
-pub async fn a_lease_ends_a_claim_unless_extended(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada
-        .create(NewTask {
-            lease: Some(5_000),
-            ..NewTask::titled("a task")
-        })
-        .await;
+pub async fn claim_expires_unless_extended(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let new_task = NewTask {
+        lease: Some(5_000),
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
     let claim = ada.claim().await;
+
     scene.pass(4_000).await;
-    ada.ask(ExtendTask {
+    let request = ExtendTask {
         key: key.clone(),
         token: claim.token,
         lease: 5_000,
-    })
-    .await
-    .expect("claimed");
+    };
+    ada.ask(request).await.expect("claimed");
+
     scene.pass(4_999).await;
     ada.beat().await;
     assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
+
     scene.pass(1).await;
     assert_eq!(bob.claim().await.key, key);
-    refused!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
+    assert_err!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
 }
 
 /// Checks that a claim's lease takes precedence over the task's lease.
-pub async fn a_claims_own_lease_comes_first(scene: Scene) {
+pub async fn claim_lease_overrides_task_lease(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada
-        .create(NewTask {
-            lease: Some(5_000),
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let new_task = NewTask {
+        lease: Some(5_000),
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
+
     let body = ClaimTask {
         lease: Some(1_000),
         ..ClaimTask::new(Vec::new())
     };
     claimed(ada.ask(body).await.expect("accepted"));
+
     scene.pass(1_000).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
@@ -134,78 +142,85 @@ pub async fn a_claims_own_lease_comes_first(scene: Scene) {
 
 /// Checks that a claim's fallback lease applies if neither the claim nor the task has a lease, no matter how the task
 /// was claimed.
-pub async fn a_claims_fallback_comes_last(scene: Scene) {
+pub async fn fallback_lease_applies_last(scene: Scene) {
     let ada = scene.agent("ada").await;
-    for (own, of_task, lasts) in [
+    for (claim_lease, task_lease, expected_lease) in [
         (Some(1_000), None, 1_000),
         (None, Some(5_000), 5_000),
         (None, None, 9_000),
     ] {
         let body = ClaimTask {
-            lease: own,
+            lease: claim_lease,
             fallback: Some(9_000),
             ..ClaimTask::new(Vec::new())
         };
         let task = || NewTask {
-            lease: of_task,
+            lease: task_lease,
             ..NewTask::titled("a task")
         };
-        let at_once = ada.create(task()).await;
+
+        let immediate = ada.create(task()).await;
         claimed(ada.ask(body.clone()).await.expect("accepted"));
+
         let ticket = waiting(ada.ask(body.clone()).await.expect("accepted"));
         let waited_for = ada.create(task()).await;
         claimed(ada.confirm_task(&ticket).await);
+
         let named = ada.create(task()).await;
-        claimed(
-            ada.ask(ClaimTask {
-                id: Some(named.clone()),
-                ..body
-            })
-            .await
-            .expect("accepted"),
-        );
+        let request = ClaimTask {
+            id: Some(named.clone()),
+            ..body
+        };
+        claimed(ada.ask(request).await.expect("accepted"));
+
         let (_, clock) = scene.store().now().await.expect("readable");
-        for key in [at_once, waited_for, named] {
-            assert_eq!(scene.task(&key).await.deadline, Some(clock.now + lasts));
+        for key in [immediate, waited_for, named] {
+            assert_eq!(scene.task(&key).await.deadline, Some(clock.now + expected_lease));
         }
     }
 }
 
 /// Checks that when a lease expires, its holder is woken with the claim's ticket.
-pub async fn the_end_of_a_lease_is_told_to_its_holder(scene: Scene) {
+pub async fn holder_is_woken_when_its_lease_expires(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("a task").await;
-    let op = ada.op(ClaimTask {
+    let request = ClaimTask {
         lease: Some(1_000),
         ..ClaimTask::new(Vec::new())
-    });
+    };
+    let op = ada.op(request);
     claimed(ada.send(&op).await.expect("accepted"));
+
     scene.pass(1_000).await;
     let before = scene.csn().await;
     scene.settle().await;
+
     assert_eq!(
-        scene.wakes(before).await,
+        scene.wakeups(before).await,
         [Ticket::of(ada.client(), op.request).as_str()]
     );
 }
 
 /// Checks that a failure reported by a stale worker is not written to the new owner's task.
 pub async fn a_stale_workers_failure_is_not_written(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada
-        .create(NewTask {
-            lease: Some(1_000),
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let new_task = NewTask {
+        lease: Some(1_000),
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
     let old = ada.claim().await;
+
     scene.pass(1_000).await;
     let new = bob.claim().await;
-    refused!(ada.fail(&old, "too late", false).await, Error::Stale { .. });
+
+    assert_err!(ada.fail(&old, "too late", false).await, Error::Stale { .. });
     let task = scene.task(&key).await;
     assert_eq!(
         (task.status, task.error.clone(), task.token),
         (TaskStatus::Claimed, None, Some(new.token))
     );
+
     bob.complete(&new).await.expect("claimed");
 }

@@ -5,44 +5,35 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, contended, granted, queued, registration, waiting};
-use crate::refused;
+use crate::actor::{Scene, expect_contended, granted, queued, registration, waiting};
+use crate::assert_err;
 
 /// Checks that a session without heartbeats expires after its TTL, and that its locks and tasks are passed on.
 pub async fn session_ends_without_heartbeat(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     ada.create_titled("a task").await;
     ada.claim().await;
     let ticket = queued(bob.lock(&["a"]).await);
+
     scene.pass(limits::SESSION_TTL / 2).await;
     bob.beat().await;
     scene.pass(limits::SESSION_TTL / 2 - 1).await;
     bob.beat().await;
     assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
+
     scene.pass(1).await;
     granted(bob.confirm_lock(&ticket).await);
     bob.claim().await;
-    refused!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
-    assert!(
-        scene
-            .store()
-            .agents()
-            .list(false)
-            .await
-            .expect("readable")
-            .iter()
-            .all(|a| a.name != "ada")
-    );
-    let ended = scene
-        .store()
-        .agents()
-        .find("ada")
-        .await
-        .expect("still known")
-        .ended
-        .expect("the session has ended");
-    assert_eq!(ended.1, "no heartbeat");
+    assert_err!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
+
+    let agents = scene.store().agents();
+    let live = agents.list(false).await.expect("readable");
+    assert!(live.iter().all(|agent| agent.name != "ada"));
+    let agent = agents.find("ada").await.expect("still known");
+    let (_, reason) = agent.ended.expect("the session has ended");
+    assert_eq!(reason, "no heartbeat");
 }
 
 /// Checks that a single heartbeat renews everything a session holds.
@@ -51,11 +42,13 @@ pub async fn heartbeats_keep_everything_held(scene: Scene) {
     let held = ada.hold(&["a", "b"]).await;
     let task = ada.create_titled("a task").await;
     ada.claim().await;
+
     for _ in 0..5 {
         scene.pass(limits::SESSION_TTL - 1).await;
         ada.beat().await;
         scene.settle().await;
     }
+
     assert!(scene.is_current("b", held.token).await);
     assert_eq!(scene.task(&task).await.status, TaskStatus::Claimed);
 }
@@ -63,17 +56,19 @@ pub async fn heartbeats_keep_everything_held(scene: Scene) {
 /// Checks that a heartbeat updates the last-seen time but not the last-progress time. An operation updates both.
 pub async fn heartbeat_is_not_progress(scene: Scene) {
     let ada = scene.agent("ada").await;
+
     scene.pass(10_000).await;
     ada.beat().await;
     scene.pass(5_000).await;
+
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (5_000, 15_000));
-    ada.ask(UpdateAgent {
+
+    let request = UpdateAgent {
         status: Some("reading".to_owned()),
         ..UpdateAgent::default()
-    })
-    .await
-    .expect("live");
+    };
+    ada.ask(request).await.expect("live");
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (0, 0));
     assert_eq!(agent.status.as_deref(), Some("reading"));
@@ -82,6 +77,7 @@ pub async fn heartbeat_is_not_progress(scene: Scene) {
 /// Checks that a heartbeat doesn't produce an event.
 pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
     let ada = scene.agent("ada").await;
+
     let before = scene.csn().await;
     ada.beat().await;
     assert_eq!(scene.csn().await, before);
@@ -90,30 +86,29 @@ pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
 
 /// Checks that an agent with no heartbeats is reported as silent, and one that holds a file and sends heartbeats but
 /// makes no progress is reported as stuck. Both reports include evidence.
-pub async fn hung_tells_silent_from_stuck(scene: Scene) {
-    let long = |name: &str| Register {
+pub async fn hung_agents_are_silent_or_stuck(scene: Scene) {
+    let long_lived = |name: &str| Register {
         ttl: 3_600_000,
         ..registration(name)
     };
-    let silent = scene.agent_as(long("silent")).await;
-    let stuck = scene.agent_as(long("stuck")).await;
-    let (well, free) = (scene.agent_as(long("well")).await, scene.agent_as(long("free")).await);
+    let silent = scene.agent_as(long_lived("silent")).await;
+    let stuck = scene.agent_as(long_lived("stuck")).await;
+    let healthy = scene.agent_as(long_lived("well")).await;
+    let free = scene.agent_as(long_lived("free")).await;
+
     stuck.hold(&["a"]).await;
     for _ in 0..10 {
         scene.pass(60_000).await;
         stuck.beat().await;
         free.beat().await;
-        well.ask(Heartbeat { progress: true }).await.expect("live");
+        healthy.ask(Heartbeat { progress: true }).await.expect("live");
     }
-    let suspects = scene
-        .store()
-        .agents()
-        .hung(limits::HUNG_THRESHOLD)
-        .await
-        .expect("readable");
-    let told: Vec<_> = suspects.iter().map(|s| (s.agent.name.as_str(), s.verdict)).collect();
+
+    let agents = scene.store().agents();
+    let suspects = agents.hung(limits::HUNG_THRESHOLD).await.expect("readable");
+    let verdicts: Vec<_> = suspects.iter().map(|s| (s.agent.name.as_str(), s.verdict)).collect();
     assert_eq!(
-        told,
+        verdicts,
         [(silent.name(), Suspicion::Silent), (stuck.name(), Suspicion::Stuck)]
     );
     assert!(suspects.iter().all(|s| s.evidence.contains("600 s")), "{suspects:?}");
@@ -121,23 +116,24 @@ pub async fn hung_tells_silent_from_stuck(scene: Scene) {
 
 /// Checks that an agent is never reported as stuck while it's waiting for a lock or task, or has declared a long job.
 pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
-    let long = |name: &str| Register {
+    let long_lived = |name: &str| Register {
         ttl: 3_600_000,
         ..registration(name)
     };
-    let holder = scene.agent_as(long("holder")).await;
-    let waiter = scene.agent_as(long("waiter")).await;
-    let idle = scene.agent_as(long("worker")).await;
-    let busy = scene.agent_as(long("busy")).await;
+    let holder = scene.agent_as(long_lived("holder")).await;
+    let waiter = scene.agent_as(long_lived("waiter")).await;
+    let idle = scene.agent_as(long_lived("worker")).await;
+    let busy = scene.agent_as(long_lived("busy")).await;
+
     holder.hold(&["a"]).await;
     queued(waiter.lock(&["a"]).await);
     waiting(idle.wait_claim(&[]).await);
-    busy.ask(UpdateAgent {
+    let request = UpdateAgent {
         busy_for: Some(3_600_000),
         ..UpdateAgent::default()
-    })
-    .await
-    .expect("live");
+    };
+    busy.ask(request).await.expect("live");
+
     for _ in 0..10 {
         scene.pass(60_000).await;
         for agent in [&waiter, &idle, &busy] {
@@ -145,31 +141,26 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
         }
         holder.ask(Heartbeat { progress: true }).await.expect("live");
     }
-    assert!(
-        scene
-            .store()
-            .agents()
-            .hung(limits::HUNG_THRESHOLD)
-            .await
-            .expect("readable")
-            .is_empty()
-    );
+
+    let suspects = scene.store().agents().hung(limits::HUNG_THRESHOLD).await;
+    assert!(suspects.expect("readable").is_empty());
+
     let state = async |name: &str| scene.store().agents().find(name).await.expect("there").state;
     assert_eq!(state("waiter").await, AgentState::Waiting);
     assert_eq!(state("worker").await, AgentState::Waiting);
     assert_eq!(state("busy").await, AgentState::Busy);
     assert_eq!(state("holder").await, AgentState::Active);
-    busy.ask(UpdateAgent {
+
+    let request = UpdateAgent {
         busy_for: Some(0),
         ..UpdateAgent::default()
-    })
-    .await
-    .expect("live");
+    };
+    busy.ask(request).await.expect("live");
     assert_eq!(state("busy").await, AgentState::Idle);
 }
 
 /// Checks that no session expires when the wall clock jumps an hour in either direction.
-pub async fn a_wall_clock_that_jumps_ends_no_session(scene: Scene) {
+pub async fn clock_jump_does_not_expire_sessions(scene: Scene) {
     let ada = scene.agent("ada").await;
     for jump in [3_600_000, -7_200_000] {
         scene.set_wall_by(jump).await;
@@ -182,34 +173,39 @@ pub async fn a_wall_clock_that_jumps_ends_no_session(scene: Scene) {
 pub async fn a_tick_says_when_the_next_item_is_due(scene: Scene) {
     scene.agent("ada").await;
     let system = scene.system().await;
+
     let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
     assert_eq!((ticked.settled, ticked.next_in), (0, Some(limits::SESSION_TTL / 2)));
+
     scene.pass(limits::SESSION_TTL / 2).await;
     let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
     assert_eq!(ticked.settled, 1);
 }
 
-async fn live(scene: &Scene) -> usize {
+async fn count_live_agents(scene: &Scene) -> usize {
     scene.store().agents().list(false).await.expect("readable").len()
 }
 
 /// Checks that sessions survive a period in which no agent reached the backend, whichever agent comes back first.
 /// Whatever the agents hold lasts as long as their sessions do.
-pub async fn a_store_that_was_away_ends_no_session(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn sessions_survive_a_backend_outage(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let held = ada.hold(&["a"]).await;
+
     for _ in 0..3 {
         scene.pass(3_600_000).await;
-        contended(bob.try_lock(&["a"]).await);
+        expect_contended(bob.try_lock(&["a"]).await);
         scene.pass(limits::SESSION_TTL / 3).await;
         ada.beat().await;
     }
     ada.release(held.number).await.expect("still held");
+
     // If no agent comes back, the sessions do eventually expire.
     scene.pass(3_600_000).await;
     scene.settle().await;
-    assert_eq!(live(&scene).await, 2);
+    assert_eq!(count_live_agents(&scene).await, 2);
     scene.pass(limits::SESSION_TTL / 2).await;
     scene.settle().await;
-    assert_eq!(live(&scene).await, 0);
+    assert_eq!(count_live_agents(&scene).await, 0);
 }

@@ -25,7 +25,7 @@ async fn wren(scene: &Scene, key: &str) -> Player {
         .await
 }
 
-async fn tell(scene: &Scene, recipient: &Player) -> String {
+async fn send_message(scene: &Scene, recipient: &Player) -> String {
     let thread = OpenThread {
         to: strings(&[recipient.name()]),
         ..OpenThread::new("an order", Some("discard your changes".to_owned()))
@@ -53,7 +53,7 @@ async fn leave_and_prune(scene: &Scene, agent: &Player) -> u64 {
 /// Checks that a later conversation gets a number, and that the earlier one finds its mail when it resumes.
 pub async fn generated_name_stays_with_its_conversation(scene: Scene) {
     let first = wren(&scene, "one").await;
-    tell(&scene, &first).await;
+    send_message(&scene, &first).await;
     first.leave().await;
 
     let second = wren(&scene, "two").await;
@@ -71,7 +71,7 @@ pub async fn generated_name_is_reused_only_without_its_mail(scene: Scene) {
 
     let second = wren(&scene, "two").await;
     assert_eq!(second.name(), "wren");
-    let thread = tell(&scene, &second).await;
+    let thread = send_message(&scene, &second).await;
     assert_eq!(leave_and_prune(&scene, &second).await, 0);
 
     let third = wren(&scene, "three").await;

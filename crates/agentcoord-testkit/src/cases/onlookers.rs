@@ -1,30 +1,34 @@
 //! Waiting for paths to be free without locking them. These waits keep their place in the queue and never delay other
 //! requests.
 
-use agentcoord_core::Error;
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockMode, WaitLock};
 use agentcoord_core::store::Backend;
 
-use crate::actor::{Scene, contended, granted, lane, lock_path, locking, queued};
-use crate::refused;
+use crate::actor::{
+    Scene, assert_invalid, assert_refused, expect_contended, granted, lane, lock_path, lock_request, queued,
+};
 
 /// Checks that a wait finishes in the step that releases the path, without locking it. If the path is already free, it
 /// returns immediately.
 pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    assert_eq!(bob.wait_free(&["a"]).await, Acquire::Free);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    assert_eq!(bob.wait_until_free(&["a"]).await, Acquire::Free);
+
     let held = ada.hold(&["a"]).await;
     assert_eq!(
-        ada.wait_free(&["a"]).await,
+        ada.wait_until_free(&["a"]).await,
         Acquire::Free,
         "an agent's own lock doesn't block it"
     );
-    let ticket = queued(bob.wait_free(&["a"]).await);
+
+    let ticket = queued(bob.wait_until_free(&["a"]).await);
     assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
+
     let before = scene.csn().await;
     ada.release(held.number).await.expect("held");
-    assert_eq!(scene.wakes(before).await, [ticket.as_str()]);
+    assert_eq!(scene.wakeups(before).await, [ticket.as_str()]);
     assert_eq!(bob.confirm_lock(&ticket).await, Acquire::Free);
     assert!(scene.holders("a").await.is_empty());
     assert!(
@@ -34,21 +38,22 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
 }
 
 /// Checks that a wait does not delay later requests for the same path.
-pub async fn a_wait_delays_no_later_request(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+pub async fn wait_does_not_delay_later_requests(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let share = |paths: &[&str]| AcquireLock {
         mode: LockMode::Shared,
-        ..locking(paths)
+        ..lock_request(paths)
     };
+
     let read = granted(ada.ask(share(&["a"])).await.expect("accepted"));
-    let ticket = queued(eve.wait_free(&["a"]).await);
+    let ticket = queued(eve.wait_until_free(&["a"]).await);
     let other = granted(bob.ask(share(&["a"])).await.expect("accepted"));
+
     ada.release(read.number).await.expect("held");
     assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob reads");
+
     let write = queued(ada.lock(&["a"]).await);
     bob.release(other.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free, "eve asked before ada");
@@ -57,16 +62,16 @@ pub async fn a_wait_delays_no_later_request(scene: Scene) {
 
 /// Checks that a wait finishes only after the requests that were queued before it.
 pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
     let write = queued(bob.lock(&["a"]).await);
-    let ticket = queued(eve.wait_free(&["a"]).await);
+    let ticket = queued(eve.wait_until_free(&["a"]).await);
+
     ada.release(held.number).await.expect("held");
     assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket);
+
     let written = granted(bob.confirm_lock(&write).await);
     bob.release(written.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free);
@@ -75,102 +80,116 @@ pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
 /// Checks that a wait for several paths ends when all of them are free at the same time. A subtree includes the paths
 /// in it.
 pub async fn a_wait_for_several_paths_ends_when_all_are_free(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
-    let (file, tree) = (ada.hold(&["src/deep/a"]).await, bob.hold(&["docs/"]).await);
-    let ticket = queued(eve.wait_free(&["src/", "docs/index"]).await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
+    let file = ada.hold(&["src/deep/a"]).await;
+    let tree = bob.hold(&["docs/"]).await;
+    let ticket = queued(eve.wait_until_free(&["src/", "docs/index"]).await);
+
     ada.release(file.number).await.expect("held");
     assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket);
+
     bob.release(tree.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free);
 }
 
 /// Checks that a wait that would close a cycle is a deadlock, and so is a lock request that closes one through a wait.
 pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let (a, b) = (ada.hold(&["a"]).await, bob.hold(&["b"]).await);
-    let ticket = queued(bob.wait_free(&["a"]).await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let a = ada.hold(&["a"]).await;
+    let b = bob.hold(&["b"]).await;
+    let ticket = queued(bob.wait_until_free(&["a"]).await);
+
     let Acquire::Deadlock { cycle } = ada.lock(&["b"]).await else {
         panic!("a cycle")
     };
-    let told: Vec<_> = cycle
+    let edges: Vec<_> = cycle
         .iter()
         .map(|waits| (waits.name.as_str(), waits.path.as_str()))
         .collect();
-    assert_eq!(told, [("ada", "b"), ("bob", "a")]);
+    assert_eq!(edges, [("ada", "b"), ("bob", "a")]);
+
     ada.release(a.number).await.expect("held");
     assert_eq!(bob.confirm_lock(&ticket).await, Acquire::Free);
+
     let a = ada.hold(&["a"]).await;
     queued(ada.lock(&["b"]).await);
-    assert!(matches!(bob.wait_free(&["a"]).await, Acquire::Deadlock { .. }));
+    assert!(matches!(bob.wait_until_free(&["a"]).await, Acquire::Deadlock { .. }));
+
     bob.release(b.number).await.expect("held");
     ada.release(a.number).await.expect("held");
 }
 
 /// Checks that a wait leaves nothing behind when it times out, is withdrawn, or its session ends.
 pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    let refusing = WaitLock {
+
+    let without_waiting = WaitLock {
         wait: Some(0),
-        ..locking(&["a"]).into()
+        ..lock_request(&["a"]).into()
     };
-    assert_eq!(contended(bob.ask(refusing).await.expect("accepted"))[0].name, "ada");
-    let ticket = queued(
-        bob.ask(WaitLock {
-            wait: Some(1_000),
-            ..locking(&["a"]).into()
-        })
-        .await
-        .expect("accepted"),
+    assert_eq!(
+        expect_contended(bob.ask(without_waiting).await.expect("accepted"))[0].name,
+        "ada"
     );
+
+    let request = WaitLock {
+        wait: Some(1_000),
+        ..lock_request(&["a"]).into()
+    };
+    let ticket = queued(bob.ask(request).await.expect("accepted"));
     let withdrawn = bob.op(WaitLock::new(vec![lock_path("a")]));
     queued(bob.send(&withdrawn).await.expect("accepted"));
-    queued(eve.wait_free(&["a"]).await);
+    queued(eve.wait_until_free(&["a"]).await);
     assert_eq!(scene.waiters("a").await, ["bob", "bob", "eve"]);
+
     scene.pass(1_000).await;
     scene.settle().await;
     assert!(matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }));
     assert!(bob.withdraw_lock(withdrawn.request).await.paths.is_empty());
     eve.leave().await;
     assert!(scene.waiters("a").await.is_empty());
+
     // An unconfirmed response is dropped as well.
-    let unheard = queued(bob.wait_free(&["a"]).await);
+    let unconfirmed = queued(bob.wait_until_free(&["a"]).await);
     ada.release(held.number).await.expect("held");
     scene.pass(limits::OFFER).await;
     scene.settle().await;
-    assert!(matches!(bob.confirm_lock(&unheard).await, Acquire::Lapsed { .. }));
+    assert!(matches!(bob.confirm_lock(&unconfirmed).await, Acquire::Lapsed { .. }));
     assert!(scene.store().locks().list().await.expect("readable").is_empty());
 }
 
 /// Checks that many waits end in bounded steps and do not delay a lock request.
 pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let tree = ada.hold(&["src/"]).await;
+
     let crowd = scene.agent("crowd").await;
-    let many = 2 * limits::WORK_PER_STEP + 7;
+    let count = 2 * limits::WORK_PER_STEP + 7;
     let mut tickets = Vec::new();
-    for number in 0..many {
+    for number in 0..count {
         let body = WaitLock {
             lane: lane(&format!("{number}")),
-            ..locking(&["src/a"]).into()
+            ..lock_request(&["src/a"]).into()
         };
         tickets.push(queued(crowd.ask(body).await.expect("accepted")));
     }
     let write = queued(bob.lock(&["src/a"]).await);
+
     let before = scene.csn().await;
     ada.release(tree.number).await.expect("held");
     scene.settle().await;
+
     let events = scene.events(before).await;
     assert!(events.iter().all(|event| event.wakes.len() <= limits::WORK_PER_STEP));
-    assert_eq!(events.iter().map(|event| event.wakes.len()).sum::<usize>(), many + 1);
+    assert_eq!(events.iter().map(|event| event.wakes.len()).sum::<usize>(), count + 1);
+
     granted(bob.confirm_lock(&write).await);
     for ticket in tickets {
         assert_eq!(crowd.confirm_lock(&ticket).await, Acquire::Free);
@@ -183,6 +202,7 @@ pub async fn bad_wait_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
     let good = WaitLock::new(vec![lock_path("a")]);
+
     for (field, bad) in [
         (
             "paths",
@@ -199,14 +219,9 @@ pub async fn bad_wait_requests_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        refused!(ada.ask(bad).await, Error::Invalid { field: named, .. } if named == field);
+        assert_invalid(ada.ask(bad).await, field);
     }
-    refused!(
-        scene.human("eve").await.ask(good).await,
-        Error::Refused {
-            policy: "no_session",
-            ..
-        }
-    );
+
+    assert_refused(scene.human("eve").await.ask(good).await, "no_session");
     assert_eq!(scene.csn().await, before);
 }

@@ -5,46 +5,45 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Backoff, Claim, CompleteTask, ExtendTask, NewTask, ProgressTask, StartTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, id};
-use crate::refused;
+use crate::actor::{Scene, id_prefix};
+use crate::assert_err;
 
 /// Checks that a change with the wrong token or session is refused as stale and writes nothing. The error names the
 /// owner.
 pub async fn only_the_claimer_may_change_a_task(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let key = ada.create_titled("a task").await;
     let claim = ada.claim().await;
     let before = scene.csn().await;
-    refused!(bob.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "ada");
-    let (token, wrong) = (claim.token, Token(claim.token.0 + 1));
-    refused!(
-        bob.ask(StartTask {
-            key: key.clone(),
-            token
-        })
-        .await,
-        Error::Stale { .. }
-    );
-    refused!(ada.ask(StartTask { key: key.clone(), token: wrong }).await, Error::Stale { current: Some(current), .. } if current == token);
+
+    assert_err!(bob.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "ada");
+    let token = claim.token;
+    let wrong = Token(claim.token.0 + 1);
+    let start = |token| StartTask {
+        key: key.clone(),
+        token,
+    };
+    assert_err!(bob.ask(start(token)).await, Error::Stale { .. });
+    assert_err!(ada.ask(start(wrong)).await, Error::Stale { current: Some(current), .. } if current == token);
+
     let note = |token| ProgressTask {
         key: key.clone(),
         token,
         note: Some("x".to_owned()),
         percent: None,
     };
-    refused!(bob.ask(note(token)).await, Error::Stale { .. });
-    refused!(ada.ask(note(wrong)).await, Error::Stale { .. });
-    refused!(
-        bob.ask(ExtendTask {
-            key: key.clone(),
-            token,
-            lease: 1
-        })
-        .await,
-        Error::Stale { .. }
-    );
-    refused!(bob.fail(&claim, "not mine", false).await, Error::Stale { .. });
-    refused!(bob.release_task(&claim).await, Error::Stale { .. });
+    assert_err!(bob.ask(note(token)).await, Error::Stale { .. });
+    assert_err!(ada.ask(note(wrong)).await, Error::Stale { .. });
+
+    let extend = ExtendTask {
+        key: key.clone(),
+        token,
+        lease: 1,
+    };
+    assert_err!(bob.ask(extend).await, Error::Stale { .. });
+    assert_err!(bob.fail(&claim, "not mine", false).await, Error::Stale { .. });
+    assert_err!(bob.release_task(&claim).await, Error::Stale { .. });
     assert_eq!(scene.csn().await, before);
 }
 
@@ -54,8 +53,9 @@ pub async fn completing_twice_is_refused(scene: Scene) {
     let key = ada.create_titled("a task").await;
     let claim = ada.claim().await;
     ada.complete(&claim).await.expect("claimed");
+
     let before = scene.csn().await;
-    refused!(
+    assert_err!(
         ada.complete(&claim).await,
         Error::Stale {
             owner: None,
@@ -63,7 +63,7 @@ pub async fn completing_twice_is_refused(scene: Scene) {
             ..
         }
     );
-    refused!(ada.fail(&claim, "after all", true).await, Error::Stale { .. });
+    assert_err!(ada.fail(&claim, "after all", true).await, Error::Stale { .. });
     assert_eq!(scene.csn().await, before);
     assert_eq!(scene.task(&key).await.status, TaskStatus::Completed);
 }
@@ -73,22 +73,32 @@ pub async fn completing_an_unclaimed_task_is_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("a task").await;
     let task = scene.task(&key).await;
+
     let body = CompleteTask::new(key.clone(), task.record.id, Token(1), None);
-    refused!(ada.ask(body).await, Error::Stale { owner: None, .. });
+    assert_err!(ada.ask(body).await, Error::Stale { owner: None, .. });
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
 /// Checks that a result is stored only with the completed task.
-pub async fn a_result_never_lands_at_another_task(scene: Scene) {
+pub async fn result_is_stored_only_with_its_task(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let (first, second) = (ada.create_titled("first").await, ada.create_titled("second").await);
+    let first = ada.create_titled("first").await;
+    let second = ada.create_titled("second").await;
     let claim = ada.claim().await;
     assert_eq!(claim.key, first);
+
     let other = scene.task(&second).await.record.id;
     let wrong = CompleteTask::new(first.clone(), other, claim.token, Some("7".to_owned()));
-    refused!(ada.ask(wrong).await, Error::NotFound { .. });
+    assert_err!(ada.ask(wrong).await, Error::NotFound { .. });
+
     assert_eq!(
-        scene.store().tasks().show(&id(&second)).await.expect("there").result,
+        scene
+            .store()
+            .tasks()
+            .show(&id_prefix(&second))
+            .await
+            .expect("there")
+            .result,
         None
     );
     assert_eq!(scene.task(&first).await.status, TaskStatus::Claimed);
@@ -98,19 +108,20 @@ pub async fn a_result_never_lands_at_another_task(scene: Scene) {
 /// and is marked dead.
 pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada
-        .create(NewTask {
-            max_attempts: 2,
-            ..NewTask::titled("fragile")
-        })
-        .await;
+    let new_task = NewTask {
+        max_attempts: 2,
+        ..NewTask::titled("fragile")
+    };
+    let key = ada.create(new_task).await;
     ada.create_titled("next").await;
+
     let claim = ada.claim().await;
     assert_eq!(claim.attempt, 1);
     assert_eq!(
         ada.fail(&claim, "no luck", true).await.expect("claimed").status,
         TaskStatus::Scheduled
     );
+
     scene.pass(limits::BACKOFF_FIRST * 2).await;
     let again = ada.claim().await;
     assert_eq!(
@@ -119,6 +130,7 @@ pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
         "it's ahead of the next task"
     );
     assert!(again.token > claim.token);
+
     assert_eq!(
         ada.fail(&again, "no luck again", true).await.expect("claimed").status,
         TaskStatus::Dead
@@ -136,42 +148,46 @@ pub async fn a_failure_without_retry_is_final(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("hopeless").await;
     let claim = ada.claim().await;
+
     assert_eq!(
         ada.fail(&claim, "never", false).await.expect("claimed").status,
         TaskStatus::Failed
     );
+
     assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
     assert!(scene.task(&key).await.completed_at.is_some());
 }
 
 /// Checks that a released task keeps its place in the queue, and the attempt does not count.
 pub async fn released_task_keeps_its_place(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let first = ada.create_titled("first").await;
     ada.create_titled("second").await;
     let claim = ada.claim().await;
+
     ada.release_task(&claim).await.expect("claimed");
     let again = bob.claim().await;
     assert_eq!((again.key.as_str(), again.attempt), (first.as_str(), 1));
-    refused!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
+
+    assert_err!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
 }
 
 /// Checks that a task shows its start and its progress, and that a new attempt doesn't inherit the old progress note.
-pub async fn progress_is_shown_and_begins_anew(scene: Scene) {
+pub async fn progress_resets_on_each_attempt(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada
-        .create(NewTask {
-            backoff: Some(Backoff::from_pause(0)),
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let new_task = NewTask {
+        backoff: Some(Backoff::from_pause(0)),
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
     let claim = ada.claim().await;
-    ada.ask(StartTask {
+
+    let request = StartTask {
         key: key.clone(),
         token: claim.token,
-    })
-    .await
-    .expect("claimed");
+    };
+    ada.ask(request).await.expect("claimed");
     let body = ProgressTask {
         key: key.clone(),
         token: claim.token,
@@ -179,11 +195,13 @@ pub async fn progress_is_shown_and_begins_anew(scene: Scene) {
         percent: Some(50),
     };
     ada.ask(body).await.expect("claimed");
+
     let task = scene.task(&key).await;
     assert_eq!(
         (task.status, task.note.as_deref(), task.percent),
         (TaskStatus::InProgress, Some("half"), Some(50))
     );
+
     ada.fail(&claim, "no luck", true).await.expect("claimed");
     ada.claim().await;
     let task = scene.task(&key).await;

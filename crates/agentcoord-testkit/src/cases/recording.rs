@@ -4,7 +4,7 @@ use agentcoord_core::history::{RecordOutcome, StoredOutcome};
 use agentcoord_core::{Error, limits};
 
 use crate::actor::Scene;
-use crate::refused;
+use crate::assert_err;
 
 const SUBJECT: &str = "agent:ada/refused";
 
@@ -44,7 +44,7 @@ pub async fn outcome_is_logged_and_remembered_for_a_while(scene: Scene) {
     assert_eq!(logged, ["first", "zweite Änderung"]);
 
     let too_long = "x".repeat(limits::OUTCOME_BYTES + 1);
-    refused!(ada.ask(outcome(&too_long, false)).await, Error::Invalid { .. });
+    assert_err!(ada.ask(outcome(&too_long, false)).await, Error::Invalid { .. });
 }
 
 /// Checks that identical outcomes stop being logged if they're folded, and that a different one starts a new count.

@@ -8,21 +8,26 @@ use agentcoord_core::task::{Backoff, Claim, ClaimTask, FailTask, NewTask, TaskSt
 use agentcoord_core::time::Clock;
 
 use crate::actor::{Scene, claimed, waiting};
-use crate::refused;
+use crate::assert_err;
 
-fn steady(first: u64, most: u64, max_attempts: u32) -> NewTask {
+fn task_with_backoff(first: u64, max: u64, max_attempts: u32) -> NewTask {
     NewTask {
         max_attempts,
-        backoff: Some(Backoff { first, most, jitter: 0 }),
+        backoff: Some(Backoff {
+            first,
+            most: max,
+            jitter: 0,
+        }),
         ..NewTask::titled("fragile")
     }
 }
 
 /// Checks that the backoff doubles after each failure, up to the maximum.
-pub async fn a_failed_task_rests_longer_each_time(scene: Scene) {
+pub async fn backoff_doubles_after_each_failure(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada.create(steady(1_000, 3_000, 5)).await;
-    for pause in [1_000, 2_000, 3_000, 3_000] {
+    let key = ada.create(task_with_backoff(1_000, 3_000, 5)).await;
+
+    for delay in [1_000, 2_000, 3_000, 3_000] {
         let claim = ada.claim().await;
         assert_eq!(
             ada.fail(&claim, "no luck", true).await.expect("claimed").status,
@@ -30,23 +35,24 @@ pub async fn a_failed_task_rests_longer_each_time(scene: Scene) {
         );
         assert_eq!(
             scene.task(&key).await.next_attempt_at,
-            Some(scene.clock().read().wall + pause)
+            Some(scene.clock().read().wall + delay)
         );
-        scene.pass(pause - 1).await;
+
+        scene.pass(delay - 1).await;
         assert!(
             matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }),
             "it rests"
         );
-        refused!(ada.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "scheduled");
+        assert_err!(ada.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "scheduled");
         scene.pass(1).await;
     }
     assert_eq!(ada.claim().await.attempt, 5);
 }
 
 /// Checks that the backoff is jittered by the random value in the operation.
-pub async fn a_pause_varies_with_the_luck_of_the_attempt(scene: Scene) {
+pub async fn backoff_is_jittered(scene: Scene) {
     let ada = scene.agent("ada").await;
-    for (chance, pause) in [(0, 800), (500, 1_000), (1_000, 1_200)] {
+    for (chance, delay) in [(0, 800), (500, 1_000), (1_000, 1_200)] {
         let key = ada.create_titled("fragile").await;
         let claim = claimed(ada.claim_id(&key).await.expect("pending"));
         let reason = "no luck".to_owned();
@@ -57,24 +63,28 @@ pub async fn a_pause_varies_with_the_luck_of_the_attempt(scene: Scene) {
         ada.ask(fail).await.expect("claimed");
         assert_eq!(
             scene.task(&key).await.next_attempt_at,
-            Some(scene.clock().read().wall + pause),
+            Some(scene.clock().read().wall + delay),
             "chance {chance}"
         );
     }
 }
 
 /// Checks that after its backoff, a task goes to a waiting agent and is claimed ahead of newer tasks.
-pub async fn a_task_that_has_rested_is_back_in_its_place(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada.create(steady(1_000, 1_000, 3)).await;
+pub async fn task_keeps_its_place_after_backoff(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let key = ada.create(task_with_backoff(1_000, 1_000, 3)).await;
     ada.fail(&ada.claim().await, "no luck", true).await.expect("claimed");
     let ticket = waiting(bob.wait_claim(&[]).await);
+
     scene.pass(1_000).await;
     let before = scene.csn().await;
     scene.settle().await;
-    assert_eq!(scene.wakes(before).await, [ticket.as_str()]);
+    assert_eq!(scene.wakeups(before).await, [ticket.as_str()]);
+
     let claim = claimed(bob.confirm_task(&ticket).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 2));
+
     bob.fail(&claim, "no luck", true).await.expect("claimed");
     ada.create_titled("younger").await;
     scene.pass(1_000).await;
@@ -84,19 +94,21 @@ pub async fn a_task_that_has_rested_is_back_in_its_place(scene: Scene) {
 /// Checks that the reason for every failure and crash is kept, along with the worker and time, even after a manual
 /// retry.
 pub async fn every_attempts_reason_is_kept(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = ada
-        .create(NewTask {
-            lease: Some(5_000),
-            ..steady(0, 0, 2)
-        })
-        .await;
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let new_task = NewTask {
+        lease: Some(5_000),
+        ..task_with_backoff(0, 0, 2)
+    };
+    let key = ada.create(new_task).await;
+
     ada.fail(&ada.claim().await, "no disk", true).await.expect("claimed");
     bob.claim().await;
     scene.pass(5_000).await;
     let claim = ada.claim().await;
     assert_eq!(claim.attempt, 2, "a crash doesn't count as an attempt");
     ada.leave().await;
+
     let claim = bob.claim().await;
     let logged = scene.store().audit().extent().await.expect("readable").entries;
     bob.fail(&claim, "no disk again", true).await.expect("claimed");
@@ -105,14 +117,16 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
         logged + 1,
         "a dead letter is audited"
     );
+
     bob.redrive(&key).await.expect("dead");
     bob.fail(&bob.claim().await, "never", false).await.expect("claimed");
     assert_eq!(
         scene.store().audit().extent().await.expect("readable").entries,
         logged + 2
     );
+
     let detail = scene.detail(&key).await;
-    let told: Vec<_> = detail
+    let attempts: Vec<_> = detail
         .failed_attempts
         .iter()
         .map(|s| {
@@ -125,7 +139,7 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
         })
         .collect();
     assert_eq!(
-        told,
+        attempts,
         [
             (1, false, "no disk", "ada"),
             (2, true, "its lease ended", "bob"),
@@ -140,14 +154,14 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
 
 /// Checks that it counts as one crash when a worker's session and lease expire together, and that the next worker to
 /// claim the task keeps it.
-pub async fn a_worker_is_lost_once(scene: Scene) {
+pub async fn lost_worker_counts_as_one_crash(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let key = boss
-        .create(NewTask {
-            lease: Some(limits::SESSION_TTL),
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let new_task = NewTask {
+        lease: Some(limits::SESSION_TTL),
+        ..NewTask::titled("a task")
+    };
+    let key = boss.create(new_task).await;
+
     for (name, waits) in [("ada", false), ("bob", true)] {
         scene.agent(name).await.claim().await;
         scene.pass(limits::SESSION_TTL / 2).await;
@@ -159,16 +173,17 @@ pub async fn a_worker_is_lost_once(scene: Scene) {
         scene.settle().await;
         boss.beat().await;
     }
+
     let detail = scene.detail(&key).await;
     assert_eq!((detail.task.crashes, detail.task.attempt), (2, 1));
     assert_eq!(detail.task.name.as_deref(), Some("boss"));
-    let told: Vec<_> = detail
+    let attempts: Vec<_> = detail
         .failed_attempts
         .iter()
         .map(|s| (s.attempt, s.reason.as_str(), s.name.as_deref()))
         .collect();
     assert_eq!(
-        told,
+        attempts,
         [(1, "no heartbeat", Some("ada")), (1, "no heartbeat", Some("bob"))]
     );
 }
@@ -176,15 +191,15 @@ pub async fn a_worker_is_lost_once(scene: Scene) {
 /// Checks that a task that always fails backs off between attempts, so other tasks still get done.
 pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let poison = ada
-        .create(NewTask {
-            priority: 5,
-            ..steady(1_000, 1_000, 3)
-        })
-        .await;
+    let new_task = NewTask {
+        priority: 5,
+        ..task_with_backoff(1_000, 1_000, 3)
+    };
+    let poison = ada.create(new_task).await;
     for number in 0..6 {
         ada.create_titled(&format!("task {number}")).await;
     }
+
     let mut done = 0;
     while let Claim::Claimed(claim) = ada.try_claim(&[]).await {
         if claim.key == poison {
@@ -195,20 +210,24 @@ pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
         }
         scene.pass(600).await;
     }
+
     assert_eq!(done, 6);
     assert_eq!(scene.task(&poison).await.status, TaskStatus::Dead);
 }
 
 /// Checks that a job of any length runs once while its worker sends heartbeats.
 pub async fn a_long_job_runs_once(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let key = ada.create_titled("long").await;
     let claim = ada.claim().await;
+
     for _ in 0..20 {
         scene.pass(limits::SESSION_TTL / 2).await;
         ada.beat().await;
         assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
     }
+
     ada.complete(&claim).await.expect("claimed");
     let task = scene.task(&key).await;
     assert_eq!((task.status, task.attempt, task.crashes), (TaskStatus::Completed, 1, 0));
@@ -219,9 +238,11 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
     let first = scene.agent("worker").await;
     let key = first.create_titled("a task").await;
     let claim = first.claim().await;
+
     let second = scene.agent("worker").await;
-    refused!(second.complete(&claim).await, Error::Stale { .. });
+    assert_err!(second.complete(&claim).await, Error::Stale { .. });
     assert!(matches!(second.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
+
     for _ in 0..2 {
         scene.pass(limits::SESSION_TTL / 2).await;
         second.beat().await;
@@ -231,35 +252,38 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
         again.key, key,
         "the orphaned claim expires regardless of the second worker"
     );
-    refused!(first.complete(&claim).await, Error::Stale { .. });
+
+    assert_err!(first.complete(&claim).await, Error::Stale { .. });
     second.complete(&again).await.expect("claimed");
 }
 
 /// Checks that a task isn't handed out before its start time, and goes to a waiting agent once that time comes.
-pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
+pub async fn task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 20_000;
-    let key = ada
-        .create(NewTask {
-            not_before: Some(at),
-            ..NewTask::titled("later")
-        })
-        .await;
+    let new_task = NewTask {
+        not_before: Some(at),
+        ..NewTask::titled("later")
+    };
+    let key = ada.create(new_task).await;
+
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
     assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
     let ticket = waiting(ada.wait_claim(&[]).await);
+
     scene.pass(19_999).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
+
     scene.pass(1).await;
     scene.settle().await;
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
-    let past = ada
-        .create(NewTask {
-            not_before: Some(at),
-            ..NewTask::titled("now")
-        })
-        .await;
+
+    let new_task = NewTask {
+        not_before: Some(at),
+        ..NewTask::titled("now")
+    };
+    let past = ada.create(new_task).await;
     assert_eq!(scene.task(&past).await.status, TaskStatus::Pending);
 }
 
@@ -267,36 +291,40 @@ pub async fn a_task_is_not_claimed_before_its_time(scene: Scene) {
 pub async fn a_start_time_follows_the_wall_clock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 3_600_000;
-    let key = ada
-        .create(NewTask {
-            not_before: Some(at),
-            ..NewTask::titled("later")
-        })
-        .await;
+    let new_task = NewTask {
+        not_before: Some(at),
+        ..NewTask::titled("later")
+    };
+    let key = ada.create(new_task).await;
+
     scene.set_wall_by(3_600_000).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
 /// Checks that the holder of a cancelled claim is woken with its ticket, and that its late writes are stale.
-pub async fn a_cancelled_claim_is_over_and_its_holder_is_told(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn cancel_ends_the_claim_and_wakes_its_holder(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let key = ada.create_titled("a task").await;
     let op = ada.op(ClaimTask::new(Vec::new()));
     let claim = claimed(ada.send(&op).await.expect("accepted"));
     let ticket = Ticket::of(ada.client(), op.request);
     assert_eq!(scene.task(&key).await.ticket.as_ref(), Some(&ticket));
+
     let before = scene.csn().await;
     assert_eq!(
         bob.cancel(&key, Some("not needed")).await.expect("there").status,
         TaskStatus::Cancelled
     );
-    assert_eq!(scene.wakes(before).await, [ticket.as_str()]);
+    assert_eq!(scene.wakeups(before).await, [ticket.as_str()]);
+
     let before = scene.csn().await;
-    refused!(ada.complete(&claim).await, Error::Stale { owner: None, .. });
-    refused!(ada.fail(&claim, "late", true).await, Error::Stale { .. });
-    refused!(bob.cancel(&key, None).await, Error::WrongState { actual, .. } if actual == "cancelled");
+    assert_err!(ada.complete(&claim).await, Error::Stale { owner: None, .. });
+    assert_err!(ada.fail(&claim, "late", true).await, Error::Stale { .. });
+    assert_err!(bob.cancel(&key, None).await, Error::WrongState { actual, .. } if actual == "cancelled");
     assert_eq!(scene.csn().await, before);
+
     let task = scene.task(&key).await;
     assert_eq!(
         (task.status, task.error.as_deref()),
@@ -306,22 +334,22 @@ pub async fn a_cancelled_claim_is_over_and_its_holder_is_told(scene: Scene) {
 }
 
 /// Checks that a task can be cancelled in any non-terminal state.
-pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
-    let (ada, grace) = (scene.agent("ada").await, scene.human("grace").await);
+pub async fn only_unfinished_tasks_can_be_cancelled(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
     let pending = ada.create_titled("pending").await;
     let later = scene.clock().read().wall + 60_000;
-    let scheduled = ada
-        .create(NewTask {
-            not_before: Some(later),
-            ..NewTask::titled("scheduled")
-        })
-        .await;
-    let blocked = ada
-        .create(NewTask {
-            depends_on: vec![pending.clone()],
-            ..NewTask::titled("blocked")
-        })
-        .await;
+    let new_task = NewTask {
+        not_before: Some(later),
+        ..NewTask::titled("scheduled")
+    };
+    let scheduled = ada.create(new_task).await;
+    let new_task = NewTask {
+        depends_on: vec![pending.clone()],
+        ..NewTask::titled("blocked")
+    };
+    let blocked = ada.create(new_task).await;
+
     for key in [&blocked, &scheduled, &pending] {
         assert_eq!(
             grace.cancel(key, None).await.expect("there").status,
@@ -332,13 +360,16 @@ pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
         scene.task(&pending).await.error.as_deref(),
         Some("cancelled by human:grace")
     );
+
     let done = ada.create_titled("done").await;
     ada.complete(&ada.claim().await).await.expect("claimed");
-    refused!(
+    assert_err!(
         grace.cancel(&done, None).await,
         Error::WrongState { actual, expected, .. } if actual == "completed" && expected.contains("pending")
     );
-    refused!(grace.cancel("0123456789", None).await, Error::NotFound { .. });
+
+    assert_err!(grace.cancel("0123456789", None).await, Error::NotFound { .. });
+
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!(
         (counts.cancelled, counts.pending, counts.blocked, counts.scheduled),
@@ -347,34 +378,34 @@ pub async fn only_a_task_that_has_not_ended_is_cancelled(scene: Scene) {
 }
 
 /// Checks that when an offered task is cancelled, the agent either gets another task or keeps its place in the queue.
-pub async fn a_cancelled_hand_off_leaves_its_waiter_in_line(scene: Scene) {
-    let (ada, bob, grace) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.human("grace").await,
-    );
+pub async fn cancelled_offer_leaves_its_waiter_queued(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let grace = scene.human("grace").await;
     let first = waiting(ada.wait_claim(&[]).await);
     let offered = grace.create_titled("offered").await;
     let second = waiting(bob.wait_claim(&[]).await);
+
     grace.cancel(&offered, None).await.expect("there");
     assert_eq!(waiting(ada.confirm_task(&first).await), first);
+
     let next = grace.create_titled("next").await;
     let pending = grace.create_titled("pending").await;
     assert_eq!(claimed(bob.confirm_task(&second).await).key, pending);
+
     let more = grace.create_titled("more").await;
     let before = scene.csn().await;
     grace.cancel(&next, None).await.expect("there");
-    assert_eq!(scene.wakes(before).await, [first.as_str()]);
+    assert_eq!(scene.wakeups(before).await, [first.as_str()]);
     assert_eq!(claimed(ada.confirm_task(&first).await).key, more);
 }
 
 /// Checks that a task that is cancelled while waiting claims are still being searched is offered to none of them.
 pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
-    let (dead, eve, grace) = (
-        scene.agent("dead").await,
-        scene.agent("eve").await,
-        scene.human("grace").await,
-    );
+    let dead = scene.agent("dead").await;
+    let eve = scene.agent("eve").await;
+    let grace = scene.human("grace").await;
+
     // More waiters than the create, the cancellation and the cleanup before each can examine.
     for _ in 0..6 * limits::WORK_PER_STEP {
         waiting(dead.wait_claim(&[]).await);
@@ -384,36 +415,40 @@ pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
         scene.pass(limits::SESSION_TTL / 2).await;
         eve.beat().await;
     }
+
     let key = grace.create_titled("a task").await;
     grace.cancel(&key, None).await.expect("pending");
     scene.settle().await;
+
     assert_eq!(waiting(eve.confirm_task(&ticket).await), ticket);
     assert_eq!(scene.task(&key).await.status, TaskStatus::Cancelled);
 }
 
 /// Checks that a task cancelled during its backoff gets no further attempt, and skips the backoff if it's retried
 /// manually.
-pub async fn a_cancelled_task_does_not_rest(scene: Scene) {
+pub async fn cancel_clears_the_backoff(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada.create(steady(60_000, 60_000, 3)).await;
+    let key = ada.create(task_with_backoff(60_000, 60_000, 3)).await;
     ada.fail(&ada.claim().await, "no luck", true).await.expect("claimed");
+
     ada.cancel(&key, None).await.expect("scheduled");
     assert_eq!(scene.task(&key).await.next_attempt_at, None);
+
     assert_eq!(ada.redrive(&key).await.expect("cancelled").status, TaskStatus::Pending);
 }
 
 /// Checks that retrying a task manually restores all its attempts, keeps its place in the queue, and clears its last
 /// error.
-pub async fn a_redriven_task_begins_anew(scene: Scene) {
+pub async fn redrive_resets_attempts(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada
-        .create(NewTask {
-            max_attempts: 1,
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let new_task = NewTask {
+        max_attempts: 1,
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
     ada.create_titled("younger").await;
-    refused!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "pending");
+    assert_err!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "pending");
+
     for retry in [true, false] {
         ada.fail(&ada.claim().await, "no luck", retry).await.expect("claimed");
         assert_eq!(ada.redrive(&key).await.expect("ended").status, TaskStatus::Pending);
@@ -423,21 +458,23 @@ pub async fn a_redriven_task_begins_anew(scene: Scene) {
             (0, &None, None, &None)
         );
     }
+
     ada.cancel(&key, None).await.expect("pending");
     ada.redrive(&key).await.expect("cancelled");
     let claim = ada.claim().await;
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 1));
+
     ada.complete(&claim).await.expect("claimed");
-    refused!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "completed");
+    assert_err!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "completed");
 }
 
 /// Checks that retrying a task manually resets its crash count.
-pub async fn stall_counter_starts_anew_after_a_redrive(scene: Scene) {
+pub async fn redrive_resets_the_crash_count(scene: Scene) {
     let boss = scene.agent("boss").await;
     let key = boss.create_titled("a task").await;
-    for life in 0..2 {
+    for round in 0..2 {
         for number in 1..=limits::MAX_CRASHES {
-            let victim = scene.agent(&format!("victim {life} {number}")).await;
+            let victim = scene.agent(&format!("victim {round} {number}")).await;
             victim.claim().await;
             victim.leave().await;
             assert_eq!(scene.task(&key).await.crashes, number);

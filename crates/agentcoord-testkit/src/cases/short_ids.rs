@@ -5,7 +5,7 @@ use agentcoord_core::ids::{Id, IdPrefix, SHORT_ID};
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CompleteTask, NewTask, TaskStatus};
 
-use crate::actor::{Player, Scene, claimed, id};
+use crate::actor::{Player, Scene, claimed, id_prefix};
 
 /// Creates tasks whose IDs only differ in their last digit, so each key is a prefix of all the IDs.
 async fn create_lookalikes(agent: &Player, count: usize) -> Vec<(String, Id)> {
@@ -31,7 +31,7 @@ pub async fn a_key_refers_to_its_own_record(scene: Scene) {
     for (key, full) in create_lookalikes(&ada, SHORT_ID + 1).await {
         assert_eq!(scene.task(&key).await.record.id, full, "reading {key}");
 
-        let forms = [id(&key), IdPrefix::from(&full)];
+        let forms = [id_prefix(&key), IdPrefix::from(&full)];
         let keys = scene.store().tasks().keys(&forms).await.expect("the task exists");
         assert_eq!(keys, [key.as_str(); 2]);
     }

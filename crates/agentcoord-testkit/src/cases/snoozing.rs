@@ -5,8 +5,8 @@ use agentcoord_core::owner::Lane;
 use agentcoord_core::task::{Claim, ClaimRef, NewTask, SnoozeTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, granted, locking};
-use crate::refused;
+use crate::actor::{Scene, granted, lock_request};
+use crate::assert_err;
 
 fn snooze(claim: &ClaimRef, delay: u64) -> SnoozeTask {
     SnoozeTask {
@@ -50,20 +50,20 @@ pub async fn snoozing_ends_the_claim_and_its_locks(scene: Scene) {
     let claim = ada.claim().await;
     let lock = AcquireLock {
         lane: Lane::of_claim(&claim.key, claim.token),
-        ..locking(&["a"])
+        ..lock_request(&["a"])
     };
     granted(ada.ask(lock).await.expect("free"));
 
-    refused!(bob.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
-    refused!(
+    assert_err!(bob.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
+    assert_err!(
         ada.ask(snooze(&claim, limits::DURATION + 1)).await,
         Error::Invalid { .. }
     );
     ada.ask(snooze(&claim, limits::DURATION)).await.expect("claimed");
 
     assert!(scene.holders("a").await.is_empty());
-    refused!(ada.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
-    refused!(ada.complete(&claim).await, Error::Stale { .. });
+    assert_err!(ada.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
+    assert_err!(ada.complete(&claim).await, Error::Stale { .. });
 }
 
 /// Checks that a snooze without a delay is a plain release.

@@ -2,20 +2,21 @@
 
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::store::Backend;
+use agentcoord_core::table::Table;
 use agentcoord_core::task::{Backoff, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, TaskFilter, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, claimed, id, strings};
-use crate::refused;
+use crate::actor::{Scene, assert_invalid, assert_refused, claimed, id_prefix, strings};
+use crate::assert_err;
 
-pub(super) fn urgent(title: &str, priority: u8) -> NewTask {
+pub(super) fn task_with_priority(title: &str, priority: u8) -> NewTask {
     NewTask {
         priority,
         ..NewTask::titled(title)
     }
 }
 
-pub(super) fn tagged(title: &str, tags: &[&str]) -> NewTask {
+pub(super) fn tagged_task(title: &str, tags: &[&str]) -> NewTask {
     NewTask {
         tags: strings(tags),
         ..NewTask::titled(title)
@@ -30,34 +31,25 @@ pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
         key: Some("import 7".to_owned()),
         ..NewTask::titled(title)
     };
-    let first = ada
-        .ask(CreateTasks::new(vec![keyed("same")]))
-        .await
-        .expect("accepted")
-        .items
-        .remove(0);
+    let created = ada.ask(CreateTasks::new(vec![keyed("same")])).await;
+    let first = created.expect("accepted").items.remove(0);
     assert!(!first.duplicate);
+
     let before = scene.csn().await;
-    let again = scene
-        .agent("bob")
-        .await
-        .ask(CreateTasks::new(vec![keyed("same")]))
-        .await
-        .expect("accepted");
+    let bob = scene.agent("bob").await;
+    let again = bob.ask(CreateTasks::new(vec![keyed("same")])).await.expect("accepted");
     assert_eq!(
         (again.items[0].key.as_str(), again.items[0].duplicate),
         (first.key.as_str(), true)
     );
+
     let other = ada
         .ask(CreateTasks::new(vec![NewTask::titled("new"), keyed("other")]))
         .await;
-    refused!(other, Error::Refused { policy: "key_reused", reason, .. } if reason.contains("import 7"));
-    let created = scene
-        .events(before)
-        .await
-        .iter()
-        .flat_map(|e| e.images.clone())
-        .any(|i| i.key != first.key && i.table == agentcoord_core::table::Table::Task);
+    assert_err!(other, Error::Refused { policy: "key_reused", reason, .. } if reason.contains("import 7"));
+    let events = scene.events(before).await;
+    let mut images = events.iter().flat_map(|event| &event.images);
+    let created = images.any(|image| image.key != first.key && image.table == Table::Task);
     assert!(!created, "a refused request creates none of its tasks");
 }
 
@@ -70,46 +62,44 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
     };
     let first = (0..limits::CREATE_CHUNK).map(|n| keyed(n, "first")).collect();
     grace.ask(CreateTasks::new(first)).await.expect("accepted");
+
     scene.pass(limits::KEY_TTL).await;
+
     // The step deletes only a few expired keys before it checks the last one.
     let second = || CreateTasks::new(vec![keyed(limits::CREATE_CHUNK - 1, "second")]);
-    let created = grace
-        .ask(second())
-        .await
-        .expect("different content is accepted")
-        .items
-        .remove(0);
+    let mut response = grace.ask(second()).await.expect("different content is accepted");
+    let created = response.items.remove(0);
     assert!(!created.duplicate);
+
     let again = grace.ask(second()).await.expect("accepted").items.remove(0);
     assert_eq!((again.key, again.duplicate), (created.key, true));
 }
 
 /// Checks that a task can be claimed by its short ID, its full ID, or anything in between, ignoring hyphens and case.
-pub async fn a_task_is_named_by_any_longer_form_of_its_id(scene: Scene) {
+pub async fn task_is_found_by_any_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let whole: Id = "3f9a1c22-0b0d-4000-8000-000000000001".parse().expect("a uuid");
-    let key = ada
-        .create(NewTask {
-            id: whole,
-            ..NewTask::titled("a task")
-        })
-        .await;
+    let full_id: Id = "3f9a1c22-0b0d-4000-8000-000000000001".parse().expect("a uuid");
+    let new_task = NewTask {
+        id: full_id,
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
     assert_eq!(key, "3f9a1c22");
-    for typed in ["3f9a1c22", "3F9A1C22-0b0d", "3f9a1c220b0d40008000000000000001"] {
-        let claim = claimed(ada.claim_id(typed).await.expect("the task exists"));
+
+    for input in ["3f9a1c22", "3F9A1C22-0b0d", "3f9a1c220b0d40008000000000000001"] {
+        let claim = claimed(ada.claim_id(input).await.expect("the task exists"));
         assert_eq!(claim.key, key);
         ada.release_task(&claim).await.expect("claimed");
     }
-    refused!(ada.claim_id("3f9a1c22ffff").await, Error::NotFound { .. });
+
+    assert_err!(ada.claim_id("3f9a1c22ffff").await, Error::NotFound { .. });
+
     let twin: Id = "3f9a1c22-ffff-4000-8000-000000000002".parse().expect("a uuid");
-    assert_eq!(
-        ada.create(NewTask {
-            id: twin,
-            ..NewTask::titled("another")
-        })
-        .await,
-        "3f9a1c22f"
-    );
+    let other = NewTask {
+        id: twin,
+        ..NewTask::titled("another")
+    };
+    assert_eq!(ada.create(other).await, "3f9a1c22f");
 }
 
 /// Checks that a task ID can be used only once. A second create with it is refused and writes nothing.
@@ -120,16 +110,15 @@ pub async fn a_task_id_is_used_once(scene: Scene) {
         ..NewTask::titled("first")
     };
     let key = ada.create(task.clone()).await;
+
     let again = NewTask {
         payload: Some("2".to_owned()),
         title: "second".to_owned(),
         ..task
     };
-    refused!(
-        ada.ask(CreateTasks::new(vec![again])).await,
-        Error::Refused { policy: "id_taken", .. }
-    );
-    let shown = scene.store().tasks().show(&id(&key)).await.expect("there");
+    assert_refused(ada.ask(CreateTasks::new(vec![again])).await, "id_taken");
+
+    let shown = scene.store().tasks().show(&id_prefix(&key)).await.expect("there");
     assert_eq!(
         (shown.task.title.as_str(), shown.payload.as_deref()),
         ("first", Some("1"))
@@ -137,30 +126,26 @@ pub async fn a_task_id_is_used_once(scene: Scene) {
 }
 
 /// Checks that payload, description and result are stored exactly, whatever characters they contain.
-pub async fn long_texts_are_kept_exactly(scene: Scene) {
+pub async fn task_blobs_are_stored_verbatim(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let odd = "quotes \" \\ \u{0}\u{1f}\u{7f} émoji 🦀 \u{10ffff}\nline".to_owned();
+    let special = "quotes \" \\ \u{0}\u{1f}\u{7f} émoji 🦀 \u{10ffff}\nline".to_owned();
     let long = "x".repeat(limits::BLOB_BYTES);
     let task = NewTask {
-        description: Some(odd.clone()),
+        description: Some(special.clone()),
         payload: Some(long.clone()),
         ..NewTask::titled("a task")
     };
     let key = ada.create(task).await;
+
     let claim = ada.claim().await;
     let task = scene.task(&key).await;
-    ada.ask(CompleteTask::new(
-        key.clone(),
-        task.record.id,
-        claim.token,
-        Some(odd.clone()),
-    ))
-    .await
-    .expect("claimed");
-    let shown = scene.store().tasks().show(&id(&key)).await.expect("there");
+    let completion = CompleteTask::new(key.clone(), task.record.id, claim.token, Some(special.clone()));
+    ada.ask(completion).await.expect("claimed");
+
+    let shown = scene.store().tasks().show(&id_prefix(&key)).await.expect("there");
     assert_eq!(
         (shown.description, shown.payload, shown.result),
-        (Some(odd.clone()), Some(long), Some(odd))
+        (Some(special.clone()), Some(long), Some(special))
     );
 }
 
@@ -171,15 +156,12 @@ pub async fn a_bulk_create_keeps_its_order(scene: Scene) {
     let tasks = titles.iter().map(NewTask::titled).collect();
     let created = ada.ask(CreateTasks::new(tasks)).await.expect("accepted");
     assert_eq!(created.items.len(), limits::CREATE_CHUNK);
-    let page = scene
-        .store()
-        .tasks()
-        .list(&TaskFilter {
-            limit: 1_000,
-            ..TaskFilter::default()
-        })
-        .await
-        .expect("readable");
+
+    let filter = TaskFilter {
+        limit: 1_000,
+        ..TaskFilter::default()
+    };
+    let page = scene.store().tasks().list(&filter).await.expect("readable");
     let listed: Vec<String> = page.items.into_iter().map(|t| t.record.title).collect();
     assert_eq!(listed, titles);
 }
@@ -188,25 +170,23 @@ pub async fn a_bulk_create_keeps_its_order(scene: Scene) {
 pub async fn listings_page_and_filter(scene: Scene) {
     let ada = scene.agent("ada").await;
     for number in 0..7 {
-        ada.create(tagged(
-            &format!("Task {number}"),
-            &[if number % 2 == 0 { "even" } else { "odd" }],
-        ))
-        .await;
+        let tag = if number % 2 == 0 { "even" } else { "odd" };
+        ada.create(tagged_task(&format!("Task {number}"), &[tag])).await;
     }
     let claim = ada.claim().await;
+
     let list = async |filter: TaskFilter| scene.store().tasks().list(&filter).await.expect("readable");
+
     let mut titles = Vec::new();
     let mut cursor = None;
     loop {
-        let statuses = vec![TaskStatus::Pending, TaskStatus::Claimed];
-        let page = list(TaskFilter {
+        let filter = TaskFilter {
             limit: 2,
             cursor,
-            statuses,
+            statuses: vec![TaskStatus::Pending, TaskStatus::Claimed],
             ..TaskFilter::default()
-        })
-        .await;
+        };
+        let page = list(filter).await;
         titles.extend(page.items.into_iter().map(|t| t.record.title));
         cursor = page.cursor;
         if cursor.is_none() {
@@ -217,32 +197,29 @@ pub async fn listings_page_and_filter(scene: Scene) {
         titles,
         ["Task 1", "Task 2", "Task 3", "Task 4", "Task 5", "Task 6", "Task 0"]
     );
+
     let all = TaskFilter {
         limit: 100,
         ..TaskFilter::default()
     };
-    let odd = list(TaskFilter {
+    let by_tag = TaskFilter {
         tags: strings(&["odd"]),
         ..all.clone()
-    })
-    .await;
-    assert_eq!(odd.items.len(), 3);
-    let mine = list(TaskFilter {
+    };
+    assert_eq!(list(by_tag).await.items.len(), 3);
+
+    let by_claimer = TaskFilter {
         claimed_by: Some("ada".to_owned()),
         ..all.clone()
-    })
-    .await;
-    assert_eq!(mine.items[0].key, claim.key);
-    assert_eq!(
-        list(TaskFilter {
-            text: Some("task 5".to_owned()),
-            ..all
-        })
-        .await
-        .items
-        .len(),
-        1
-    );
+    };
+    assert_eq!(list(by_claimer).await.items[0].key, claim.key);
+
+    let by_text = TaskFilter {
+        text: Some("task 5".to_owned()),
+        ..all
+    };
+    assert_eq!(list(by_text).await.items.len(), 1);
+
     let held = scene.store().tasks().of_session(ada.session()).await.expect("readable");
     assert_eq!((held.len(), held[0].key.as_str()), (1, claim.key.as_str()));
 }
@@ -253,9 +230,11 @@ pub async fn counters_follow_the_tasks(scene: Scene) {
     for number in 0..4 {
         ada.create_titled(&format!("task {number}")).await;
     }
+
     ada.complete(&ada.claim().await).await.expect("claimed");
     ada.fail(&ada.claim().await, "no", false).await.expect("claimed");
     ada.claim().await;
+
     let (counts, _) = scene.store().now().await.expect("readable");
     assert_eq!(
         (counts.pending, counts.claimed, counts.completed, counts.failed),
@@ -268,12 +247,13 @@ pub async fn bad_task_requests_write_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let before = scene.csn().await;
     let good = || NewTask::titled("a task");
+
     for (field, bad) in [
         ("title", NewTask::titled(" ")),
         ("title", NewTask::titled("x".repeat(limits::TITLE_BYTES + 1))),
-        ("priority", urgent("x", 0)),
-        ("priority", urgent("x", 6)),
-        ("tags", tagged("x", &["a\u{1f}b"])),
+        ("priority", task_with_priority("x", 0)),
+        ("priority", task_with_priority("x", 6)),
+        ("tags", tagged_task("x", &["a\u{1f}b"])),
         (
             "requires",
             NewTask {
@@ -353,27 +333,25 @@ pub async fn bad_task_requests_write_nothing(scene: Scene) {
         ),
     ] {
         let bulk = CreateTasks::new(vec![good(), bad]);
-        refused!(ada.ask(bulk).await, Error::Invalid { field: named, .. } if named == field);
+        assert_invalid(ada.ask(bulk).await, field);
     }
-    refused!(
-        ada.ask(CreateTasks::new(Vec::new())).await,
-        Error::Invalid { field: "tasks", .. }
-    );
-    refused!(ada.claim_id("xyz").await, Error::Invalid { field: "id", .. });
-    let certain = |claim: ClaimTask| ClaimTask {
+
+    assert_invalid(ada.ask(CreateTasks::new(Vec::new())).await, "tasks");
+    assert_invalid(ada.claim_id("xyz").await, "id");
+
+    let by_id = |claim: ClaimTask| ClaimTask {
         id: Some("01234567".to_owned()),
         ..claim
     };
-    refused!(
-        ada.ask(certain(ClaimTask::new(strings(&["a"])))).await,
-        Error::Invalid { field: "tags", .. }
-    );
+    assert_invalid(ada.ask(by_id(ClaimTask::new(strings(&["a"])))).await, "tags");
     let waiting = ClaimTask {
         wait: Some(1),
         ..ClaimTask::new(Vec::new())
     };
-    refused!(ada.ask(certain(waiting)).await, Error::Invalid { field: "wait", .. });
+    assert_invalid(ada.ask(by_id(waiting)).await, "wait");
+
     let failure = FailTask::new("01234567".to_owned(), Token(1), String::new(), true, "{}".to_owned());
-    refused!(ada.ask(failure).await, Error::Invalid { field: "reason", .. });
+    assert_invalid(ada.ask(failure).await, "reason");
+
     assert_eq!(scene.csn().await, before);
 }

@@ -1,14 +1,14 @@
 //! Tasks that declare which files they touch. A claim prefers tasks that don't overlap with other agents' work.
 
 use agentcoord_core::agent::{Register, SessionKind};
-use agentcoord_core::limits;
 use agentcoord_core::lock::{AcquireLock, LockMode};
 use agentcoord_core::task::{CreateTasks, NewTask, NextTasks, TurnTasks};
+use agentcoord_core::{Error, limits};
 
-use crate::actor::{Player, Scene, claimed, granted, locking, registration, strings, waiting};
-use crate::refused;
+use crate::actor::{Player, Scene, claimed, granted, lock_request, registration, strings, waiting};
+use crate::assert_err;
 
-fn touching(title: &str, paths: &[&str]) -> NewTask {
+fn task_touching(title: &str, paths: &[&str]) -> NewTask {
     NewTask {
         touches: strings(paths),
         ..NewTask::titled(title)
@@ -16,58 +16,58 @@ fn touching(title: &str, paths: &[&str]) -> NewTask {
 }
 
 /// Claims a task and returns its title.
-async fn next(scene: &Scene, player: &Player) -> String {
-    scene.task(&player.claim().await.key).await.record.title
+async fn claim_title(scene: &Scene, client: &Player) -> String {
+    scene.task(&client.claim().await.key).await.record.title
 }
 
 /// Checks that a claim takes the oldest task whose files are neither locked nor touched by another agent's claimed
 /// task. A locked directory covers every file in it, and a name is treated like any other path.
 pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
-    ada.create(touching("time", &["src/time.rs"])).await;
-    ada.create(touching("time again", &["README.md", "./src/x/../time.rs"]))
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
+
+    ada.create(task_touching("time", &["src/time.rs"])).await;
+    ada.create(task_touching("time again", &["README.md", "./src/x/../time.rs"]))
         .await;
-    ada.create(touching("all of docs", &["docs/"])).await;
-    ada.create(touching("a name", &["@release"])).await;
-    ada.create(touching("a page", &["docs/a.md"])).await;
-    ada.create(touching("number", &["src/number.rs"])).await;
+    ada.create(task_touching("all of docs", &["docs/"])).await;
+    ada.create(task_touching("a name", &["@release"])).await;
+    ada.create(task_touching("a page", &["docs/a.md"])).await;
+    ada.create(task_touching("number", &["src/number.rs"])).await;
+
     eve.hold(&["docs/"]).await;
-    granted(
-        eve.ask(AcquireLock {
-            mode: LockMode::Shared,
-            ..locking(&["@release"])
-        })
-        .await
-        .expect("accepted"),
-    );
-    assert_eq!(next(&scene, &ada).await, "time");
-    assert_eq!(next(&scene, &bob).await, "number");
+    let request = AcquireLock {
+        mode: LockMode::Shared,
+        ..lock_request(&["@release"])
+    };
+    granted(eve.ask(request).await.expect("accepted"));
+
+    assert_eq!(claim_title(&scene, &ada).await, "time");
+    assert_eq!(claim_title(&scene, &bob).await, "number");
+
     // Eve's own locks are no reason to skip a task.
-    assert_eq!(next(&scene, &eve).await, "all of docs");
+    assert_eq!(claim_title(&scene, &eve).await, "all of docs");
 }
 
 /// Checks that a claim records a pass against the first task it skips, and that this task is taken after
 /// [`limits::PASSES`] passes. The count doesn't outlive the task's claim.
 pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
-    let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
+    let ada = scene.agent("ada").await;
+    let eve = scene.agent("eve").await;
     eve.hold(&["a"]).await;
-    let (first, second) = (
-        ada.create(touching("first", &["a"])).await,
-        ada.create(touching("second", &["a"])).await,
-    );
+    let first = ada.create(task_touching("first", &["a"])).await;
+    let second = ada.create(task_touching("second", &["a"])).await;
     for _ in 0..2 * limits::PASSES {
-        ada.create(touching("other", &["b"])).await;
+        ada.create(task_touching("other", &["b"])).await;
     }
+
     let mut order = Vec::new();
     for _ in 0..2 * limits::PASSES + 2 {
         let claim = ada.claim().await;
         order.push(scene.task(&claim.key).await.record.title);
         ada.complete(&claim).await.expect("claimed");
     }
+
     let others = vec!["other"; limits::PASSES as usize];
     assert_eq!(order, [&others[..], &["first"], &others, &["second"]].concat());
     for key in [first, second] {
@@ -78,28 +78,33 @@ pub async fn a_task_is_passed_over_a_bounded_number_of_times(scene: Scene) {
 /// Checks that files in use never leave an agent without a task. If there's no alternative with the same priority near
 /// the front of the queue, the agent gets the best task, which doesn't count as skipped.
 pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene) {
-    let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
+    let ada = scene.agent("ada").await;
+    let eve = scene.agent("eve").await;
     eve.hold(&["src/"]).await;
-    ada.create(NewTask {
+
+    let new_task = NewTask {
         priority: 2,
-        ..touching("low", &["docs/a.md"])
-    })
-    .await;
-    let second = ada.create(touching("second", &["src/a.rs"])).await;
-    ada.create(NewTask {
+        ..task_touching("low", &["docs/a.md"])
+    };
+    ada.create(new_task).await;
+    let second = ada.create(task_touching("second", &["src/a.rs"])).await;
+    let new_task = NewTask {
         priority: 4,
-        ..touching("first", &["src/b.rs"])
-    })
-    .await;
-    assert_eq!(next(&scene, &ada).await, "first");
+        ..task_touching("first", &["src/b.rs"])
+    };
+    ada.create(new_task).await;
+
+    assert_eq!(claim_title(&scene, &ada).await, "first");
+
     for _ in 1..limits::TASKS_COMPARED {
-        ada.create(touching("in use", &["src/c.rs"])).await;
+        ada.create(task_touching("in use", &["src/c.rs"])).await;
     }
-    ada.create(touching("free, but too far", &["docs/b.md"])).await;
+    ada.create(task_touching("free, but too far", &["docs/b.md"])).await;
+
     assert_eq!(scene.task(&second).await.passed_over, None);
-    assert_eq!(next(&scene, &ada).await, "second");
+    assert_eq!(claim_title(&scene, &ada).await, "second");
     assert_eq!(
-        next(&scene, &ada).await,
+        claim_title(&scene, &ada).await,
         "free, but too far",
         "it is near enough by then"
     );
@@ -109,63 +114,71 @@ pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene)
 pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
     let ada = scene.agent("ada").await;
     for (title, path) in [("a1", "a"), ("a2", "a"), ("b1", "b"), ("a3", "a"), ("c1", "c")] {
-        ada.create(touching(title, &[path])).await;
+        ada.create(task_touching(title, &[path])).await;
     }
+
     let mut titles = Vec::new();
-    for most in [3, 4] {
+    for limit in [3, 4] {
         let body = TurnTasks {
             ends: Vec::new(),
-            claim: Some(NextTasks::new(Vec::new(), most)),
+            claim: Some(NextTasks::new(Vec::new(), limit)),
         };
         for claim in ada.ask(body).await.expect("a live session").claims {
             titles.push(scene.task(&claim.key).await.record.title);
         }
     }
+
     assert_eq!(titles, ["a1", "b1", "c1", "a2", "a3"]);
 }
 
 /// Checks that a shell agent's own tasks don't steer it away from others that touch the same files, since it does one
 /// thing at a time.
-pub async fn the_own_tasks_of_a_shell_agent_do_not_count(scene: Scene) {
+pub async fn shell_agent_ignores_overlap_with_its_tasks(scene: Scene) {
     let shell = Register {
         kind: SessionKind::Shell,
         ttl: limits::SHELL_SESSION_TTL,
         ..registration("shell")
     };
-    let (shell, process) = (scene.agent_as(shell).await, scene.agent("process").await);
+    let shell = scene.agent_as(shell).await;
+    let process = scene.agent("process").await;
+
     for title in ["first", "second", "third"] {
-        shell.create(touching(title, &["a"])).await;
+        shell.create(task_touching(title, &["a"])).await;
     }
-    shell.create(touching("elsewhere", &["b"])).await;
+    shell.create(task_touching("elsewhere", &["b"])).await;
+
     assert_eq!(
-        (next(&scene, &shell).await, next(&scene, &shell).await),
+        (claim_title(&scene, &shell).await, claim_title(&scene, &shell).await),
         ("first".to_owned(), "second".to_owned())
     );
-    assert_eq!(next(&scene, &process).await, "elsewhere");
+    assert_eq!(claim_title(&scene, &process).await, "elsewhere");
 }
 
 /// Checks that a task that becomes ready goes to the longest-waiting claim, whatever files it touches.
 pub async fn a_waiting_claim_gets_a_task_whose_files_are_in_use(scene: Scene) {
-    let (ada, eve) = (scene.agent("ada").await, scene.agent("eve").await);
+    let ada = scene.agent("ada").await;
+    let eve = scene.agent("eve").await;
     eve.hold(&["a"]).await;
     let ticket = waiting(ada.wait_claim(&[]).await);
-    let key = eve.create(touching("a task", &["a"])).await;
+
+    let key = eve.create(task_touching("a task", &["a"])).await;
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
 /// Checks that a task's paths are validated like lock paths, and that their number is limited.
 pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
+
     for path in ["", ".", "../a", "/etc/passwd", "a\nb"] {
-        let created = ada.ask(CreateTasks::new(vec![touching("a task", &[path])])).await;
-        refused!(created, agentcoord_core::Error::Invalid { field: "touches", given, .. } if given.matches('`').count() <= 2);
+        let created = ada.ask(CreateTasks::new(vec![task_touching("a task", &[path])])).await;
+        assert_err!(created, Error::Invalid { field: "touches", given, .. } if given.matches('`').count() <= 2);
     }
+
     let many: Vec<String> = (0..=limits::TOUCHES).map(|n| format!("f{n}")).collect();
-    let created = ada
-        .ask(CreateTasks::new(vec![NewTask {
-            touches: many,
-            ..NewTask::titled("a task")
-        }]))
-        .await;
-    refused!(created, agentcoord_core::Error::Invalid { field: "touches", given, .. } if given == "`17 paths`");
+    let task = NewTask {
+        touches: many,
+        ..NewTask::titled("a task")
+    };
+    let created = ada.ask(CreateTasks::new(vec![task])).await;
+    assert_err!(created, Error::Invalid { field: "touches", given, .. } if given == "`17 paths`");
 }

@@ -3,24 +3,28 @@
 use agentcoord_core::task::{Claim, ClaimTask, CreateTasks, NewTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use super::tasks::tagged;
+use super::tasks::tagged_task;
 use crate::actor::{Scene, claimed, waiting};
-use crate::refused;
+use crate::assert_err;
 
 /// Checks that creating a task hands it to the longest-waiting agent that matches, in the same step and with one
 /// wake-up.
 pub async fn create_hands_off_to_the_longest_waiting_agent(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     waiting(ada.wait_claim(&["frontend"]).await);
     let first = waiting(bob.wait_claim(&["backend"]).await);
     let second = waiting(eve.wait_claim(&[]).await);
+
     let before = scene.csn().await;
-    let key = scene.human("grace").await.create(tagged("a task", &["backend"])).await;
-    assert_eq!(scene.wakes(before).await, [first.as_str()]);
+    let key = scene
+        .human("grace")
+        .await
+        .create(tagged_task("a task", &["backend"]))
+        .await;
+    assert_eq!(scene.wakeups(before).await, [first.as_str()]);
+
     let claim = claimed(bob.confirm_task(&first).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 1));
     assert_eq!(waiting(eve.confirm_task(&second).await), second);
@@ -29,11 +33,15 @@ pub async fn create_hands_off_to_the_longest_waiting_agent(scene: Scene) {
 
 /// Checks that an unconfirmed hand-off goes to the next waiter and does not count as an attempt or a crash.
 pub async fn an_unconfirmed_hand_off_moves_on(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let (first, second) = (waiting(ada.wait_claim(&[]).await), waiting(bob.wait_claim(&[]).await));
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let first = waiting(ada.wait_claim(&[]).await);
+    let second = waiting(bob.wait_claim(&[]).await);
     let key = scene.human("grace").await.create_titled("a task").await;
+
     scene.pass(limits::OFFER).await;
     scene.settle().await;
+
     let claim = claimed(bob.confirm_task(&second).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 1));
     assert_eq!(waiting(ada.confirm_task(&first).await), first, "ada is still waiting");
@@ -42,23 +50,19 @@ pub async fn an_unconfirmed_hand_off_moves_on(scene: Scene) {
 
 /// Checks that each task wakes one agent: two tasks created together wake two agents.
 pub async fn each_task_wakes_one_agent(scene: Scene) {
-    let (ada, bob, eve) = (
-        scene.agent("ada").await,
-        scene.agent("bob").await,
-        scene.agent("eve").await,
-    );
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.agent("eve").await;
     let first = waiting(ada.wait_claim(&[]).await);
     let second = waiting(bob.wait_claim(&[]).await);
     let third = waiting(eve.wait_claim(&[]).await);
+
     let before = scene.csn().await;
     let tasks = vec![NewTask::titled("one"), NewTask::titled("two")];
-    let created = scene
-        .human("grace")
-        .await
-        .ask(CreateTasks::new(tasks))
-        .await
-        .expect("accepted");
-    assert_eq!(scene.wakes(before).await, [first.as_str(), second.as_str()]);
+    let grace = scene.human("grace").await;
+    let created = grace.ask(CreateTasks::new(tasks)).await.expect("accepted");
+
+    assert_eq!(scene.wakeups(before).await, [first.as_str(), second.as_str()]);
     assert_eq!(claimed(ada.confirm_task(&first).await).key, created.items[0].key);
     assert_eq!(claimed(bob.confirm_task(&second).await).key, created.items[1].key);
     waiting(eve.confirm_task(&third).await);
@@ -66,48 +70,55 @@ pub async fn each_task_wakes_one_agent(scene: Scene) {
 
 /// Checks that a task is never handed to a waiter whose session has ended.
 pub async fn a_task_never_goes_to_a_dead_waiter(scene: Scene) {
-    let (dead, eve) = (scene.agent("dead").await, scene.agent("eve").await);
+    let dead = scene.agent("dead").await;
+    let eve = scene.agent("eve").await;
     waiting(dead.wait_claim(&[]).await);
     let ticket = waiting(eve.wait_claim(&[]).await);
+
     for _ in 0..2 {
         scene.pass(limits::SESSION_TTL / 2).await;
         eve.beat().await;
     }
+
     scene.human("grace").await.create_titled("a task").await;
     claimed(eve.confirm_task(&ticket).await);
 }
 
 /// Checks that a claim that times out leaves the queue, and that its client is woken.
-pub async fn a_claim_stops_waiting_in_time(scene: Scene) {
+pub async fn waiting_claim_times_out(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = ClaimTask {
         wait: Some(2_000),
         ..ClaimTask::new(Vec::new())
     };
     let ticket = waiting(ada.ask(body).await.expect("accepted"));
+
     scene.pass(2_000).await;
     let before = scene.csn().await;
     let key = scene.human("grace").await.create_titled("a task").await;
-    assert!(scene.wakes(before).await.contains(&ticket.to_string()));
+
+    assert!(scene.wakeups(before).await.contains(&ticket.to_string()));
     assert!(matches!(ada.confirm_task(&ticket).await, Claim::Lapsed { .. }));
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
 /// Checks that a claim still gets a task that's offered in the same step in which its wait times out.
-pub async fn a_claim_gets_a_task_in_its_last_moment(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
-    let key = bob
-        .create(NewTask {
-            lease: Some(2_000),
-            ..NewTask::titled("a task")
-        })
-        .await;
+pub async fn claim_gets_a_task_at_its_deadline(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let new_task = NewTask {
+        lease: Some(2_000),
+        ..NewTask::titled("a task")
+    };
+    let key = bob.create(new_task).await;
     bob.claim().await;
+
     let body = ClaimTask {
         wait: Some(2_000),
         ..ClaimTask::new(Vec::new())
     };
     let ticket = waiting(ada.ask(body).await.expect("accepted"));
+
     scene.pass(2_000).await;
     scene.settle().await;
     assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
@@ -115,29 +126,34 @@ pub async fn a_claim_gets_a_task_in_its_last_moment(scene: Scene) {
 
 /// Checks that a withdrawn claim returns its task to its place without counting the attempt. A withdrawn wait leaves
 /// the queue.
-pub async fn a_withdrawn_claim_gives_the_task_back(scene: Scene) {
-    let (ada, bob) = (scene.agent("ada").await, scene.agent("bob").await);
+pub async fn withdrawn_claim_releases_its_task(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
     let key = ada.create_titled("a task").await;
+
     let op = ada.op(ClaimTask::new(Vec::new()));
     claimed(ada.send(&op).await.expect("accepted"));
     assert_eq!(ada.withdraw_task(op.request).await.as_deref(), Some(key.as_str()));
     assert_eq!(bob.claim().await.attempt, 1);
+
     let op = ada.op(ClaimTask::new(Vec::new()));
     waiting(ada.send(&op).await.expect("accepted"));
     assert_eq!(ada.withdraw_task(op.request).await, None);
     let next = bob.create_titled("next").await;
     assert_eq!(scene.task(&next).await.status, TaskStatus::Pending);
+
     let late = ada.op(ClaimTask::new(Vec::new()));
     ada.withdraw_task(late.request).await;
-    refused!(ada.send(&late).await, Error::TooOld { .. });
+    assert_err!(ada.send(&late).await, Error::TooOld { .. });
     assert_eq!(scene.task(&next).await.status, TaskStatus::Pending);
 }
 
 /// Checks that a repeated claim returns the same task, so a lost response doesn't lose the task.
-pub async fn a_claim_asked_again_is_the_same_claim(scene: Scene) {
+pub async fn retried_claim_returns_the_same_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("first").await;
     ada.create_titled("second").await;
+
     let op = ada.op(ClaimTask::new(Vec::new()));
     let first = claimed(ada.send(&op).await.expect("accepted"));
     assert_eq!(claimed(ada.send(&op).await.expect("accepted")), first);
