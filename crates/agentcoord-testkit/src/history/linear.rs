@@ -25,24 +25,25 @@ where
     if spans.is_empty() {
         return true;
     }
-    let mut moments: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * spans.len());
-    for (at, span) in spans.iter().enumerate() {
-        moments.push((span.from, false, at));
-        moments.push((span.to.unwrap_or(u64::MAX), true, at));
+
+    let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * spans.len());
+    for (index, span) in spans.iter().enumerate() {
+        events.push((span.from, false, index));
+        events.push((span.to.unwrap_or(u64::MAX), true, index));
     }
+
     // A step that starts when another ends may have come first.
-    moments.sort_unstable();
-    let action = |(_, ends, at): (u64, bool, usize)| {
-        let step = spans[at].step.clone();
+    events.sort_unstable();
+
+    let action = |(_, is_end, index): (u64, bool, usize)| {
+        let step = spans[index].step.clone();
+        let action = if is_end {
+            Action::Response(step)
+        } else {
+            Action::Call(step)
+        };
         // Treat every step as its own process, so that only the timestamps constrain the order.
-        (
-            at,
-            if ends {
-                Action::Response(step)
-            } else {
-                Action::Call(step)
-            },
-        )
+        (index, action)
     };
-    WGLChecker::<S>::is_linearizable(History::from_actions(moments.into_iter().map(action).collect()))
+    WGLChecker::<S>::is_linearizable(History::from_actions(events.into_iter().map(action).collect()))
 }

@@ -98,54 +98,55 @@ impl Recorder {
 /// If a file wasn't written by a [`Recorder`].
 #[must_use]
 pub fn read<C: DeserializeOwned, O: DeserializeOwned>(directory: &Path) -> Vec<Operation<C, O>> {
-    let mut all = Vec::new();
+    let mut history = Vec::new();
     for entry in fs::read_dir(directory).expect("the history directory is readable") {
         let entry = entry.expect("a directory entry");
         let process = entry.file_name().to_string_lossy().parse().expect("a process' number");
         let text = fs::read_to_string(entry.path()).expect("a history is text");
+
         let mut operations = BTreeMap::new();
         for line in text.lines() {
             match serde_json::from_str(line).expect("a valid history line") {
                 Line::Invoked { at, number, call } => {
-                    operations.insert(
+                    let operation = Operation {
+                        process,
                         number,
-                        Operation {
-                            process,
-                            number,
-                            invoked: at,
-                            call,
-                            returned: None,
-                        },
-                    );
+                        invoked: at,
+                        call,
+                        returned: None,
+                    };
+                    operations.insert(number, operation);
                 }
                 Line::Returned { at, number, outcome } => {
                     operations.get_mut(&number).expect("a call before its outcome").returned = Some((at, outcome));
                 }
             }
         }
-        all.extend(operations.into_values());
+
+        history.extend(operations.into_values());
     }
-    all.sort_by_key(|operation| operation.invoked);
-    all
+
+    history.sort_by_key(|operation| operation.invoked);
+    history
 }
 
 /// Formats a history's calls for an error message, one per line, with milliseconds since the first call.
-fn told<C: std::fmt::Debug, O: std::fmt::Debug>(history: &[&Operation<C, O>]) -> String {
-    let begun = history.first().map_or(0, |first| first.invoked);
-    let millis = |at: u64| (at.saturating_sub(begun)) as f64 / 1e6;
-    let line = |o: &&Operation<C, O>| match &o.returned {
+fn format_calls<C: std::fmt::Debug, O: std::fmt::Debug>(history: &[&Operation<C, O>]) -> String {
+    let start = history.first().map_or(0, |first| first.invoked);
+    let millis = |at: u64| (at.saturating_sub(start)) as f64 / 1e6;
+    let line = |operation: &&Operation<C, O>| match &operation.returned {
         Some((at, outcome)) => format!(
             "  {:>9.3} to {:>9.3}  process {}: {:?} -> {outcome:?}",
-            millis(o.invoked),
+            millis(operation.invoked),
             millis(*at),
-            o.process,
-            o.call
+            operation.process,
+            operation.call
         ),
         None => format!(
             "  {:>9.3} to       ?    process {}: {:?}",
-            millis(o.invoked),
-            o.process,
-            o.call
+            millis(operation.invoked),
+            operation.process,
+            operation.call
         ),
     };
     history.iter().map(line).collect::<Vec<_>>().join("\n")

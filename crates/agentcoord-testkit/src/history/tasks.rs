@@ -10,8 +10,8 @@ use agentcoord_core::task::TaskStatus;
 use serde::{Deserialize, Serialize};
 use todc_utils::specifications::Specification;
 
+use super::format_calls;
 use super::linear::{Span, is_linearizable};
-use super::told;
 
 /// A call made by a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +79,7 @@ pub fn check(history: &[Operation]) -> Result<Report, String> {
         calls: history.len(),
         ..Report::default()
     };
+
     for operation in history {
         match (&operation.call, &operation.returned) {
             (_, None) => report.unknown += 1,
@@ -88,10 +89,11 @@ pub fn check(history: &[Operation]) -> Result<Report, String> {
             _ => {}
         }
     }
-    for (task, history) in tasks(history) {
-        completed_once(&history)
-            .and_then(|()| has_an_order(&task, &history))
-            .map_err(|what| format!("task {task}: {what}"))?;
+
+    for (task, history) in group_by_task(history) {
+        check_single_completion(&history)
+            .and_then(|()| check_linearizable(&task, &history))
+            .map_err(|violation| format!("task {task}: {violation}"))?;
         report.tasks += 1;
         report.longest = report.longest.max(history.len());
     }
@@ -99,7 +101,7 @@ pub fn check(history: &[Operation]) -> Result<Report, String> {
 }
 
 /// Groups the calls by task. A session end belongs to every task that its process claimed.
-fn tasks(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
+fn group_by_task(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
     let mut tasks: BTreeMap<String, Vec<&Operation>> = BTreeMap::new();
     let mut claimed: BTreeMap<u32, BTreeSet<&str>> = BTreeMap::new();
     for operation in history {
@@ -107,6 +109,7 @@ fn tasks(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
             claimed.entry(operation.process).or_default().insert(key);
         }
     }
+
     for operation in history {
         match (&operation.call, &operation.returned) {
             (Call::Claim { .. }, Some((_, Outcome::Claimed(key, _))))
@@ -125,27 +128,30 @@ fn tasks(history: &[Operation]) -> BTreeMap<String, Vec<&Operation>> {
 }
 
 /// Checks that at most one completion of a task is acknowledged.
-fn completed_once(history: &[&Operation]) -> Result<(), String> {
-    let done = |o: &&&Operation| {
+fn check_single_completion(history: &[&Operation]) -> Result<(), String> {
+    let is_completion = |operation: &&Operation| {
         matches!(
-            (&o.call, &o.returned),
+            (&operation.call, &operation.returned),
             (Call::Complete(..), Some((_, Outcome::Now(TaskStatus::Completed))))
         )
     };
-    let done: Vec<&Operation> = history.iter().filter(done).copied().collect();
-    if done.len() > 1 {
-        Err(format!("completed more than once:\n{}", told(&done)))
+
+    let completions: Vec<&Operation> = history.iter().copied().filter(is_completion).collect();
+    if completions.len() > 1 {
+        Err(format!("completed more than once:\n{}", format_calls(&completions)))
     } else {
         Ok(())
     }
 }
 
 /// Checks that some ordering of the calls explains every outcome.
-fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
+fn check_linearizable(task: &str, history: &[&Operation]) -> Result<(), String> {
     let mut spans = Vec::new();
     for operation in history {
-        let (process, returned) = (operation.process, operation.returned.as_ref());
-        let (to, outcome) = (returned.map(|(at, _)| *at), returned.map(|(_, outcome)| outcome));
+        let process = operation.process;
+        let returned = operation.returned.as_ref();
+        let to = returned.map(|(at, _)| *at);
+        let outcome = returned.map(|(_, outcome)| outcome);
         let step = match (&operation.call, outcome) {
             (Call::Claim { leased }, Some(Outcome::Claimed(_, token))) => {
                 if *leased {
@@ -181,10 +187,14 @@ fn has_an_order(task: &str, history: &[&Operation]) -> Result<(), String> {
             step,
         });
     }
-    if is_linearizable::<Task>(&spans) {
+
+    if is_linearizable::<TaskSpec>(&spans) {
         return Ok(());
     }
-    Err(format!("no order explains what was seen of {task}:\n{}", told(history)))
+    Err(format!(
+        "no order explains what was seen of {task}:\n{}",
+        format_calls(history)
+    ))
 }
 
 #[derive(Clone, Debug)]
@@ -201,7 +211,7 @@ enum Step {
 }
 
 /// The specification of a task.
-struct Task;
+struct TaskSpec;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
@@ -214,16 +224,16 @@ struct State {
 
 impl State {
     fn finish(&mut self, claim: (u32, Token), status: TaskStatus) -> bool {
-        let lasts = self.claim == Some(claim);
-        if lasts {
+        let is_current = self.claim == Some(claim);
+        if is_current {
             self.claim = None;
             self.status = status.word();
         }
-        lasts
+        is_current
     }
 }
 
-impl Specification for Task {
+impl Specification for TaskSpec {
     type State = State;
     type Operation = Step;
 
@@ -240,13 +250,14 @@ impl Specification for Task {
         let mut next = state.clone();
         let pending = TaskStatus::Pending.word();
         // A scheduled task's delay runs out on its own.
-        let waits = state.status == pending || state.status == TaskStatus::Scheduled.word();
+        let is_claimable = state.status == pending || state.status == TaskStatus::Scheduled.word();
+
         let allowed = match step {
             Step::Claim(process, token) => {
                 next.claim = Some((*process, *token));
                 next.newest = Some(*token);
                 next.status = TaskStatus::Claimed.word();
-                waits && state.newest < Some(*token) && !state.ended.contains(process)
+                is_claimable && state.newest < Some(*token) && !state.ended.contains(process)
             }
             Step::Finish(process, token, status) => next.finish((*process, *token), *status),
             Step::MayFinish(process, token, status) => {
@@ -255,7 +266,7 @@ impl Specification for Task {
             }
             Step::Gone(process, token) => state.claim != Some((*process, *token)),
             // Workers with unknown outcomes may have lost the task often enough for it to be marked dead.
-            Step::Read(TaskStatus::Dead) => waits || state.status == TaskStatus::Dead.word(),
+            Step::Read(TaskStatus::Dead) => is_claimable || state.status == TaskStatus::Dead.word(),
             Step::Read(status) => state.status == status.word(),
             Step::End(process) => {
                 next.ended.insert(*process);

@@ -4,101 +4,102 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{LockMode, LockPath};
 use agentcoord_core::record::{LockRecord, LockTicketRecord};
 
-/// Returns whether two requests or locks of unrelated owners conflict.
-fn conflict(one: (&[LockPath], LockMode), other: (&[LockPath], LockMode)) -> bool {
-    let shared = one.1 == LockMode::Shared && other.1 == LockMode::Shared;
-    !shared
-        && one
-            .0
-            .iter()
-            .any(|path| other.0.iter().any(|theirs| path.overlaps(theirs)))
+/// Returns whether a lock or request conflicts with another one of an unrelated owner.
+fn conflicts(paths: &[LockPath], mode: LockMode, other_paths: &[LockPath], other_mode: LockMode) -> bool {
+    let both_shared = mode == LockMode::Shared && other_mode == LockMode::Shared;
+    let overlaps = |path: &LockPath| other_paths.iter().any(|other| path.overlaps(other));
+    !both_shared && paths.iter().any(overlaps)
 }
 
-fn of_lock(lock: &LockRecord) -> (&[LockPath], LockMode) {
-    (&lock.paths, lock.mode)
-}
-
-fn of_waiter(waiter: &LockTicketRecord) -> (&[LockPath], LockMode) {
-    (&waiter.paths, waiter.mode)
+fn lock_conflicts_with(lock: &LockRecord, request: &LockTicketRecord) -> bool {
+    conflicts(&lock.paths, lock.mode, &request.paths, request.mode)
 }
 
 /// Returns whether two locks are automatic ones of different checkouts.
-fn are_apart(one: Option<&Id>, other: Option<&Id>) -> bool {
+fn are_different_checkouts(one: Option<&Id>, other: Option<&Id>) -> bool {
     one.is_some() && other.is_some() && one != other
 }
 
 /// Returns whether all locks are free of conflicts, ignoring those between an owner and its ancestors.
-pub(super) fn one_holder(locks: &[LockRecord]) -> bool {
-    locks.iter().enumerate().all(|(at, lock)| {
-        locks[at + 1..].iter().all(|other| {
+pub(super) fn is_conflict_free(locks: &[LockRecord]) -> bool {
+    locks.iter().enumerate().all(|(index, lock)| {
+        locks[index + 1..].iter().all(|other| {
             let related = lock.owner.starts_with(&other.owner) || other.owner.starts_with(&lock.owner);
-            let apart = are_apart(lock.checkout.as_ref(), other.checkout.as_ref());
-            related || apart || !conflict(of_lock(lock), of_lock(other))
+            let in_other_checkout = are_different_checkouts(lock.checkout.as_ref(), other.checkout.as_ref());
+            related || in_other_checkout || !conflicts(&lock.paths, lock.mode, &other.paths, other.mode)
         })
     })
 }
 
 /// Returns whether a request would upgrade a shared lock held by its owner, or by an ancestor, to an exclusive one.
-pub(super) fn is_upgrade(asked: &LockTicketRecord, locks: &[LockRecord]) -> bool {
-    let takes = asked.look.is_none() && asked.mode == LockMode::Exclusive;
-    let has_it = |lock: &LockRecord| {
+pub(super) fn is_upgrade(request: &LockTicketRecord, locks: &[LockRecord]) -> bool {
+    let is_exclusive_acquire = request.look.is_none() && request.mode == LockMode::Exclusive;
+    let is_same_lock = |lock: &LockRecord| {
         (&lock.owner, &lock.paths, lock.mode, &lock.checkout)
-            == (&asked.owner, &asked.paths, asked.mode, &asked.checkout)
+            == (&request.owner, &request.paths, request.mode, &request.checkout)
     };
     let shares = |lock: &LockRecord| {
-        lock.mode == LockMode::Shared
-            && asked.owner.starts_with(&lock.owner)
-            && conflict(of_lock(lock), of_waiter(asked))
+        lock.mode == LockMode::Shared && request.owner.starts_with(&lock.owner) && lock_conflicts_with(lock, request)
     };
-    takes && locks.iter().any(shares) && !locks.iter().any(|lock| lock.offer.is_none() && has_it(lock))
+
+    is_exclusive_acquire
+        && locks.iter().any(shares)
+        && !locks.iter().any(|lock| lock.offer.is_none() && is_same_lock(lock))
 }
 
 /// Returns the owners that block a request.
-pub(super) fn blockers<'a>(
-    asked: &LockTicketRecord,
+pub(super) fn find_blockers<'a>(
+    request: &LockTicketRecord,
     locks: &'a [LockRecord],
     waiters: &'a [LockTicketRecord],
 ) -> Vec<&'a str> {
-    let passes = |owner: &str| asked.owner.starts_with(owner);
+    let is_self_or_ancestor = |owner: &str| request.owner.starts_with(owner);
     let blocks = |lock: &LockRecord, waiter: &LockTicketRecord| {
-        let apart = are_apart(lock.checkout.as_ref(), waiter.checkout.as_ref());
-        !apart && !waiter.owner.starts_with(&lock.owner) && conflict(of_lock(lock), of_waiter(waiter))
+        let in_other_checkout = are_different_checkouts(lock.checkout.as_ref(), waiter.checkout.as_ref());
+        !in_other_checkout && !waiter.owner.starts_with(&lock.owner) && lock_conflicts_with(lock, waiter)
     };
+
     let holders = locks
         .iter()
-        .filter(|lock| !passes(&lock.owner) && blocks(lock, asked))
+        .filter(|lock| !is_self_or_ancestor(&lock.owner) && blocks(lock, request))
         .map(|lock| &*lock.owner);
+
     let older = waiters.iter().filter(|waiter| {
-        let comes_first = waiter.seq < asked.seq && waiter.offered.is_none() && waiter.look.is_none();
+        let comes_first = waiter.seq < request.seq && waiter.offered.is_none() && waiter.look.is_none();
         // A waiter doesn't block the requester if it's waiting for the requester or one of its ancestors.
-        let waits_for_asker = || locks.iter().any(|lock| passes(&lock.owner) && blocks(lock, waiter));
-        let conflicts = conflict(of_waiter(waiter), of_waiter(asked));
-        comes_first && conflicts && !passes(&waiter.owner) && !waits_for_asker()
+        let waits_for_requester = || {
+            locks
+                .iter()
+                .any(|lock| is_self_or_ancestor(&lock.owner) && blocks(lock, waiter))
+        };
+        let is_conflict = conflicts(&waiter.paths, waiter.mode, &request.paths, request.mode);
+        comes_first && is_conflict && !is_self_or_ancestor(&waiter.owner) && !waits_for_requester()
     });
     holders.chain(older.map(|waiter| &*waiter.owner)).collect()
 }
 
 /// Returns whether a request is waiting for itself, meaning that one of its blockers is waiting, directly or through a
 /// descendant, for the requester or one of its ancestors.
-pub(super) fn waits_for_itself(asked: &LockTicketRecord, locks: &[LockRecord], waiters: &[LockTicketRecord]) -> bool {
-    let mut reached = blockers(asked, locks, waiters);
-    let mut at = 0;
-    while at < reached.len() {
-        let owner = reached[at];
-        if asked.owner.starts_with(owner) {
+pub(super) fn waits_for_itself(request: &LockTicketRecord, locks: &[LockRecord], waiters: &[LockTicketRecord]) -> bool {
+    let mut reached = find_blockers(request, locks, waiters);
+    let mut index = 0;
+    while index < reached.len() {
+        let owner = reached[index];
+        if request.owner.starts_with(owner) {
             return true;
         }
-        for waiter in waiters
+
+        let descendants = waiters
             .iter()
-            .filter(|waiter| waiter.offered.is_none() && waiter.owner.starts_with(owner))
-        {
-            for next in blockers(waiter, locks, waiters) {
+            .filter(|waiter| waiter.offered.is_none() && waiter.owner.starts_with(owner));
+        for waiter in descendants {
+            for next in find_blockers(waiter, locks, waiters) {
                 if !reached.contains(&next) {
                     reached.push(next);
                 }
             }
         }
-        at += 1;
+        index += 1;
     }
     false
 }

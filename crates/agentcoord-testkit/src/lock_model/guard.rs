@@ -7,7 +7,7 @@ use agentcoord_core::op::Blob;
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 
-use super::{DEADLOCKS_ARE_TOLD, GRANTED_IN_TURN, PLAIN, Scenario};
+use super::{DEADLOCKS_ARE_REPORTED, FAIR_GRANTS, PLAIN, Scenario};
 
 /// A part of the lock rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,14 +15,18 @@ pub enum Guard {
     /// Owners can be nested.
     Tree,
     /// A waiter that waits for the requester does not block it.
+    // RENAME: SkipOwnWaiters
     WaitersForTheAsker,
     /// An owner waits for whatever its descendants wait for.
+    // RENAME: DescendantWaits
     WaitsBelow,
     /// Older waiters take precedence.
     Queue,
     /// Deadlocks are detected.
+    // RENAME: DeadlockDetection
     Search,
-    /// Waiters ask again, even when nothing was offered to them.
+    /// Waiters poll again, even when nothing was offered to them.
+    // RENAME: Polling
     Looks,
 }
 
@@ -39,43 +43,36 @@ impl Guard {
 
     /// Returns the property that fails without this part, and a scenario that shows it.
     #[must_use]
+    // RENAME: detecting_scenario
     pub fn noticed_in(self) -> (&'static str, Scenario) {
-        let without = Some(self);
-        match self {
-            Self::Tree => (
-                GRANTED_IN_TURN,
-                Scenario {
-                    owners: &[None, Some(0)],
-                    without,
-                    ..PLAIN
-                },
-            ),
-            Self::WaitersForTheAsker | Self::Queue => (GRANTED_IN_TURN, Scenario { without, ..PLAIN }),
-            Self::WaitsBelow => (
-                DEADLOCKS_ARE_TOLD,
-                Scenario {
-                    owners: &[None, Some(0), None, Some(2)],
-                    without,
-                    ..PLAIN
-                },
-            ),
-            Self::Search | Self::Looks => (DEADLOCKS_ARE_TOLD, Scenario { without, ..PLAIN }),
-        }
+        let (property, owners): (_, &[_]) = match self {
+            Self::Tree => (FAIR_GRANTS, &[None, Some(0)]),
+            Self::WaitersForTheAsker | Self::Queue => (FAIR_GRANTS, PLAIN.owners),
+            Self::WaitsBelow => (DEADLOCKS_ARE_REPORTED, &[None, Some(0), None, Some(2)]),
+            Self::Search | Self::Looks => (DEADLOCKS_ARE_REPORTED, PLAIN.owners),
+        };
+
+        let scenario = Scenario {
+            owners,
+            without: Some(self),
+            ..PLAIN
+        };
+        (property, scenario)
     }
 }
 
 /// A filtered view of the rows, which hides some of them from the rules.
-pub(super) struct Shown<'a> {
+pub(super) struct FilteredRows<'a> {
     pub(super) rows: &'a mut MemoryRows,
-    pub(super) without: Option<Guard>,
+    pub(super) disabled: Option<Guard>,
 }
 
-impl Shown<'_> {
+impl FilteredRows<'_> {
     fn hides(&self, range: &Range, entry: &Entry) -> bool {
         let parts = entry.parts();
         // The range for an owner and its guards, and the range for all its descendants, end like this.
         let is_wide = range.to.ends_with(b"0");
-        match (self.without, parts[0]) {
+        match (self.disabled, parts[0]) {
             (Some(Guard::WaitersForTheAsker), "held") => !is_wide,
             (Some(Guard::Search), "held" | "waits") => is_wide,
             (Some(Guard::Queue), "path") => parts[2].starts_with('w'),
@@ -87,7 +84,7 @@ impl Shown<'_> {
     }
 }
 
-impl Rows for Shown<'_> {
+impl Rows for FilteredRows<'_> {
     fn state(&mut self) -> Result<State> {
         self.rows.state()
     }
@@ -109,9 +106,10 @@ impl Rows for Shown<'_> {
     }
 
     fn scan(&mut self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
-        if self.without.is_none() {
+        if self.disabled.is_none() {
             return self.rows.scan(range, limit);
         }
+
         // Hidden entries must not count towards the limit.
         let mut entries = self.rows.scan(range, usize::MAX)?;
         entries.retain(|entry| !self.hides(range, entry));

@@ -9,21 +9,20 @@ mod guard;
 pub mod replay;
 mod world;
 
-use agentcoord_core::ids::{RequestNo, Ticket};
 use agentcoord_core::lock::{Acquire, LockMode};
 use stateright::{Checker, HasDiscoveries, Model, Path, Property};
 
 pub use guard::Guard;
-pub use world::{Sent, World};
+pub use world::{Exchange, World};
 
 /// Two owners never hold conflicting locks, unless one is the other's ancestor.
-pub const ONE_HOLDER: &str = "locks have one holder";
+pub const MUTUAL_EXCLUSION: &str = "locks have one holder";
 /// A request is granted if and only if nothing blocks it.
-pub const GRANTED_IN_TURN: &str = "requests are granted in turn";
+pub const FAIR_GRANTS: &str = "requests are granted in turn";
 /// A request is refused as a deadlock only if it really is one.
-pub const TRUE_CYCLES: &str = "told deadlocks are deadlocks";
+pub const NO_FALSE_DEADLOCKS: &str = "told deadlocks are deadlocks";
 /// When no owner can proceed, a waiter's next poll reports the deadlock.
-pub const DEADLOCKS_ARE_TOLD: &str = "deadlocks are told";
+pub const DEADLOCKS_ARE_REPORTED: &str = "deadlocks are told";
 
 /// The parameters for a model run.
 #[derive(Clone, Debug)]
@@ -31,25 +30,32 @@ pub struct Scenario {
     /// The owners. Each is a session, either nested under the owner with this index or at the root.
     pub owners: &'static [Option<usize>],
     /// The requests that an owner may make.
+    // RENAME: requests
     pub wishes: &'static [Wish],
     /// How many locks an owner may hold or wait for.
+    // RENAME: max_locks
     pub held: usize,
     /// How many waiting requests an owner may have.
+    // RENAME: max_waiting
     pub asked: usize,
     /// How many owners may end.
+    // RENAME: max_ended
     pub ends: usize,
     /// A part of the rules to disable, to check that the properties detect its absence.
+    // RENAME: disabled
     pub without: Option<Guard>,
 }
 
 /// A request that an owner may make.
 #[derive(Clone, Copy, Debug)]
+// RENAME: LockRequest
 pub struct Wish {
     /// The paths.
     pub paths: &'static [&'static str],
     /// Exclusive or shared.
     pub mode: LockMode,
-    /// Whether it takes the paths, or only waits until they are free.
+    /// Whether it acquires the paths, or only waits until they are free.
+    // RENAME: acquires
     pub takes: bool,
     /// The number of the checkout that an automatic lock protects.
     pub checkout: Option<usize>,
@@ -57,6 +63,7 @@ pub struct Wish {
 
 /// Returns a request for an exclusive lock on some paths.
 #[must_use]
+// RENAME: exclusive
 pub const fn take(paths: &'static [&'static str]) -> Wish {
     Wish {
         paths,
@@ -67,6 +74,7 @@ pub const fn take(paths: &'static [&'static str]) -> Wish {
 }
 
 /// Three unrelated owners and three paths that overlap.
+// RENAME: THREE_OWNERS
 pub const PLAIN: Scenario = Scenario {
     owners: &[None, None, None],
     wishes: &[take(&["o/a"]), take(&["o/b"]), take(&["o/"])],
@@ -80,45 +88,44 @@ pub const PLAIN: Scenario = Scenario {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// An owner makes a request. Both are identified by index.
-    Ask(usize, usize),
+    Request(usize, usize),
     /// A waiting request's client polls again. Requests are numbered in queue order.
-    Look(usize),
+    Poll(usize),
     /// An owner releases a lock. Locks are numbered in the order in which they were granted.
     Release(usize),
     /// An owner's session ends.
     End(usize),
     /// Time passes, so that unconfirmed offers lapse.
-    Pass,
+    AdvanceClock,
 }
 
 impl Scenario {
     /// Returns the state in which all owners are registered and hold nothing.
     #[must_use]
-    pub fn begin(&self) -> World {
+    pub fn initial_world(&self) -> World {
         World::new(self)
     }
 
     /// Returns every step that can come next.
     #[must_use]
-    pub fn steps(&self, world: &World) -> Vec<Action> {
+    pub fn possible_actions(&self, world: &World) -> Vec<Action> {
         let mut steps = Vec::new();
-        for owner in (0..self.owners.len()).filter(|owner| world.lives(*owner)) {
-            let (held, asked) = world.busy(owner);
-            if asked < self.asked && held + asked < self.held {
-                steps.extend((0..self.wishes.len()).map(|wish| Action::Ask(owner, wish)));
+        for owner in (0..self.owners.len()).filter(|owner| world.is_live(*owner)) {
+            let (held, waiting) = world.count_locks_and_waits(owner);
+            if waiting < self.asked && held + waiting < self.held {
+                steps.extend((0..self.wishes.len()).map(|request| Action::Request(owner, request)));
             }
-            if world.ended() < self.ends {
+            if world.count_ended() < self.ends {
                 steps.push(Action::End(owner));
             }
         }
-        steps.extend((0..world.waiters().len()).map(Action::Look));
-        steps.extend(
-            (0..world.locks().len())
-                .filter(|at| world.locks()[*at].offer.is_none())
-                .map(Action::Release),
-        );
+
+        steps.extend((0..world.waiters().len()).map(Action::Poll));
+        let held_locks = (0..world.locks().len()).filter(|index| world.locks()[*index].offer.is_none());
+        steps.extend(held_locks.map(Action::Release));
+
         if world.locks().iter().any(|lock| lock.offer.is_some()) {
-            steps.push(Action::Pass);
+            steps.push(Action::AdvanceClock);
         }
         steps
     }
@@ -134,14 +141,19 @@ impl Scenario {
     /// Returns whether no owner can proceed: every owner with a lock is waiting, directly or through a descendant, and
     /// no waiter's poll changes anything.
     fn is_stuck(&self, world: &World) -> bool {
-        let (locks, waiters) = (world.locks(), world.waiters());
+        let locks = world.locks();
+        let waiters = world.waiters();
         let is_blocked = |owner: &str| waiters.iter().any(|waiter| waiter.owner.starts_with(owner));
         if waiters.is_empty() || !locks.iter().all(|lock| lock.offer.is_none() && is_blocked(&lock.owner)) {
             return false;
         }
-        (0..waiters.len()).all(|at| {
+
+        (0..waiters.len()).all(|index| {
             let mut later = world.clone();
-            matches!(later.take(self, Action::Look(at)).answer, Some(Acquire::Queued { .. }))
+            matches!(
+                later.apply(self, Action::Poll(index)).response,
+                Some(Acquire::Queued { .. })
+            )
         })
     }
 }
@@ -151,36 +163,33 @@ impl Model for Scenario {
     type Action = Action;
 
     fn init_states(&self) -> Vec<World> {
-        vec![self.begin()]
+        vec![self.initial_world()]
     }
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
-        if world.fault().is_none() {
-            actions.extend(self.steps(world));
+        if world.violation().is_none() {
+            actions.extend(self.possible_actions(world));
         }
     }
 
     fn next_state(&self, last: &World, action: Action) -> Option<World> {
         let mut world = last.clone();
-        world.take(self, action);
+        world.apply(self, action);
         Some(world)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always(ONE_HOLDER, |_, world: &World| expected::one_holder(world.locks())),
-            Property::always(GRANTED_IN_TURN, |_, world: &World| {
-                world.fault() != Some(GRANTED_IN_TURN)
+            Property::always(MUTUAL_EXCLUSION, |_, world: &World| {
+                expected::is_conflict_free(world.locks())
             }),
-            Property::always(TRUE_CYCLES, |_, world: &World| world.fault() != Some(TRUE_CYCLES)),
-            Property::always(DEADLOCKS_ARE_TOLD, |scenario: &Self, world: &World| {
+            Property::always(FAIR_GRANTS, |_, world: &World| world.violation() != Some(FAIR_GRANTS)),
+            Property::always(NO_FALSE_DEADLOCKS, |_, world: &World| {
+                world.violation() != Some(NO_FALSE_DEADLOCKS)
+            }),
+            Property::always(DEADLOCKS_ARE_REPORTED, |scenario: &Self, world: &World| {
                 !scenario.is_stuck(world)
             }),
         ]
     }
-}
-
-/// Returns a request's ticket.
-fn ticket(client: &agentcoord_core::ids::Id, request: u64) -> Ticket {
-    Ticket::of(client, RequestNo(request))
 }

@@ -11,7 +11,7 @@ use crate::harness::Harness;
 use crate::random::Random;
 
 /// The length of a random run.
-const STEPS: usize = 60;
+const RANDOM_RUN_STEPS: usize = 60;
 
 /// Replays each guard's counterexample with all the rules enabled, followed by some random runs.
 pub async fn run<H: Harness>(runs: u64) {
@@ -22,16 +22,14 @@ pub async fn run<H: Harness>(runs: u64) {
                 .counterexample(broken)
                 .unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
             let mut steps = steps.into_iter();
-            replay(
-                &H::start(&variant).await,
-                &Scenario {
-                    without: None,
-                    ..scenario
-                },
-                |_| steps.next(),
-            )
-            .await;
+
+            let with_all_rules = Scenario {
+                without: None,
+                ..scenario
+            };
+            replay(&H::start(&variant).await, &with_all_rules, |_| steps.next()).await;
         }
+
         for seed in 0..runs {
             let scenario = Scenario {
                 owners: &[None, Some(0), Some(0), None],
@@ -40,9 +38,10 @@ pub async fn run<H: Harness>(runs: u64) {
                 ends: 1,
                 ..PLAIN
             };
-            let (mut random, mut left) = (Random::new(seed), STEPS);
+            let mut random = Random::new(seed);
+            let mut remaining = RANDOM_RUN_STEPS;
             let choose = |steps: &[Action]| {
-                left = left.checked_sub(1)?;
+                remaining = remaining.checked_sub(1)?;
                 random.pick(steps).copied()
             };
             replay(&H::start(&variant).await, &scenario, choose).await;
@@ -53,31 +52,32 @@ pub async fn run<H: Harness>(runs: u64) {
 /// Takes steps as long as `choose` returns one. Skips steps that are not possible.
 async fn replay(harness: &impl Harness, scenario: &Scenario, mut choose: impl FnMut(&[Action]) -> Option<Action>) {
     let engine = harness.engine();
-    let (mut world, mut taken) = (scenario.begin(), Vec::new());
-    for (call, _) in World::beginning(scenario).calls {
+    let mut world = scenario.initial_world();
+    let mut taken = Vec::new();
+    for (call, _) in World::setup_calls(scenario).calls {
         engine.step(call).await.expect("the backend responds to a registration");
     }
+
     loop {
-        let possible = scenario.steps(&world);
+        let possible = scenario.possible_actions(&world);
         let Some(action) = choose(&possible) else { return };
         if !possible.contains(&action) {
             continue;
         }
+
         taken.push(action);
-        if action == Action::Pass {
+        if action == Action::AdvanceClock {
             harness.advance(Duration::from_millis(limits::OFFER)).await;
         }
-        for (call, expected) in world.take(scenario, action).calls {
-            let (verb, answer) = (
-                call.verb,
-                engine.step(call).await.expect("the backend responds to a step"),
-            );
-            let read = |bytes: &[u8]| decode::<Value>(bytes, verb).expect("an answer");
+        for (call, expected) in world.apply(scenario, action).calls {
+            let verb = call.verb;
+            let response = engine.step(call).await.expect("the backend responds to a step");
+            let parse = |bytes: &[u8]| decode::<Value>(bytes, verb).expect("an answer");
             // The model doesn't track clients, but a tick's response depends on when they expire.
             assert!(
-                verb == "agent/tick" || read(&answer) == read(&expected),
+                verb == "agent/tick" || parse(&response) == parse(&expected),
                 "{verb} after {taken:?}: {}",
-                read(&answer)
+                parse(&response)
             );
         }
     }

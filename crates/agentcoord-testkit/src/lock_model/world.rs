@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use agentcoord_core::agent::{Deregister, Register, Tick};
-use agentcoord_core::ids::{Epoch, Id, RequestNo};
+use agentcoord_core::ids::{Epoch, Id, RequestNo, Ticket};
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, LockMode, LockPath, Look, ReleaseLock, WaitLock};
 use agentcoord_core::machine;
@@ -15,14 +15,14 @@ use agentcoord_core::record::{LockRecord, LockTicketRecord};
 use agentcoord_core::table::{Record, Table};
 use agentcoord_core::time::{Clock, Reading};
 
-use super::guard::Shown;
-use super::{Action, GRANTED_IN_TURN, Guard, Scenario, TRUE_CYCLES, expected, ticket};
-use crate::actor::registration;
+use super::guard::FilteredRows;
+use super::{Action, FAIR_GRANTS, Guard, NO_FALSE_DEADLOCKS, Scenario, Wish, expected};
+use crate::actor::{lock_request, registration};
 use crate::clock::ManualClock;
 
-/// An owner's fixed data.
+/// An owner's IDs and its path in the owner tree.
 #[derive(Clone, Debug)]
-struct Seat {
+struct Identity {
     client: Id,
     session: Id,
     path: String,
@@ -34,137 +34,155 @@ pub struct World {
     rows: MemoryRows,
     reading: Reading,
     /// The number of the last request.
-    requests: u64,
-    seats: Arc<Vec<Seat>>,
+    last_request: u64,
+    identities: Arc<Vec<Identity>>,
     /// Sorted by number.
     locks: Vec<LockRecord>,
     /// In queue order.
     waiters: Vec<LockTicketRecord>,
     live: Vec<bool>,
-    fault: Option<&'static str>,
+    violation: Option<&'static str>,
     summary: Summary,
 }
 
 /// The data that distinguishes states. For numbers and times, only the relative order matters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Summary {
-    locks: Vec<Held>,
-    waiters: Vec<Waiting>,
+    locks: Vec<LockSummary>,
+    waiters: Vec<WaiterSummary>,
     live: Vec<bool>,
-    fault: Option<&'static str>,
+    violation: Option<&'static str>,
 }
 
-/// A lock: its owner, its paths and their mode, whether it is only offered, and the checkout of an automatic one.
-type Held = (String, Vec<LockPath>, LockMode, bool, Option<Id>);
+/// The parts of a lock that distinguish states.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct LockSummary {
+    owner: String,
+    paths: Vec<LockPath>,
+    mode: LockMode,
+    is_offer: bool,
+    checkout: Option<Id>,
+}
 
-/// A waiter: its owner, its paths and their mode; if it only waits, whether it was told that they are free; and the
-/// lock that it is offered.
-type Waiting = (String, Vec<LockPath>, LockMode, Option<bool>, Option<usize>);
+/// The parts of a waiter that distinguish states.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct WaiterSummary {
+    owner: String,
+    paths: Vec<LockPath>,
+    mode: LockMode,
+    /// For a wait that doesn't acquire its paths, whether it has been notified that they're free.
+    is_notified: Option<bool>,
+    /// The index of the lock that it's being offered.
+    offered: Option<usize>,
+}
 
 /// The calls for an action, and their responses.
 #[derive(Clone, Debug, Default)]
-pub struct Sent {
+pub struct Exchange {
     /// The calls with their encoded responses.
     pub calls: Vec<(Call, Vec<u8>)>,
     /// The response to a request or poll.
-    pub answer: Option<Acquire>,
+    pub response: Option<Acquire>,
 }
 
 /// Returns a deterministic ID for a number.
-fn id(number: usize) -> Id {
+fn numbered_id(number: usize) -> Id {
     format!("{number:08x}{:024x}", 0)
         .parse()
         .expect("32 hex digits are a valid ID")
 }
 
 /// Returns the records of a table.
-fn all<R: Record>(rows: &MemoryRows) -> Vec<R> {
-    let of = |((table, _), bytes): (&(Table, String), &Vec<u8>)| {
-        (*table == R::TABLE).then(|| decode::<R>(bytes, R::TABLE.name()).expect("a record that the rules wrote"))
-    };
-    rows.records.iter().filter_map(of).collect()
+fn read_records<R: Record>(rows: &MemoryRows) -> Vec<R> {
+    rows.records
+        .iter()
+        .filter(|((table, _), _)| *table == R::TABLE)
+        .map(|(_, bytes)| decode::<R>(bytes, R::TABLE.name()).expect("a record that the rules wrote"))
+        .collect()
 }
 
 impl World {
     pub(super) fn new(scenario: &Scenario) -> Self {
-        let mut seats: Vec<Seat> = Vec::new();
-        for (owner, above) in scenario.owners.iter().enumerate() {
-            let session = id(0x100 + owner);
-            let path = format!("{}{session}/", above.map_or("", |above| &seats[above].path));
-            seats.push(Seat {
-                client: id(1 + owner),
+        let mut identities: Vec<Identity> = Vec::new();
+        for (owner, parent) in scenario.owners.iter().enumerate() {
+            let session = numbered_id(0x100 + owner);
+            let path = format!("{}{session}/", parent.map_or("", |parent| &identities[parent].path));
+            identities.push(Identity {
+                client: numbered_id(1 + owner),
                 session,
                 path,
             });
         }
+
         let mut world = Self {
             rows: MemoryRows::default(),
             reading: ManualClock::default().read(),
-            requests: 0,
-            seats: Arc::new(seats),
+            last_request: 0,
+            identities: Arc::new(identities),
             locks: Vec::new(),
             waiters: Vec::new(),
             live: vec![true; scenario.owners.len()],
-            fault: None,
+            violation: None,
             summary: Summary::default(),
         };
-        let mut sent = Sent::default();
-        for (owner, above) in scenario.owners.iter().enumerate() {
-            world.register(scenario, owner, *above, &mut sent);
-        }
-        world.look();
+
+        world.register_owners(scenario);
+        world.refresh();
         world
     }
 
     /// Returns the calls that put another backend into the initial state.
     #[must_use]
-    pub fn beginning(scenario: &Scenario) -> Sent {
+    pub fn setup_calls(scenario: &Scenario) -> Exchange {
         let mut world = Self {
-            requests: 0,
+            last_request: 0,
             rows: MemoryRows::default(),
             ..Self::new(scenario)
         };
-        let mut sent = Sent::default();
-        for (owner, above) in scenario.owners.iter().enumerate() {
-            world.register(scenario, owner, *above, &mut sent);
-        }
-        sent
+
+        world.register_owners(scenario)
     }
 
-    fn register(&mut self, scenario: &Scenario, owner: usize, above: Option<usize>, sent: &mut Sent) {
-        let above = above.filter(|_| scenario.without != Some(Guard::Tree));
+    fn register_owners(&mut self, scenario: &Scenario) -> Exchange {
+        let mut exchange = Exchange::default();
+        for (owner, parent) in scenario.owners.iter().enumerate() {
+            self.register(scenario, owner, *parent, &mut exchange);
+        }
+        exchange
+    }
+
+    fn register(&mut self, scenario: &Scenario, owner: usize, parent: Option<usize>, exchange: &mut Exchange) {
+        let parent = parent.filter(|_| scenario.without != Some(Guard::Tree));
         let body = Register {
-            agent: id(0x1_0000 + owner),
-            session: self.seats[owner].session.clone(),
-            parent: above.map(|above| self.seats[above].session.clone().into()),
+            agent: numbered_id(0x1_0000 + owner),
+            session: self.identities[owner].session.clone(),
+            parent: parent.map(|parent| self.identities[parent].session.clone().into()),
             // Time passes only until offers lapse, not until sessions expire.
             ttl: limits::DURATION,
             ..registration(&format!("owner-{owner}"))
         };
-        self.send(scenario, owner, Actor::System, body, sent);
+        self.send(scenario, owner, Actor::System, body, exchange);
     }
 
     /// Returns how many locks an owner holds, and how many of its requests are waiting.
-    pub(super) fn busy(&self, owner: usize) -> (usize, usize) {
-        let session = &self.seats[owner].session;
+    pub(super) fn count_locks_and_waits(&self, owner: usize) -> (usize, usize) {
+        let session = &self.identities[owner].session;
         let held = self
             .locks
             .iter()
             .filter(|lock| lock.session == *session && lock.offer.is_none());
-        (
-            held.count(),
-            self.waiters.iter().filter(|waiter| waiter.session == *session).count(),
-        )
+        let waiting = self.waiters.iter().filter(|waiter| waiter.session == *session);
+        (held.count(), waiting.count())
     }
 
     /// Returns whether an owner's session is alive.
     #[must_use]
-    pub fn lives(&self, owner: usize) -> bool {
+    pub fn is_live(&self, owner: usize) -> bool {
         self.live[owner]
     }
 
-    pub(super) fn ended(&self) -> usize {
-        self.live.iter().filter(|lives| !**lives).count()
+    pub(super) fn count_ended(&self) -> usize {
+        self.live.iter().filter(|is_live| !**is_live).count()
     }
 
     /// Returns the locks, including offered ones.
@@ -180,113 +198,102 @@ impl World {
     }
 
     /// Returns the property that the last step has violated.
-    pub(super) fn fault(&self) -> Option<&'static str> {
-        self.fault
+    pub(super) fn violation(&self) -> Option<&'static str> {
+        self.violation
     }
 
-    /// Takes a step.
-    pub fn take(&mut self, scenario: &Scenario, action: Action) -> Sent {
-        let mut sent = Sent::default();
+    /// Applies an action.
+    pub fn apply(&mut self, scenario: &Scenario, action: Action) -> Exchange {
+        let mut exchange = Exchange::default();
+
         match action {
-            Action::Ask(owner, wish) => {
-                let wish = &scenario.wishes[wish];
-                let paths = wish
-                    .paths
-                    .iter()
-                    .map(|path| LockPath::parse(path).expect("a path"))
-                    .collect();
-                let mut body = AcquireLock {
-                    mode: wish.mode,
-                    ..AcquireLock::new(paths)
-                };
-                if let Some(number) = wish.checkout {
-                    (body.checkout, body.wait) = (Some(id(number)), Some(0));
-                }
-                let asked = self.asked(owner, &body, wish.takes);
-                sent.answer = if wish.takes {
-                    self.send(scenario, owner, self.actor(owner), body, &mut sent)
-                } else {
-                    self.send(scenario, owner, self.actor(owner), WaitLock::from(body), &mut sent)
-                };
-                self.judge(&asked, sent.answer.as_ref());
-            }
-            Action::Look(at) => {
-                let waiter = self.waiters[at].clone();
+            Action::Request(owner, index) => self.request_lock(scenario, owner, &scenario.wishes[index], &mut exchange),
+            Action::Poll(index) => {
+                let waiter = self.waiters[index].clone();
                 if scenario.without == Some(Guard::Looks) && waiter.waits() {
-                    sent.answer = Some(Acquire::Queued {
-                        ticket: ticket(&id(0), 0),
+                    exchange.response = Some(Acquire::Queued {
+                        ticket: Ticket::of(&numbered_id(0), RequestNo(0)),
                         tick_in: None,
                     });
-                    return sent;
+                    return exchange;
                 }
-                let owner = self
-                    .seats
-                    .iter()
-                    .position(|seat| seat.session == waiter.session)
-                    .expect("an owner");
-                let key = self.key_of(&waiter);
-                sent.answer = self.send(
-                    scenario,
-                    owner,
-                    self.actor(owner),
-                    ConfirmLock { ticket: key.into() },
-                    &mut sent,
-                );
-                if waiter.waits() {
-                    self.judge(&waiter, sent.answer.as_ref());
-                }
+                self.poll(scenario, &waiter, &mut exchange);
             }
-            Action::Release(at) => {
-                let lock = self.locks[at].clone();
-                let owner = self
-                    .seats
-                    .iter()
-                    .position(|seat| seat.session == lock.session)
-                    .expect("an owner");
+            Action::Release(index) => {
+                let lock = &self.locks[index];
+                let owner = self.find_owner(&lock.session);
                 let body = ReleaseLock {
                     number: lock.number,
                     paths: Vec::new(),
                 };
-                self.send(scenario, owner, self.actor(owner), body, &mut sent);
+                self.send(scenario, owner, self.actor(owner), body, &mut exchange);
             }
             Action::End(owner) => {
-                self.send(
-                    scenario,
-                    owner,
-                    self.actor(owner),
-                    Deregister { reason: None },
-                    &mut sent,
-                );
+                let body = Deregister { reason: None };
+                self.send(scenario, owner, self.actor(owner), body, &mut exchange);
                 self.live[owner] = false;
             }
-            Action::Pass => {
+            Action::AdvanceClock => {
                 self.reading.boot += limits::OFFER;
                 self.reading.wall += limits::OFFER;
-                self.send(
-                    scenario,
-                    0,
-                    Actor::System,
-                    Tick {
-                        most: limits::WORK_PER_STEP as u64,
-                    },
-                    &mut sent,
-                );
+
+                let body = Tick {
+                    most: limits::WORK_PER_STEP as u64,
+                };
+                self.send(scenario, 0, Actor::System, body, &mut exchange);
             }
         }
-        self.look();
-        sent
+
+        self.refresh();
+        exchange
+    }
+
+    fn request_lock(&mut self, scenario: &Scenario, owner: usize, request: &Wish, exchange: &mut Exchange) {
+        let mut body = AcquireLock {
+            mode: request.mode,
+            ..lock_request(request.paths)
+        };
+        if let Some(number) = request.checkout {
+            body.checkout = Some(numbered_id(number));
+            body.wait = Some(0);
+        }
+        let waiter = self.new_waiter(owner, &body, request.takes);
+
+        exchange.response = if request.takes {
+            self.send(scenario, owner, self.actor(owner), body, exchange)
+        } else {
+            self.send(scenario, owner, self.actor(owner), WaitLock::from(body), exchange)
+        };
+        self.check_response(&waiter, exchange.response.as_ref());
+    }
+
+    fn poll(&mut self, scenario: &Scenario, waiter: &LockTicketRecord, exchange: &mut Exchange) {
+        let owner = self.find_owner(&waiter.session);
+        let body = ConfirmLock {
+            ticket: self.find_ticket_key(waiter).into(),
+        };
+
+        exchange.response = self.send(scenario, owner, self.actor(owner), body, exchange);
+        if waiter.waits() {
+            self.check_response(waiter, exchange.response.as_ref());
+        }
+    }
+
+    fn find_owner(&self, session: &Id) -> usize {
+        let index = self.identities.iter().position(|identity| identity.session == *session);
+        index.expect("an owner")
     }
 
     fn actor(&self, owner: usize) -> Actor {
-        Actor::Session(self.seats[owner].session.clone())
+        Actor::Session(self.identities[owner].session.clone())
     }
 
     /// Returns a new request as if it were at the end of the queue.
-    fn asked(&self, owner: usize, body: &AcquireLock, takes: bool) -> LockTicketRecord {
+    fn new_waiter(&self, owner: usize, body: &AcquireLock, acquires: bool) -> LockTicketRecord {
         LockTicketRecord {
             seq: u64::MAX,
-            session: self.seats[owner].session.clone(),
-            owner: self.seats[owner].path.clone(),
+            session: self.identities[owner].session.clone(),
+            owner: self.identities[owner].path.clone(),
             agent: String::new(),
             name: String::new(),
             mode: body.mode,
@@ -296,34 +303,35 @@ impl World {
             ttl: None,
             deadline: None,
             offered: None,
-            look: (!takes).then_some(Look::Waiting),
+            look: (!acquires).then_some(Look::Waiting),
             checkout: body.checkout.clone(),
         }
     }
 
     /// Compares the response to a request or poll with the expected one. The state is still as it was before the call.
-    fn judge(&mut self, asked: &LockTicketRecord, answer: Option<&Acquire>) {
-        let is_blocked = !expected::blockers(asked, &self.locks, &self.waiters).is_empty();
-        let is_granted = matches!(answer, Some(Acquire::Granted(_) | Acquire::Free));
+    fn check_response(&mut self, request: &LockTicketRecord, response: Option<&Acquire>) {
+        let is_blocked = !expected::find_blockers(request, &self.locks, &self.waiters).is_empty();
+        let is_granted = matches!(response, Some(Acquire::Granted(_) | Acquire::Free));
         // An upgrade is the only reason to refuse a well-formed request.
-        let is_refused = answer.is_none();
-        if is_refused != expected::is_upgrade(asked, &self.locks) || (!is_refused && is_blocked == is_granted) {
-            self.fault = Some(GRANTED_IN_TURN);
-        } else if matches!(answer, Some(Acquire::Deadlock { .. }))
-            && !expected::waits_for_itself(asked, &self.locks, &self.waiters)
+        let is_refused = response.is_none();
+        if is_refused != expected::is_upgrade(request, &self.locks) || (!is_refused && is_blocked == is_granted) {
+            self.violation = Some(FAIR_GRANTS);
+        } else if matches!(response, Some(Acquire::Deadlock { .. }))
+            && !expected::waits_for_itself(request, &self.locks, &self.waiters)
         {
-            self.fault = Some(TRUE_CYCLES);
+            self.violation = Some(NO_FALSE_DEADLOCKS);
         }
     }
 
-    fn key_of(&self, waiter: &LockTicketRecord) -> String {
-        let is = |bytes: &Vec<u8>| decode::<LockTicketRecord>(bytes, "ticket").is_ok_and(|record| record == *waiter);
-        let found = self
-            .rows
-            .records
-            .iter()
-            .find(|((table, _), bytes)| *table == Table::LockTicket && is(bytes));
-        found.expect("the waiter's record").0.1.clone()
+    fn find_ticket_key(&self, waiter: &LockTicketRecord) -> String {
+        let is_waiter =
+            |bytes: &[u8]| decode::<LockTicketRecord>(bytes, "ticket").is_ok_and(|record| record == *waiter);
+
+        let mut records = self.rows.records.iter();
+        let ((_, key), _) = records
+            .find(|((table, _), bytes)| *table == Table::LockTicket && is_waiter(bytes))
+            .expect("the waiter's record");
+        key.clone()
     }
 
     /// Runs a call with the real rules.
@@ -333,71 +341,70 @@ impl World {
         owner: usize,
         actor: Actor,
         body: V,
-        sent: &mut Sent,
+        exchange: &mut Exchange,
     ) -> Option<V::Reply> {
-        self.requests += 1;
-        let client = self.seats[owner].client.clone();
+        self.last_request += 1;
+        let client = self.identities[owner].client.clone();
         let op = Op {
             epoch: Epoch(1),
             client,
-            request: RequestNo(self.requests),
+            request: RequestNo(self.last_request),
             actor,
             fence: None,
             body,
         };
+
         let call = Call::encode(&op).expect("well-formed");
-        let mut shown = Shown {
+        let mut rows = FilteredRows {
             rows: &mut self.rows,
-            without: scenario.without,
+            disabled: scenario.without,
         };
-        let answer = machine::run(&mut shown, &call, &self.reading)
-            .expect("in-memory rows never fail")
-            .answer;
+        let stepped = machine::run(&mut rows, &call, &self.reading).expect("in-memory rows never fail");
+        let response = stepped.answer;
+
         // Every request is new, so the replay records make no difference.
-        let is_kept_for_repeats = |table| matches!(table, Table::Ring | Table::Client);
-        self.rows.records.retain(|(table, _), _| !is_kept_for_repeats(*table));
+        let is_replay_table = |table| matches!(table, Table::Ring | Table::Client);
+        self.rows.records.retain(|(table, _), _| !is_replay_table(*table));
         self.rows
             .entries
             .retain(|entry| entry.parts().get(2) != Some(&"client"));
-        let reply = match decode::<Answer<V::Reply>>(&answer, V::NAME) {
+
+        let reply = match decode::<Answer<V::Reply>>(&response, V::NAME) {
             Ok(Answer::Done { reply, .. }) => Some(reply),
             _ => None,
         };
-        sent.calls.push((call, answer));
+        exchange.calls.push((call, response));
         reply
     }
 
     /// Reads the data that distinguishes this state from others.
-    fn look(&mut self) {
-        self.locks = all::<LockRecord>(&self.rows);
+    fn refresh(&mut self) {
+        self.locks = read_records::<LockRecord>(&self.rows);
         self.locks.sort_by_key(|lock| lock.number);
-        self.waiters = all::<LockTicketRecord>(&self.rows);
+        self.waiters = read_records::<LockTicketRecord>(&self.rows);
         self.waiters.sort_by_key(|waiter| waiter.seq);
-        let offered = |number| self.locks.iter().position(|lock| lock.number == number);
-        let lock = |l: &LockRecord| {
-            (
-                l.owner.clone(),
-                l.paths.clone(),
-                l.mode,
-                l.offer.is_some(),
-                l.checkout.clone(),
-            )
-        };
-        let waiter = |w: &LockTicketRecord| {
-            let look = w.look.map(|look| look == Look::Free);
-            (
-                w.owner.clone(),
-                w.paths.clone(),
-                w.mode,
-                look,
-                w.offered.and_then(offered),
-            )
-        };
+
+        let lock_index = |number| self.locks.iter().position(|lock| lock.number == number);
+        let locks = self.locks.iter().map(|lock| LockSummary {
+            owner: lock.owner.clone(),
+            paths: lock.paths.clone(),
+            mode: lock.mode,
+            is_offer: lock.offer.is_some(),
+            checkout: lock.checkout.clone(),
+        });
+        let waiters = self.waiters.iter().map(|waiter| WaiterSummary {
+            owner: waiter.owner.clone(),
+            paths: waiter.paths.clone(),
+            mode: waiter.mode,
+            is_notified: waiter.look.map(|look| look == Look::Free),
+            offered: waiter.offered.and_then(lock_index),
+        });
+
         self.summary = Summary {
-            locks: self.locks.iter().map(lock).collect(),
-            waiters: self.waiters.iter().map(waiter).collect(),
+            locks: locks.collect(),
+            waiters: waiters.collect(),
             live: self.live.clone(),
-            fault: self.fault,
+            violation: self.violation,
         };
     }
 }
