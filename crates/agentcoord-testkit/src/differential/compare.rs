@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use agentcoord_core::Result;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::limits::SEAL_RUN;
 use agentcoord_core::memory::MemoryEngine;
-use agentcoord_core::op::{Call, decode};
-use agentcoord_core::record::{Event, Image, MessageRecord, State, TaskRecord, TaskTicketRecord, ThreadRecord};
+use agentcoord_core::op::{Actor, Call, decode};
+use agentcoord_core::record::{
+    Event, Image, MessageRecord, RingRecord, State, TaskRecord, TaskTicketRecord, ThreadRecord,
+};
 use agentcoord_core::snapshot::Derived;
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::task::TaskStatus;
@@ -18,7 +19,7 @@ use agentcoord_core::task::TaskStatus;
 use crate::describe::describe;
 
 /// How many entries, records or blobs are requested at once.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 
 pub(super) struct Comparison {
     pub(super) oracle: MemoryEngine,
@@ -42,23 +43,24 @@ impl Comparison {
     }
 
     /// Records the keys of anything a call might leave behind.
-    pub(super) fn know(&mut self, call: &Call) {
-        self.blobs.extend(call.blobs.iter().map(|b| b.name.clone()));
-        if let agentcoord_core::op::Actor::Session(id) = &call.actor {
+    pub(super) fn track_keys(&mut self, call: &Call) {
+        self.blobs.extend(call.blobs.iter().map(|blob| blob.name.clone()));
+        if let Actor::Session(id) = &call.actor {
             self.keys.insert((Table::Pulse, id.to_string()));
         }
-        let slot = agentcoord_core::record::RingRecord::key(&call.client, call.request);
+        let slot = RingRecord::key(&call.client, call.request);
         self.keys.insert((Table::Ring, slot));
     }
 
     /// Compares what the last operation changed: the shared state and the events.
-    pub(super) async fn step(&mut self) -> std::result::Result<(), String> {
-        let (expected, _) = told(self.oracle.state().await)?;
-        let (actual, _) = told(self.engine.state().await)?;
-        same("the shared state", &expected, &actual)?;
+    pub(super) async fn compare_step(&mut self) -> Result<(), String> {
+        let (expected, _) = check_read(self.oracle.state().await)?;
+        let (actual, _) = check_read(self.engine.state().await)?;
+        check_equal("the shared state", &expected, &actual)?;
+
         if expected.csn > self.csn {
-            let expected = told(self.oracle.events(self.csn, PAGE).await)?;
-            let actual = told(self.engine.events(self.csn, PAGE).await)?;
+            let expected = check_read(self.oracle.events(self.csn, PAGE_SIZE).await)?;
+            let actual = check_read(self.engine.events(self.csn, PAGE_SIZE).await)?;
             for event in &expected {
                 self.csn = self.csn.max(event.csn);
                 self.keys
@@ -66,14 +68,15 @@ impl Comparison {
             }
             // Events with different bytes can have the same content.
             if expected != actual {
-                let told = |events: &[Event]| events.iter().map(Told::new).collect::<Vec<_>>();
-                same("the events", &told(&expected), &told(&actual))?;
+                let summarize = |events: &[Event]| events.iter().map(EventSummary::new).collect::<Vec<_>>();
+                check_equal("the events", &summarize(&expected), &summarize(&actual))?;
             }
         }
         Ok(())
     }
 
-    pub(super) async fn whole(&mut self) -> std::result::Result<(), String> {
+    /// Compares every index entry, record and blob.
+    pub(super) async fn compare_all(&mut self) -> Result<(), String> {
         let entries = self.all_entries().await?;
         let expected = self.oracle.dump();
         if expected.entries != entries {
@@ -83,37 +86,43 @@ impl Comparison {
                 "index entries differ; missing {missing:?}, unexpected {extra:?}"
             ));
         }
+
         self.keys.extend(expected.records.keys().cloned());
-        self.keys.extend(entries.iter().filter_map(named));
-        self.keys.extend(beyond(&expected.state, &expected.records));
+        self.keys.extend(entries.iter().filter_map(referenced_record));
+        self.keys.extend(keys_past_the_end(&expected.state, &expected.records));
+
         let mut derived = Derived::default();
         for table in Table::ALL {
             let keys: Vec<String> = self
                 .keys
                 .iter()
-                .filter(|(t, _)| *t == table)
-                .map(|(_, k)| k.clone())
+                .filter(|(other, _)| *other == table)
+                .map(|(_, key)| key.clone())
                 .collect();
-            for page in keys.chunks(PAGE) {
-                let records = told(self.engine.fetch(table, page).await)?;
-                same("the number of fetched records", &page.len(), &records.len())?;
+            for page in keys.chunks(PAGE_SIZE) {
+                let records = check_read(self.engine.fetch(table, page).await)?;
+                check_equal("the number of fetched records", &page.len(), &records.len())?;
                 for (key, actual) in page.iter().zip(records) {
-                    let expected = expected.records.get(&(table, key.clone())).map(|b| describe(table, b));
-                    let told_actual = actual.as_ref().map(|b| describe(table, b));
-                    same(&format!("record {}/{key}", table.name()), &expected, &told_actual)?;
+                    let expected = expected
+                        .records
+                        .get(&(table, key.clone()))
+                        .map(|bytes| describe(table, bytes));
+                    let actual_text = actual.as_ref().map(|bytes| describe(table, bytes));
+                    check_equal(&format!("record {}/{key}", table.name()), &expected, &actual_text)?;
                     if let Some(bytes) = actual {
-                        told(derived.add(table, key, &bytes))?;
+                        check_read(derived.add(table, key, &bytes))?;
                     }
                 }
             }
         }
-        unmatched(&expected.records)?;
-        self.derived(&derived, &entries).await?;
-        self.blobs().await
+
+        check_no_missed_dispatch(&expected.records)?;
+        self.check_derived(&derived, &entries).await?;
+        self.compare_blobs().await
     }
 
     /// Checks that the index and counters are consistent with the records.
-    async fn derived(&self, derived: &Derived, entries: &BTreeSet<Entry>) -> std::result::Result<(), String> {
+    async fn check_derived(&self, derived: &Derived, entries: &BTreeSet<Entry>) -> Result<(), String> {
         if derived.entries != *entries {
             let missing: Vec<_> = derived.entries.difference(entries).take(5).collect();
             let extra: Vec<_> = entries.difference(&derived.entries).take(5).collect();
@@ -121,12 +130,14 @@ impl Comparison {
                 "the index does not match the records; missing {missing:?}, unexpected {extra:?}"
             ));
         }
-        let (state, _) = told(self.engine.state().await)?;
-        same(
+
+        let (state, _) = check_read(self.engine.state().await)?;
+        check_equal(
             "the counters and what the records imply",
             &derived.counts,
             &state.counts,
         )?;
+
         for (index, hint) in [
             ("due", state.next_due),
             ("idle", state.next_due),
@@ -143,26 +154,27 @@ impl Comparison {
         Ok(())
     }
 
-    async fn blobs(&self) -> std::result::Result<(), String> {
+    async fn compare_blobs(&self) -> Result<(), String> {
         let names: Vec<String> = self.blobs.iter().cloned().collect();
-        for page in names.chunks(PAGE) {
-            let expected = told(self.oracle.blobs(page).await)?;
-            let actual = told(self.engine.blobs(page).await)?;
+        for page in names.chunks(PAGE_SIZE) {
+            let expected = check_read(self.oracle.blobs(page).await)?;
+            let actual = check_read(self.engine.blobs(page).await)?;
             for ((name, expected), actual) in page.iter().zip(expected).zip(actual) {
-                same(&format!("blob {name}"), &expected, &actual)?;
+                check_equal(&format!("blob {name}"), &expected, &actual)?;
             }
         }
         Ok(())
     }
 
-    async fn all_entries(&self) -> std::result::Result<BTreeSet<Entry>, String> {
+    async fn all_entries(&self) -> Result<BTreeSet<Entry>, String> {
         let mut range = Range {
             from: Vec::new(),
             to: vec![0xff],
         };
+
         let mut all = BTreeSet::new();
         loop {
-            let page = told(self.engine.scan(&range, PAGE).await)?;
+            let page = check_read(self.engine.scan(&range, PAGE_SIZE).await)?;
             if !page.is_sorted_by(|a, b| a < b) {
                 return Err(format!("entries are not in order: {page:?}"));
             }
@@ -180,7 +192,7 @@ impl Comparison {
 
 /// An event in readable form, regardless of the field order in its records.
 #[derive(Debug, PartialEq)]
-struct Told {
+struct EventSummary {
     csn: Csn,
     head: String,
     wakes: Vec<String>,
@@ -189,7 +201,7 @@ struct Told {
     gone: Vec<String>,
 }
 
-impl Told {
+impl EventSummary {
     fn new(event: &Event) -> Self {
         let Event {
             csn,
@@ -203,13 +215,19 @@ impl Told {
             texts,
             gone,
         } = event;
-        let record = |i: &Image| (!i.record.is_empty()).then(|| describe(i.table, &i.record));
-        let mut images: Vec<_> = images.iter().map(|i| (i.table, i.key.clone(), record(i))).collect();
+
+        let record = |image: &Image| (!image.record.is_empty()).then(|| describe(image.table, &image.record));
+        let mut images: Vec<_> = images
+            .iter()
+            .map(|image| (image.table, image.key.clone(), record(image)))
+            .collect();
         images.sort();
         let mut wakes = wakes.clone();
         wakes.sort();
-        let (texts, mut gone) = (texts.clone(), gone.clone());
+        let texts = texts.clone();
+        let mut gone = gone.clone();
         gone.sort();
+
         Self {
             csn: *csn,
             head: format!("at {at} {verb} by {actor:?} as {client}-{request}"),
@@ -222,7 +240,7 @@ impl Told {
 }
 
 /// Returns the record that an index entry refers to.
-fn named(entry: &Entry) -> Option<(Table, String)> {
+fn referenced_record(entry: &Entry) -> Option<(Table, String)> {
     let parts = entry.parts();
     let table = match parts[..] {
         ["due" | "cal" | "idle", _, table, _] | ["own", _, table, _] | ["id", table, _] | ["final", table, ..] => {
@@ -244,14 +262,15 @@ fn named(entry: &Entry) -> Option<(Table, String)> {
 }
 
 /// Checks that no waiting claim matches a pending task, unless the search for that task is still under way.
-fn unmatched(records: &BTreeMap<(Table, String), Vec<u8>>) -> std::result::Result<(), String> {
-    let of = |table| records.iter().filter(move |((t, _), _)| *t == table);
+fn check_no_missed_dispatch(records: &BTreeMap<(Table, String), Vec<u8>>) -> Result<(), String> {
+    let records_in = |table| records.iter().filter(move |((t, _), _)| *t == table);
     let mut waiting = Vec::new();
-    for ((_, ticket), bytes) in of(Table::TaskTicket) {
-        waiting.push((ticket, told(decode::<TaskTicketRecord>(bytes, "task_ticket"))?));
+    for ((_, ticket), bytes) in records_in(Table::TaskTicket) {
+        waiting.push((ticket, check_read(decode::<TaskTicketRecord>(bytes, "task_ticket"))?));
     }
-    for ((_, key), bytes) in of(Table::Task) {
-        let task = told(decode::<TaskRecord>(bytes, "task"))?;
+
+    for ((_, key), bytes) in records_in(Table::Task) {
+        let task = check_read(decode::<TaskRecord>(bytes, "task"))?;
         let is_ready = task.status == TaskStatus::Pending && task.search.is_none();
         let matches = |waiter: &TaskTicketRecord| {
             (waiter.tags.is_empty() || waiter.tags.iter().any(|t| task.tags.contains(t)))
@@ -268,7 +287,7 @@ fn unmatched(records: &BTreeMap<(Table, String), Vec<u8>>) -> std::result::Resul
 
 /// Returns the keys just past each thread's last message, the last audit entry and the last seal. No record should
 /// exist at any of them.
-fn beyond(state: &State, records: &BTreeMap<(Table, String), Vec<u8>>) -> Vec<(Table, String)> {
+fn keys_past_the_end(state: &State, records: &BTreeMap<(Table, String), Vec<u8>>) -> Vec<(Table, String)> {
     let mut keys = vec![(Table::Audit, (state.audit + 1).to_string())];
     keys.push((Table::Seal, (state.sealed / SEAL_RUN + 2).to_string()));
     for ((_, key), bytes) in records.iter().filter(|((table, _), _)| *table == Table::Thread) {
@@ -279,11 +298,11 @@ fn beyond(state: &State, records: &BTreeMap<(Table, String), Vec<u8>>) -> Vec<(T
     keys
 }
 
-fn told<T>(result: Result<T>) -> std::result::Result<T, String> {
+fn check_read<T>(result: agentcoord_core::Result<T>) -> Result<T, String> {
     result.map_err(|e| format!("a read failed: {e:?}"))
 }
 
-fn same<T: PartialEq + Debug>(what: &str, expected: &T, actual: &T) -> std::result::Result<(), String> {
+fn check_equal<T: PartialEq + Debug>(what: &str, expected: &T, actual: &T) -> Result<(), String> {
     if expected == actual {
         return Ok(());
     }

@@ -14,7 +14,7 @@ use agentcoord_core::task::{Claim, ClaimRef, Created, TaskChanged, Turned, Withd
 use crate::random::Random;
 
 /// How many of the newest records are remembered. Older ones are mostly gone.
-const KEPT: usize = 60;
+const MAX_REMEMBERED: usize = 60;
 
 /// A list that drops its oldest items.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ impl<T> Default for Recent<T> {
 
 impl<T: Clone> Recent<T> {
     pub(super) fn push(&mut self, item: T) {
-        if self.0.len() == KEPT {
+        if self.0.len() == MAX_REMEMBERED {
             self.0.remove(0);
         }
         self.0.push(item);
@@ -40,19 +40,19 @@ impl<T: Clone> Recent<T> {
             return None;
         }
         // Taking the higher of two random positions favors newer items.
-        let at = random.below(self.0.len()).max(random.below(self.0.len()));
-        Some(self.0[at].clone())
+        let index = random.below(self.0.len()).max(random.below(self.0.len()));
+        Some(self.0[index].clone())
     }
 
-    pub(super) fn find(&self, fits: impl Fn(&T) -> bool) -> Option<T> {
-        self.0.iter().rev().find(|item| fits(item)).cloned()
+    pub(super) fn find(&self, predicate: impl Fn(&T) -> bool) -> Option<T> {
+        self.0.iter().rev().find(|item| predicate(item)).cloned()
     }
 
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(super) fn keep(&mut self, newest: usize) {
+    pub(super) fn keep_newest(&mut self, newest: usize) {
         self.0.drain(..self.0.len().saturating_sub(newest));
     }
 }
@@ -74,7 +74,7 @@ pub(super) struct Claimed {
 
 /// A request for a lock or a task that may be withdrawn.
 #[derive(Clone, Debug)]
-pub(super) struct Asking {
+pub(super) struct PendingRequest {
     pub(super) client: Id,
     pub(super) request: RequestNo,
     pub(super) ticket: Option<Ticket>,
@@ -86,8 +86,8 @@ pub(super) struct Known {
     pub(super) sessions: Recent<Id>,
     pub(super) agents: Recent<String>,
     pub(super) locks: Recent<(Token, Option<Id>)>,
-    pub(super) lock_requests: Recent<Asking>,
-    pub(super) task_requests: Recent<Asking>,
+    pub(super) lock_requests: Recent<PendingRequest>,
+    pub(super) task_requests: Recent<PendingRequest>,
     pub(super) tasks: Recent<String>,
     /// Tasks with many dependents.
     pub(super) hubs: Recent<String>,
@@ -103,127 +103,127 @@ pub(super) struct Known {
 }
 
 /// A reply that the generator learns from.
-pub(super) trait Teach {
-    fn teach(self, call: &Call, known: &mut Known);
+pub(super) trait Observe {
+    fn observe(self, call: &Call, known: &mut Known);
 }
 
-pub(super) fn learn<R: Teach + serde::de::DeserializeOwned>(bytes: &[u8], call: &Call, known: &mut Known) {
+pub(super) fn observe_response<R: Observe + serde::de::DeserializeOwned>(bytes: &[u8], call: &Call, known: &mut Known) {
     if let Ok((Answer::Done { reply, .. }, _)) = Answer::<R>::read(bytes, call.verb) {
-        reply.teach(call, known);
+        reply.observe(call, known);
     }
 }
 
-fn session(call: &Call) -> Option<Id> {
+fn calling_session(call: &Call) -> Option<Id> {
     match &call.actor {
         Actor::Session(id) => Some(id.clone()),
         _ => None,
     }
 }
 
-impl Teach for Registered {
-    fn teach(self, _call: &Call, known: &mut Known) {
+impl Observe for Registered {
+    fn observe(self, _call: &Call, known: &mut Known) {
         known.sessions.push(self.session);
         known.agents.push(self.agent);
-        known.sessions.keep(8);
+        known.sessions.keep_newest(8);
     }
 }
 
-impl Teach for Acquire {
-    fn teach(self, call: &Call, known: &mut Known) {
+impl Observe for Acquire {
+    fn observe(self, call: &Call, known: &mut Known) {
         let ticket = match self {
             Self::Granted(lock) => {
-                known.locks.push((lock.number, session(call)));
-                known.locks.keep(12);
+                known.locks.push((lock.number, calling_session(call)));
+                known.locks.keep_newest(12);
                 None
             }
             Self::Queued { ticket, .. } => Some(ticket),
             Self::Contended { .. } | Self::Deadlock { .. } | Self::Lapsed { .. } | Self::Free => None,
         };
-        known.lock_requests.push(Asking {
+        known.lock_requests.push(PendingRequest {
             client: call.client.clone(),
             request: call.request,
             ticket,
-            session: session(call),
+            session: calling_session(call),
         });
     }
 }
 
 /// Learns which tasks a request has claimed.
-fn learn_claims(claims: impl IntoIterator<Item = ClaimRef>, call: &Call, known: &mut Known) {
+fn observe_claims(claims: impl IntoIterator<Item = ClaimRef>, call: &Call, known: &mut Known) {
     for claim in claims {
         known.claims.push(Claimed {
             key: claim.key,
             token: claim.token,
-            session: session(call),
+            session: calling_session(call),
         });
     }
-    known.claims.keep(12);
+    known.claims.keep_newest(12);
 }
 
-impl Teach for Claim {
-    fn teach(self, call: &Call, known: &mut Known) {
+impl Observe for Claim {
+    fn observe(self, call: &Call, known: &mut Known) {
         let ticket = match self {
             Self::Claimed(claim) => {
-                learn_claims([claim], call, known);
+                observe_claims([claim], call, known);
                 None
             }
             Self::Queued { ticket, .. } => Some(ticket),
             Self::Nothing { .. } | Self::Lapsed { .. } => None,
         };
-        known.task_requests.push(Asking {
+        known.task_requests.push(PendingRequest {
             client: call.client.clone(),
             request: call.request,
             ticket,
-            session: session(call),
+            session: calling_session(call),
         });
     }
 }
 
-impl Teach for Turned {
-    fn teach(self, call: &Call, known: &mut Known) {
-        learn_claims(self.claims, call, known);
+impl Observe for Turned {
+    fn observe(self, call: &Call, known: &mut Known) {
+        observe_claims(self.claims, call, known);
     }
 }
 
-impl Teach for Created {
-    fn teach(self, _call: &Call, known: &mut Known) {
+impl Observe for Created {
+    fn observe(self, _call: &Call, known: &mut Known) {
         for item in self.items {
             known.tasks.push(item.key);
         }
     }
 }
 
-impl Teach for Posted {
-    fn teach(self, _call: &Call, known: &mut Known) {
+impl Observe for Posted {
+    fn observe(self, _call: &Call, known: &mut Known) {
         known.threads.push(self.thread);
     }
 }
 
-impl Teach for ApprovalRef {
-    fn teach(self, call: &Call, known: &mut Known) {
+impl Observe for ApprovalRef {
+    fn observe(self, call: &Call, known: &mut Known) {
         if call.verb == RequestApproval::NAME {
             known.approvals.push((self.key, call.actor.clone()));
-            known.approvals.keep(10);
+            known.approvals.keep_newest(10);
         }
     }
 }
 
-impl Teach for Appended {
-    fn teach(self, _call: &Call, known: &mut Known) {
+impl Observe for Appended {
+    fn observe(self, _call: &Call, known: &mut Known) {
         known.entries = known.entries.max(self.seq);
     }
 }
 
-impl Teach for Sealed {
-    fn teach(self, _call: &Call, known: &mut Known) {
+impl Observe for Sealed {
+    fn observe(self, _call: &Call, known: &mut Known) {
         known.sealed = known.sealed.max(self.sealed);
     }
 }
 
-macro_rules! teaches_nothing {
-    ($($reply:ty),+) => { $(impl Teach for $reply { fn teach(self, _call: &Call, _known: &mut Known) {} })+ };
+macro_rules! ignore_replies {
+    ($($reply:ty),+) => { $(impl Observe for $reply { fn observe(self, _call: &Call, _known: &mut Known) {} })+ };
 }
-teaches_nothing!(
+ignore_replies!(
     Beat,
     Deregistered,
     Evicted,

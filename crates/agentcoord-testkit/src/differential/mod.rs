@@ -25,43 +25,46 @@ use agentcoord_core::time::Clock;
 use crate::clock::ManualClock;
 use crate::size;
 use compare::Comparison;
-use operations::{Asked, Generator, Next};
+use operations::{Action, Generator, Request};
 
 /// The number of operations between full comparisons.
-const WHOLE: usize = 2_500;
+const FULL_COMPARISON_INTERVAL: usize = 2_500;
 /// The number of recent steps to include when reporting a difference.
-const TOLD: usize = 25;
+const CONTEXT_STEPS: usize = 25;
 
 /// The environment variable that sets how many operations to run against a backend. They're split into sequences of at
-/// most [`SEQUENCE`].
-pub const OPERATIONS: &str = "AGENTCOORD_DIFFERENTIAL_OPERATIONS";
+/// most [`MAX_SEQUENCE_LENGTH`].
+pub const OPERATIONS_VAR: &str = "AGENTCOORD_DIFFERENTIAL_OPERATIONS";
 /// The environment variable that sets the first sequence's seed.
-pub const SEED: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
+pub const SEED_VAR: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
 /// The maximum number of operations in a sequence, since full comparisons get slower as records accumulate.
-pub const SEQUENCE: usize = 20_000;
+pub const MAX_SEQUENCE_LENGTH: usize = 20_000;
 
 /// Returns the sequences to run against a backend, as pairs of seed and operation count. By default there's one, which
-/// starts from `seed` and whose length depends on the test [`size`]. [`OPERATIONS`] and [`SEED`] override this.
+/// starts from `seed` and whose length depends on the test [`size`]. [`OPERATIONS_VAR`] and [`SEED_VAR`] override this.
 ///
 /// # Panics
 /// If either variable isn't a number.
 #[must_use]
 pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
-    let named = |name: &str| {
+    let read_number = |name: &str| {
         let text = std::env::var(name).ok()?;
-        Some(
-            text.parse::<u64>()
-                .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
-        )
+        let number: u64 = text
+            .parse()
+            .unwrap_or_else(|_| panic!("{name} is not a number: {text}"));
+        Some(number)
     };
-    let operations = named(OPERATIONS).map_or(size::pick(1_500, SEQUENCE), |n| {
-        usize::try_from(n).unwrap_or(usize::MAX)
-    });
-    let first = named(SEED).unwrap_or(seed);
-    let starts = (0..operations).step_by(SEQUENCE);
+
+    let operations = match read_number(OPERATIONS_VAR) {
+        Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
+        None => size::pick(1_500, MAX_SEQUENCE_LENGTH),
+    };
+    let first = read_number(SEED_VAR).unwrap_or(seed);
+
+    let starts = (0..operations).step_by(MAX_SEQUENCE_LENGTH);
     (first..)
         .zip(starts)
-        .map(|(seed, start)| (seed, SEQUENCE.min(operations - start)))
+        .map(|(seed, start)| (seed, MAX_SEQUENCE_LENGTH.min(operations - start)))
         .collect()
 }
 
@@ -103,75 +106,80 @@ impl fmt::Display for Difference {
 
 /// Runs a sequence against both the in-memory backend and `engine`, which must be empty and use `clock`.
 ///
-/// `moved` is called whenever the clock changes, to update a backend that has its own wall clock.
+/// `on_clock_change` is called whenever the clock changes, to update a backend that has its own wall clock.
 ///
 /// # Errors
 /// Returns the first difference found.
-pub async fn run<F, Moved>(
+pub async fn run<F, Fut>(
     engine: Arc<dyn Engine>,
     clock: Arc<ManualClock>,
-    moved: F,
+    on_clock_change: F,
     seed: u64,
     operations: usize,
 ) -> Result<Report, Box<Difference>>
 where
-    F: Fn() -> Moved,
-    Moved: Future<Output = ()>,
+    F: Fn() -> Fut,
+    Fut: Future<Output = ()>,
 {
     let oracle = MemoryEngine::new(engine.epoch(), clock.clone(), Box::new(|_| {}));
     let mut generator = Generator::new(seed, engine.epoch());
     let mut comparison = Comparison::new(oracle, engine);
-    let mut told = VecDeque::new();
-    let (mut sent, mut verbs) = (0, BTreeMap::new());
-    moved().await;
+    let mut recent_steps = VecDeque::new();
+    let mut sent = 0;
+    let mut verbs = BTreeMap::new();
+
+    on_clock_change().await;
     while sent < operations {
         let next = generator.next(clock.read().wall);
-        if told.len() == TOLD {
-            told.pop_front();
+        if recent_steps.len() == CONTEXT_STEPS {
+            recent_steps.pop_front();
         }
-        told.push_back(next.clone());
-        let found = match next {
-            Next::Advance(ms) => {
+        recent_steps.push_back(next.clone());
+
+        let result = match next {
+            Action::Advance(ms) => {
                 clock.advance(Duration::from_millis(ms));
-                moved().await;
+                on_clock_change().await;
                 continue;
             }
-            Next::SetWall(ms) => {
+            Action::SetWall(ms) => {
                 clock.set_wall_by(ms);
-                moved().await;
+                on_clock_change().await;
                 continue;
             }
-            Next::Reboot(id, boot) => {
+            Action::Reboot(id, boot) => {
                 clock.reboot(&id, boot);
-                moved().await;
+                on_clock_change().await;
                 continue;
             }
-            Next::Ask(asked) => {
+            Action::Send(encoded) => {
                 sent += 1;
-                comparison.know(&asked.call);
-                let verb = asked.call.verb;
-                match ask_both(&comparison, *asked, &mut generator).await {
-                    Ok(is_outcome) => {
-                        *verbs.entry(verb).or_default() += usize::from(is_outcome);
-                        comparison.step().await
+                comparison.track_keys(&encoded.call);
+                let verb = encoded.call.verb;
+                match send_to_both(&comparison, *encoded, &mut generator).await {
+                    Ok(is_accepted) => {
+                        *verbs.entry(verb).or_default() += usize::from(is_accepted);
+                        comparison.compare_step().await
                     }
                     Err(what) => Err(what),
                 }
             }
         };
-        let found = match found {
-            Ok(()) if sent % WHOLE == 0 || sent == operations => comparison.whole().await,
-            found => found,
+
+        let result = match result {
+            Ok(()) if sent % FULL_COMPARISON_INTERVAL == 0 || sent == operations => comparison.compare_all().await,
+            result => result,
         };
-        if let Err(what) = found {
+        if let Err(what) = result {
             return Err(Box::new(Difference {
                 seed,
                 operation: sent,
                 what,
-                steps: told.iter().map(|next| format!("{next:?}")).collect(),
+                steps: recent_steps.iter().map(|next| format!("{next:?}")).collect(),
             }));
         }
     }
+
     let (csn, records) = comparison.size();
     Ok(Report {
         operations,
@@ -183,30 +191,33 @@ where
 }
 
 /// Sends one operation to both backends and compares the responses. Returns whether it was accepted.
-async fn ask_both(comparison: &Comparison, asked: Asked, generator: &mut Generator) -> Result<bool, String> {
-    let expected = comparison.oracle.step(asked.call.clone()).await;
-    let actual = comparison.engine.step(asked.call.clone()).await;
-    let told = |answer: &agentcoord_core::Result<Vec<u8>>| match answer {
-        Ok(bytes) => (asked.read)(bytes),
-        Err(e) => failure(e),
+async fn send_to_both(comparison: &Comparison, encoded: Request, generator: &mut Generator) -> Result<bool, String> {
+    let expected = comparison.oracle.step(encoded.call.clone()).await;
+    let actual = comparison.engine.step(encoded.call.clone()).await;
+
+    let format_response = |response: &agentcoord_core::Result<Vec<u8>>| match response {
+        Ok(bytes) => (encoded.format_response)(bytes),
+        Err(e) => format_failure(e),
     };
-    let expected_told = told(&expected);
+    let expected_text = format_response(&expected);
+
     // Responses with different bytes can have the same content.
     if !matches!((&expected, &actual), (Ok(expected), Ok(actual)) if expected == actual) {
-        let actual_told = told(&actual);
-        if expected_told != actual_told {
+        let actual_text = format_response(&actual);
+        if expected_text != actual_text {
             return Err(format!(
-                "the state machine responded\n    {expected_told}\nbut the backend responded\n    {actual_told}"
+                "the state machine responded\n    {expected_text}\nbut the backend responded\n    {actual_text}"
             ));
         }
     }
-    let is_outcome = expected_told.starts_with("Done");
-    generator.answered(asked, &expected.unwrap_or_default());
-    Ok(is_outcome)
+
+    let is_accepted = expected_text.starts_with("Done");
+    generator.record_response(encoded, &expected.unwrap_or_default());
+    Ok(is_accepted)
 }
 
 /// Formats a failure. The cause of a permanent failure is omitted because it varies by backend.
-fn failure(error: &Error) -> String {
+fn format_failure(error: &Error) -> String {
     match error.disposition() {
         Disposition::Permanent => "a permanent failure".to_owned(),
         Disposition::Unavailable | Disposition::OutcomeUnknown => format!("a failure: {error:?}"),

@@ -16,7 +16,7 @@ use agentcoord_core::owner::Lane;
 use agentcoord_core::request::VoidRequest;
 use agentcoord_core::task::ClaimedTask;
 
-use super::known::{Asking, Client, Known, Teach, learn};
+use super::known::{Client, Known, Observe, PendingRequest, observe_response};
 use crate::random::Random;
 
 pub(super) const PATHS: [&str; 11] = [
@@ -36,18 +36,21 @@ pub(super) const TAGS: [&str; 5] = ["backend", "back", "frontend", "docs", "Ã¼nÃ
 pub(super) const CAPABILITIES: [&str; 4] = ["rust", "python", "gpu", "c++"];
 const PEOPLE: [&str; 4] = ["eve", "mallory", "trent", "ada"];
 
+/// How many requests are remembered, so that they can be repeated.
+const MAX_RECENT_REQUESTS: usize = 400;
+
 /// An encoded operation that knows how to decode its response.
 #[derive(Clone)]
-pub(super) struct Asked {
+pub(super) struct Request {
     pub(super) call: Call,
     /// Formats the body.
-    pub(super) words: fn(&Call) -> String,
+    pub(super) format_body: fn(&Call) -> String,
     /// Formats a response, regardless of its field order.
-    pub(super) read: fn(&[u8]) -> String,
-    pub(super) learn: fn(&[u8], &Call, &mut Known),
+    pub(super) format_response: fn(&[u8]) -> String,
+    pub(super) observe_response: fn(&[u8], &Call, &mut Known),
 }
 
-impl Debug for Asked {
+impl Debug for Request {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Call {
             verb,
@@ -60,12 +63,12 @@ impl Debug for Asked {
             f,
             "{verb} by {actor:?} as {}-{request}: {}",
             &client.as_str()[..8],
-            (self.words)(&self.call)
+            (self.format_body)(&self.call)
         )
     }
 }
 
-fn read<V: Verb<Reply: Debug>>(bytes: &[u8]) -> String {
+fn format_response<V: Verb<Reply: Debug>>(bytes: &[u8]) -> String {
     match Answer::<V::Reply>::read(bytes, V::NAME) {
         Ok((answer, [])) => format!("{answer:?}"),
         Ok((answer, more)) => format!("{answer:?} along with {:?}", ClaimedTask::read(more)),
@@ -73,18 +76,18 @@ fn read<V: Verb<Reply: Debug>>(bytes: &[u8]) -> String {
     }
 }
 
-fn words<V: Verb + Debug>(call: &Call) -> String {
+fn format_body<V: Verb + Debug>(call: &Call) -> String {
     match decode::<V>(&call.body, V::NAME) {
         Ok(body) => format!("{body:?}"),
         Err(e) => format!("unreadable body ({e:?})"),
     }
 }
 
-/// The next event in a run.
+/// The next action in a run.
 #[derive(Clone, Debug)]
-pub(super) enum Next {
+pub(super) enum Action {
     /// An operation.
-    Ask(Box<Asked>),
+    Send(Box<Request>),
     /// Both clocks advance by this many milliseconds.
     Advance(u64),
     /// The wall clock is shifted by this many milliseconds.
@@ -98,7 +101,7 @@ pub(super) struct Generator {
     pub(super) known: Known,
     epoch: Epoch,
     clients: Vec<Client>,
-    asked: Vec<Asked>,
+    recent: Vec<Request>,
     /// The wall-clock time.
     pub(super) wall: u64,
 }
@@ -117,105 +120,104 @@ impl Generator {
             known: Known::default(),
             epoch,
             clients,
-            asked: Vec::new(),
+            recent: Vec::new(),
             wall: 0,
         }
     }
 
-    /// Returns the next event, given the wall-clock time `wall`.
-    pub(super) fn next(&mut self, wall: u64) -> Next {
+    /// Returns the next action, given the wall-clock time `wall`.
+    pub(super) fn next(&mut self, wall: u64) -> Action {
         self.wall = wall;
         match self.random.below(1_000) {
-            0..120 => Next::Advance(self.random.number() % 200),
-            120..132 => Next::Advance(self.random.number() % 8_000),
-            132..135 => Next::Advance(self.random.number() % 90_000),
+            0..120 => Action::Advance(self.random.number() % 200),
+            120..132 => Action::Advance(self.random.number() % 8_000),
+            132..135 => Action::Advance(self.random.number() % 90_000),
             135..136 => {
                 // All sessions have expired.
-                self.known.sessions.keep(2);
-                Next::Advance(self.random.number() % (30 * 3_600_000))
+                self.known.sessions.keep_newest(2);
+                Action::Advance(self.random.number() % (30 * 3_600_000))
             }
-            136..140 => Next::SetWall(i64::try_from(self.random.number() % 7_200_000).unwrap_or(0) - 3_600_000),
+            136..140 => Action::SetWall(i64::try_from(self.random.number() % 7_200_000).unwrap_or(0) - 3_600_000),
             140..143 => {
                 let boot = self.random.below(2);
-                Next::Reboot(format!("boot-{boot}"), self.random.number() % 10_000_000)
+                Action::Reboot(format!("boot-{boot}"), self.random.number() % 10_000_000)
             }
-            143..220 => match self.again() {
-                Some(asked) => Next::Ask(Box::new(asked)),
-                None => Next::Advance(1),
+            143..220 => match self.repeat_request() {
+                Some(encoded) => Action::Send(Box::new(encoded)),
+                None => Action::Advance(1),
             },
-            _ => Next::Ask(Box::new(self.fresh())),
+            _ => Action::Send(Box::new(self.new_request())),
         }
     }
 
     /// Records a request and learns from its response.
-    pub(super) fn answered(&mut self, asked: Asked, answer: &[u8]) {
-        (asked.learn)(answer, &asked.call, &mut self.known);
-        if self.asked.len() == 400 {
-            self.asked.remove(0);
+    pub(super) fn record_response(&mut self, encoded: Request, response: &[u8]) {
+        (encoded.observe_response)(response, &encoded.call, &mut self.known);
+        if self.recent.len() == MAX_RECENT_REQUESTS {
+            self.recent.remove(0);
         }
-        self.asked.push(asked);
+        self.recent.push(encoded);
     }
 
     /// Returns a variation on an earlier request: an exact repeat, the same number with a different body, or a number
     /// far behind the window.
-    fn again(&mut self) -> Option<Asked> {
+    fn repeat_request(&mut self) -> Option<Request> {
         // Usually pick a recent request, as a client would after losing a response.
-        let recent = if self.random.one_in(4) {
+        let start = if self.random.one_in(4) {
             0
         } else {
-            self.asked.len().saturating_sub(12)
+            self.recent.len().saturating_sub(12)
         };
-        let old = self.random.pick(&self.asked[recent..]).cloned()?;
+        let old = self.random.pick(&self.recent[start..]).cloned()?;
+
         match self.random.below(6) {
-            0 => {
-                let mut other = self.fresh();
-                self.renumber(&mut other, old.call.client.clone(), old.call.request);
-                Some(other)
-            }
+            0 => Some(self.reuse_number(old.call.client, old.call.request)),
             1 => {
-                let mut other = self.fresh();
                 let below = old.call.request.0.saturating_sub(REPLAY_WINDOW).max(1);
-                self.renumber(&mut other, old.call.client.clone(), RequestNo(below));
-                Some(other)
+                Some(self.reuse_number(old.call.client, RequestNo(below)))
             }
             _ => Some(old),
         }
     }
 
-    fn renumber(&mut self, asked: &mut Asked, client: Id, request: RequestNo) {
-        asked.call.client = client;
-        asked.call.request = request;
+    /// Returns a new request with the given client and number.
+    fn reuse_number(&mut self, client: Id, request: RequestNo) -> Request {
+        let mut encoded = self.new_request();
+        encoded.call.client = client;
+        encoded.call.request = request;
+        encoded
     }
 
-    fn number(&mut self) -> (Id, RequestNo) {
-        let at = self.random.below(self.clients.len());
+    fn next_request_id(&mut self) -> (Id, RequestNo) {
+        let index = self.random.below(self.clients.len());
         if self.random.one_in(400) {
-            self.clients[at] = Client {
+            self.clients[index] = Client {
                 id: self.random.id(),
                 next: 1,
             };
         }
+
         // A jump pushes earlier requests out of the window in which the backend keeps their responses.
         let step = if self.random.one_in(300) { REPLAY_WINDOW - 3 } else { 1 };
-        let client = &mut self.clients[at];
+        let client = &mut self.clients[index];
         let number = client.next;
         client.next += step;
         (client.id.clone(), RequestNo(number))
     }
 
-    pub(super) fn ask<V: Verb<Reply: Debug + Teach> + Debug>(&mut self, actor: Actor, body: V) -> Asked {
-        let (client, request) = self.number();
-        self.ask_as(client, request, actor, body)
+    pub(super) fn encode<V: Verb<Reply: Debug + Observe> + Debug>(&mut self, actor: Actor, body: V) -> Request {
+        let (client, request) = self.next_request_id();
+        self.encode_as(client, request, actor, body)
     }
 
-    pub(super) fn ask_as<V: Verb<Reply: Debug + Teach> + Debug>(
+    pub(super) fn encode_as<V: Verb<Reply: Debug + Observe> + Debug>(
         &mut self,
         client: Id,
         request: RequestNo,
         actor: Actor,
         body: V,
-    ) -> Asked {
-        let fence = self.random.one_in(25).then(|| self.token().0);
+    ) -> Request {
+        let fence = self.random.one_in(25).then(|| self.pick_token().0);
         let op = Op {
             epoch: self.epoch,
             client,
@@ -224,48 +226,69 @@ impl Generator {
             fence,
             body,
         };
+
         let mut call = Call::encode(&op).expect("generated requests pass client-side validation");
         call.again = self.random.one_in(20);
-        Asked {
+        Request {
             call,
-            words: words::<V>,
-            read: read::<V>,
-            learn: learn::<V::Reply>,
+            format_body: format_body::<V>,
+            format_response: format_response::<V>,
+            observe_response: observe_response::<V::Reply>,
         }
     }
 
-    pub(super) fn actor(&mut self) -> Actor {
+    pub(super) fn pick_actor(&mut self) -> Actor {
         match self.random.below(40) {
             0 => Actor::System,
-            1 => self.human(),
+            1 => self.pick_human(),
             2 => Actor::Session(self.random.id()),
-            _ => self.agent(),
+            _ => self.pick_agent(),
         }
     }
 
-    pub(super) fn human(&mut self) -> Actor {
-        Actor::Human(self.one(&PEOPLE))
+    /// Usually returns a person, and any actor with a probability of one in `times`.
+    pub(super) fn mostly_human(&mut self, times: usize) -> Actor {
+        if self.random.one_in(times) {
+            self.pick_actor()
+        } else {
+            self.pick_human()
+        }
     }
 
-    fn agent(&mut self) -> Actor {
+    /// Usually returns AgentCoord itself, and any actor with a probability of one in `times`.
+    pub(super) fn mostly_system(&mut self, times: usize) -> Actor {
+        if self.random.one_in(times) {
+            self.pick_actor()
+        } else {
+            Actor::System
+        }
+    }
+
+    fn pick_human(&mut self) -> Actor {
+        Actor::Human(self.pick_string(&PEOPLE))
+    }
+
+    fn pick_agent(&mut self) -> Actor {
         let session = self.known.sessions.pick(&mut self.random);
         Actor::Session(session.unwrap_or_else(|| self.random.id()))
     }
 
     /// Usually returns the record's owner, and occasionally another actor.
-    pub(super) fn owner(&mut self, session: Option<Id>) -> Actor {
+    pub(super) fn pick_owner(&mut self, session: Option<Id>) -> Actor {
         match session {
             Some(session) if !self.random.one_in(8) => Actor::Session(session),
-            _ => self.actor(),
+            _ => self.pick_actor(),
         }
     }
 
-    fn one(&mut self, of: &[&str]) -> String {
-        of[self.random.below(of.len())].to_owned()
+    fn pick_string(&mut self, choices: &[&str]) -> String {
+        self.pick(choices).to_owned()
     }
 
-    pub(super) fn some(&mut self, of: &[&str], most: usize) -> Vec<String> {
-        let mut list: Vec<String> = (0..self.random.below(most + 1)).map(|_| self.one(of)).collect();
+    /// Returns up to `max` distinct choices, sorted.
+    pub(super) fn pick_strings(&mut self, choices: &[&str], max: usize) -> Vec<String> {
+        let count = self.random.below(max + 1);
+        let mut list: Vec<String> = (0..count).map(|_| self.pick_string(choices)).collect();
         list.sort();
         list.dedup();
         list
@@ -275,48 +298,46 @@ impl Generator {
         self.random.one_in(times).then_some(value)
     }
 
-    fn token(&mut self) -> (Token, Option<Id>) {
-        let made_up = (Token(self.random.number() % 50), None);
+    fn pick_token(&mut self) -> (Token, Option<Id>) {
+        let unknown = (Token(self.random.number() % 50), None);
         if self.random.one_in(20) {
-            made_up
+            unknown
         } else {
-            self.known.locks.pick(&mut self.random).unwrap_or(made_up)
+            self.known.locks.pick(&mut self.random).unwrap_or(unknown)
         }
     }
 
     /// Returns an ID as a user might type it: usually a record's key, and occasionally an unknown ID.
-    pub(super) fn typed(&mut self, known: Option<String>) -> String {
+    pub(super) fn typed_id(&mut self, known: Option<String>) -> String {
         match known {
             Some(key) if !self.random.one_in(15) => key,
             _ => self.random.id().as_str()[..8 + self.random.below(25)].to_owned(),
         }
     }
 
-    fn fresh(&mut self) -> Asked {
+    fn new_request(&mut self) -> Request {
         if self.known.sessions.len() < 5 && self.random.one_in(2) {
             return self.register();
         }
+
         match self.random.below(100) {
             0..6 => self.register(),
             6..7 => {
-                let actor = if self.random.one_in(4) {
-                    self.actor()
-                } else {
-                    self.human()
-                };
+                let actor = self.mostly_human(4);
                 let known = self.known.agents.pick(&mut self.random);
                 let body = LeaveAgent {
-                    agent: self.typed(known),
+                    agent: self.typed_id(known),
                     time: 1 + self.random.number() % 60_000,
                 };
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             7..12 => {
-                let (actor, progress) = (self.agent(), self.random.one_in(3));
-                self.ask(actor, Heartbeat { progress })
+                let actor = self.pick_agent();
+                let progress = self.random.one_in(3);
+                self.encode(actor, Heartbeat { progress })
             }
             12..14 => {
-                let actor = self.actor();
+                let actor = self.pick_actor();
                 let busy = self.random.number() % 60_000;
                 let body = UpdateAgent {
                     status: self.maybe(2, "reviewing".to_owned()),
@@ -324,55 +345,51 @@ impl Generator {
                     busy_for: self.maybe(2, busy),
                     heard: self.maybe(2, busy % 3),
                 };
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             14..15 => {
-                let actor = self.actor();
+                let actor = self.pick_actor();
                 let reason = self.maybe(2, "done".to_owned());
                 if self.random.one_in(3) {
                     return self.evict();
                 }
-                self.ask(actor, Deregister { reason })
+                self.encode(actor, Deregister { reason })
             }
             15..19 => {
                 let actor = if self.random.one_in(2) {
                     Actor::System
                 } else {
-                    self.actor()
+                    self.pick_actor()
                 };
                 let most = 1 + self.random.number() % 64;
-                self.ask(actor, Tick { most })
+                self.encode(actor, Tick { most })
             }
-            19..48 => self.locks(),
-            48..76 => self.tasks(),
-            76..84 => self.board(),
-            84..96 => self.approvals(),
+            19..48 => self.lock_request(),
+            48..76 => self.task_request(),
+            76..84 => self.board_request(),
+            84..96 => self.approval_request(),
             96..97 => self.prune(),
-            98..99 => self.record_outcome(),
             97..98 => self.void(),
-            _ => self.audit(),
+            98..99 => self.record_outcome(),
+            _ => self.audit_request(),
         }
     }
 
     /// Voids a request, usually one that hasn't been sent yet.
-    fn void(&mut self) -> Asked {
-        let at = self.random.below(self.clients.len());
-        let next = self.clients[at].next + 3;
+    fn void(&mut self) -> Request {
+        let index = self.random.below(self.clients.len());
+        let next = self.clients[index].next + 3;
         let request = RequestNo(next.saturating_sub(self.random.number() % 8).max(1));
         let body = VoidRequest {
-            client: self.clients[at].id.clone(),
+            client: self.clients[index].id.clone(),
             request,
         };
-        let actor = if self.random.one_in(5) {
-            self.actor()
-        } else {
-            Actor::System
-        };
-        self.ask(actor, body)
+        let actor = self.mostly_system(5);
+        self.encode(actor, body)
     }
 
     /// Usually returns the session's own lane, and otherwise a named lane or a guard.
-    fn lane(&mut self) -> Lane {
+    fn pick_lane(&mut self) -> Lane {
         let named = Lane::named("second").expect("a valid name");
         match self.random.below(8) {
             0 => named,
@@ -384,22 +401,22 @@ impl Generator {
     }
 
     /// Returns a request to withdraw: either one that got a response, or one that hasn't been sent yet.
-    pub(super) fn withdrawn(&mut self, asking: Option<Asking>) -> (Id, RequestNo, Option<RequestNo>) {
-        match asking {
-            Some(asking) if !self.random.one_in(5) => {
-                let later = RequestNo(asking.request.0 + 1 + self.random.number() % 3);
-                (asking.client, asking.request, self.maybe(3, later))
+    pub(super) fn pick_withdrawal(&mut self, pending: Option<PendingRequest>) -> (Id, RequestNo, Option<RequestNo>) {
+        match pending {
+            Some(pending) if !self.random.one_in(5) => {
+                let later = RequestNo(pending.request.0 + 1 + self.random.number() % 3);
+                (pending.client, pending.request, self.maybe(3, later))
             }
             _ => {
-                let at = self.random.below(self.clients.len());
-                let client = &mut self.clients[at];
+                let index = self.random.below(self.clients.len());
+                let client = &mut self.clients[index];
                 client.next += 1;
                 (client.id.clone(), RequestNo(client.next - 1), None)
             }
         }
     }
 
-    pub(super) fn number_of(&mut self, client: &Id) -> (Id, RequestNo) {
+    pub(super) fn next_request_id_for(&mut self, client: &Id) -> (Id, RequestNo) {
         match self.clients.iter_mut().find(|c| c.id == *client) {
             Some(client) => {
                 client.next += 1;
@@ -409,7 +426,7 @@ impl Generator {
         }
     }
 
-    fn one_of<T: Copy>(&mut self, of: &[T]) -> T {
-        of[self.random.below(of.len())]
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.random.below(choices.len())]
     }
 }

@@ -9,11 +9,11 @@ use agentcoord_core::task::{
     SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
-use super::known::Asking;
-use super::operations::{Asked, CAPABILITIES, Generator, PATHS, TAGS};
+use super::known::PendingRequest;
+use super::operations::{CAPABILITIES, Generator, PATHS, Request, TAGS};
 
 impl Generator {
-    fn task(&mut self) -> NewTask {
+    fn new_task(&mut self) -> NewTask {
         let mut task = NewTask::titled(format!("task {}", self.random.number() % 100));
         let known = self.known.task_ids.pick(&mut self.random);
         let fresh = self.random.id();
@@ -23,10 +23,11 @@ impl Generator {
             fresh
         };
         self.known.task_ids.push(task.id.clone());
+
         task.priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
-        task.tags = self.some(&TAGS, 2);
+        task.tags = self.pick_strings(&TAGS, 2);
         task.requires = if self.random.one_in(3) {
-            self.some(&CAPABILITIES, 2)
+            self.pick_strings(&CAPABILITIES, 2)
         } else {
             Vec::new()
         };
@@ -35,6 +36,7 @@ impl Generator {
         task.lease = self.maybe(3, lease);
         let key = format!("key {}", self.random.below(6));
         task.key = self.maybe(5, key);
+
         if self.random.one_in(4) {
             // A repeated key is a duplicate only when the content is the same.
             task = NewTask {
@@ -43,6 +45,7 @@ impl Generator {
                 ..NewTask::titled("the same")
             };
         }
+
         if self.random.one_in(3) {
             let first = self.random.number() % 2_000;
             let jitter = u32::try_from(self.random.below(101)).unwrap_or(0);
@@ -52,11 +55,13 @@ impl Generator {
                 jitter,
             });
         }
+
         let start = (self.wall + self.random.number() % 12_000).saturating_sub(2_000);
         task.not_before = self.maybe(8, start);
         if self.random.one_in(3) {
-            task.touches = self.some(&PATHS, 3);
+            task.touches = self.pick_strings(&PATHS, 3);
         }
+
         task.description = self.maybe(4, "much to do".to_owned());
         task.payload = self.maybe(4, "[]".to_owned());
         task
@@ -64,62 +69,62 @@ impl Generator {
 
     /// Gives some tasks dependencies: on known tasks, earlier tasks in the same request, a hub, or tasks that don't
     /// exist.
-    fn depend(&mut self, tasks: &mut [NewTask]) {
-        let many = tasks.len() > 12;
-        let hub = self.known.tasks.pick(&mut self.random).filter(|_| many);
-        self.known.hubs.keep(3);
+    fn add_dependencies(&mut self, tasks: &mut [NewTask]) {
+        let is_bulk = tasks.len() > 12;
+        let hub = self.known.tasks.pick(&mut self.random).filter(|_| is_bulk);
+        self.known.hubs.keep_newest(3);
         if let Some(hub) = &hub {
             self.known.hubs.push(hub.clone());
         }
+
         let ids: Vec<Id> = tasks.iter().map(|task| task.id.clone()).collect();
-        for (at, task) in tasks.iter_mut().enumerate() {
+        for (index, task) in tasks.iter_mut().enumerate() {
             task.depends_on.extend(hub.clone());
-            let most = if many || self.random.one_in(4) {
+            let count = if is_bulk || self.random.one_in(4) {
                 self.random.below(3)
             } else {
                 0
             };
-            for _ in 0..most {
+            for _ in 0..count {
                 let known = match self.random.below(4) {
-                    0 if at > 0 => Some(ids[self.random.below(at)].to_string()),
+                    0 if index > 0 => Some(ids[self.random.below(index)].to_string()),
                     1 => self.known.task_ids.pick(&mut self.random).map(|id| id.to_string()),
                     _ => self.known.tasks.pick(&mut self.random),
                 };
                 // A known ID may belong to a task that was refused.
                 let missing = self.random.one_in(200);
-                task.depends_on.push(
-                    known
-                        .filter(|_| !missing)
-                        .unwrap_or_else(|| self.random.id().to_string()),
-                );
+                let dependency = known
+                    .filter(|_| !missing)
+                    .unwrap_or_else(|| self.random.id().to_string());
+                task.depends_on.push(dependency);
             }
         }
     }
 
     /// Returns a task to claim, cancel or retry, often one with many dependents.
-    fn fated(&mut self) -> String {
+    fn pick_task(&mut self) -> String {
         let hub = self.known.hubs.pick(&mut self.random).filter(|_| self.random.one_in(3));
         let known = hub.or_else(|| self.known.tasks.pick(&mut self.random));
-        self.typed(known)
+        self.typed_id(known)
     }
 
-    fn claim_of(&mut self) -> (String, Token, Actor) {
-        let made_up = self.random.number() % 90;
+    fn pick_claim(&mut self) -> (String, Token, Actor) {
+        let unknown = self.random.number() % 90;
         match self.known.claims.pick(&mut self.random) {
             Some(claim) => {
                 let token = if self.random.one_in(12) {
-                    Token(made_up)
+                    Token(unknown)
                 } else {
                     claim.token
                 };
-                (self.typed(Some(claim.key)), token, self.owner(claim.session))
+                (self.typed_id(Some(claim.key)), token, self.pick_owner(claim.session))
             }
-            None => (self.typed(None), Token(made_up), self.actor()),
+            None => (self.typed_id(None), Token(unknown), self.pick_actor()),
         }
     }
 
     fn completion(&mut self) -> (CompleteTask, Actor) {
-        let (key, token, actor) = self.claim_of();
+        let (key, token, actor) = self.pick_claim();
         let fresh = self.random.id();
         let id = if self.random.one_in(10) {
             self.known.task_ids.pick(&mut self.random).unwrap_or(fresh)
@@ -129,53 +134,55 @@ impl Generator {
                 .find(|id| id.as_str().starts_with(&key))
                 .unwrap_or(fresh)
         };
+
         let result = format!("{}", self.random.below(100));
         let result = self.maybe(2, result);
         (CompleteTask::new(key, id, token, result), actor)
     }
 
     fn failure(&mut self) -> (FailTask, Actor) {
-        let (key, token, actor) = self.claim_of();
+        let (key, token, actor) = self.pick_claim();
         let retry = !self.random.one_in(3);
         let chance = u32::try_from(self.random.below(1_001)).unwrap_or(0);
-        let (reason, audit) = ("no luck".to_owned(), "{\"decision_type\":\"dead_letter\"}".to_owned());
-        (
-            FailTask {
-                key,
-                token,
-                reason,
-                retry,
-                chance,
-                audit,
-            },
-            actor,
-        )
+
+        let body = FailTask {
+            key,
+            token,
+            reason: "no luck".to_owned(),
+            retry,
+            chance,
+            audit: "{\"decision_type\":\"dead_letter\"}".to_owned(),
+        };
+        (body, actor)
     }
 
     /// Returns a turn in which some outcomes are stale, unknown or duplicated.
-    fn turn(&mut self) -> Asked {
-        let mut actor = self.actor();
-        let many = if self.random.one_in(10) {
+    fn turn(&mut self) -> Request {
+        let mut actor = self.pick_actor();
+        let count = if self.random.one_in(10) {
             self.random.below(40)
         } else {
             self.random.below(5)
         };
-        let mut ends: Vec<EndTask> = Vec::with_capacity(many);
-        for _ in 0..many {
-            let (end, of_claim) = if self.random.one_in(3) {
+
+        let mut ends: Vec<EndTask> = Vec::with_capacity(count);
+        for _ in 0..count {
+            let (end, claimer) = if self.random.one_in(3) {
                 let (body, actor) = self.failure();
                 (EndTask::Fail(body), actor)
             } else {
                 let (body, actor) = self.completion();
                 (EndTask::Complete(body), actor)
             };
-            actor = of_claim;
+            actor = claimer;
             ends.push(end);
             let repeated = self.random.pick(&ends).cloned().filter(|_| self.random.one_in(8));
             ends.extend(repeated);
         }
+
         ends.truncate(limits::TURN);
-        let most = 1 + if self.random.one_in(10) {
+
+        let limit = 1 + if self.random.one_in(10) {
             self.random.below(limits::TURN)
         } else {
             self.random.below(5)
@@ -183,25 +190,24 @@ impl Generator {
         let lease = 1 + self.random.number() % 5_000;
         let claim = NextTasks {
             lease: self.maybe(3, lease),
-            ..NextTasks::new(self.some(&TAGS, 3), most)
+            ..NextTasks::new(self.pick_strings(&TAGS, 3), limit)
         };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
-        self.ask(actor, TurnTasks { ends, claim })
+
+        self.encode(actor, TurnTasks { ends, claim })
     }
 
     /// Returns a change to a task, sometimes with another task's ID.
-    fn update(&mut self) -> Asked {
-        let actor = self.actor();
-        let id = self
-            .known
-            .task_ids
-            .pick(&mut self.random)
-            .unwrap_or_else(|| self.random.id());
+    fn update(&mut self) -> Request {
+        let actor = self.pick_actor();
+        let known = self.known.task_ids.pick(&mut self.random);
+        let id = known.unwrap_or_else(|| self.random.id());
         let key = if self.random.one_in(12) {
-            self.fated()
+            self.pick_task()
         } else {
             id.to_string()
         };
+
         let number = u32::try_from(self.random.below(9)).unwrap_or(0);
         let issue = Issue {
             number,
@@ -210,9 +216,10 @@ impl Generator {
             digest: String::new(),
         };
         let description = format!("text {}", self.random.below(3));
+
         if self.random.one_in(2) {
             let priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
-            let tags = self.some(&TAGS, 2);
+            let tags = self.pick_strings(&TAGS, 2);
 
             let mut edit = EditTask::new(id);
             edit.title = self.maybe(2, format!("task {number}"));
@@ -224,38 +231,40 @@ impl Generator {
             if self.random.one_in(2) {
                 edit = edit.description(self.maybe(2, description));
             }
-            return self.ask(actor, edit);
+            return self.encode(actor, edit);
         }
 
         let task = NewTask {
             id,
-            tags: self.some(&TAGS, 2),
+            tags: self.pick_strings(&TAGS, 2),
             issue: self.maybe(2, issue),
             description: self.maybe(2, description),
             ..NewTask::titled(format!("task {number}"))
         };
-        self.ask(actor, UpdateTask::new(key, task))
+        self.encode(actor, UpdateTask::new(key, task))
     }
 
-    pub(super) fn tasks(&mut self) -> Asked {
+    pub(super) fn task_request(&mut self) -> Request {
         match self.random.below(51) {
             0..8 => {
-                let actor = self.actor();
-                let many = if self.random.one_in(25) {
+                let actor = self.pick_actor();
+                let count = if self.random.one_in(25) {
                     1 + self.random.below(100)
                 } else {
                     1 + self.random.below(3)
                 };
-                let mut tasks: Vec<NewTask> = (0..many).map(|_| self.task()).collect();
-                self.depend(&mut tasks);
-                self.ask(actor, CreateTasks::new(tasks))
+                let mut tasks: Vec<NewTask> = (0..count).map(|_| self.new_task()).collect();
+                self.add_dependencies(&mut tasks);
+                self.encode(actor, CreateTasks::new(tasks))
             }
             8..17 => {
-                let actor = self.actor();
-                let mut body = ClaimTask::new(self.some(&TAGS, 3));
-                let typed = self.fated();
+                let actor = self.pick_actor();
+                let mut body = ClaimTask::new(self.pick_strings(&TAGS, 3));
+                let typed = self.pick_task();
                 body.id = self.maybe(6, typed);
-                let (lease, wait) = (1 + self.random.number() % 5_000, self.random.number() % 8_000);
+
+                let lease = 1 + self.random.number() % 5_000;
+                let wait = self.random.number() % 8_000;
                 body.lease = self.maybe(3, lease);
                 body.fallback = self.maybe(3, lease);
                 body.wait = if self.random.one_in(3) {
@@ -263,6 +272,7 @@ impl Generator {
                 } else {
                     self.maybe(3, wait)
                 };
+
                 if body.id.is_some() {
                     body = ClaimTask {
                         tags: Vec::new(),
@@ -270,35 +280,36 @@ impl Generator {
                         ..body
                     };
                 }
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             17..20 => match self.known.task_requests.pick(&mut self.random) {
-                Some(Asking {
+                Some(PendingRequest {
                     ticket: Some(ticket),
                     session,
                     ..
                 }) => {
-                    let actor = self.owner(session);
-                    self.ask(actor, ConfirmTask { ticket })
+                    let actor = self.pick_owner(session);
+                    self.encode(actor, ConfirmTask { ticket })
                 }
                 _ => {
-                    let (actor, ticket) = (self.actor(), Ticket::of(&self.random.id(), RequestNo(1)));
-                    self.ask(actor, ConfirmTask { ticket })
+                    let actor = self.pick_actor();
+                    let ticket = Ticket::of(&self.random.id(), RequestNo(1));
+                    self.encode(actor, ConfirmTask { ticket })
                 }
             },
             20..22 => {
-                let asking = self.known.task_requests.pick(&mut self.random);
-                let (client, request, confirm) = self.withdrawn(asking);
-                let (_, number) = self.number_of(&client);
-                let actor = self.actor();
-                self.ask_as(client, number, actor, WithdrawTask { request, confirm })
+                let pending = self.known.task_requests.pick(&mut self.random);
+                let (client, request, confirm) = self.pick_withdrawal(pending);
+                let (_, number) = self.next_request_id_for(&client);
+                let actor = self.pick_actor();
+                self.encode_as(client, number, actor, WithdrawTask { request, confirm })
             }
             22..24 => {
-                let (key, token, actor) = self.claim_of();
-                self.ask(actor, StartTask { key, token })
+                let (key, token, actor) = self.pick_claim();
+                self.encode(actor, StartTask { key, token })
             }
             24..26 => {
-                let (key, token, actor) = self.claim_of();
+                let (key, token, actor) = self.pick_claim();
                 let percent = u8::try_from(self.random.below(101)).unwrap_or(0);
                 let body = ProgressTask {
                     key,
@@ -306,57 +317,55 @@ impl Generator {
                     note: self.maybe(2, "half way".to_owned()),
                     percent: self.maybe(2, percent),
                 };
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             26..28 => {
-                let (key, token, actor) = self.claim_of();
+                let (key, token, actor) = self.pick_claim();
                 let lease = 1 + self.random.number() % 5_000;
-                self.ask(actor, ExtendTask { key, token, lease })
+                self.encode(actor, ExtendTask { key, token, lease })
             }
             28..30 => {
                 let (body, actor) = self.completion();
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             30..32 => {
                 let (body, actor) = self.failure();
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             32..34 => {
-                let (actor, key) = (self.actor(), self.fated());
+                let actor = self.pick_actor();
+                let key = self.pick_task();
                 let reason = self.maybe(2, "not needed".to_owned());
-                self.ask(actor, CancelTask { key, reason })
+                self.encode(actor, CancelTask { key, reason })
             }
             34..38 => {
-                let (actor, key) = (self.actor(), self.fated());
-                self.ask(actor, RedriveTask { key })
+                let actor = self.pick_actor();
+                let key = self.pick_task();
+                self.encode(actor, RedriveTask { key })
             }
             38..42 => self.turn(),
             42..45 => self.update(),
             45..47 => {
-                let (actor, key) = (self.actor(), self.fated());
+                let actor = self.pick_actor();
+                let key = self.pick_task();
                 let note = self.maybe(2, "done elsewhere".to_owned());
                 if self.random.one_in(3) {
-                    return self.ask(actor, WakeTask { key });
+                    return self.encode(actor, WakeTask { key });
                 }
-                self.ask(actor, SettleTask { key, note })
+                self.encode(actor, SettleTask { key, note })
             }
             47..49 => {
-                let actor = if self.random.one_in(4) {
-                    self.actor()
-                } else {
-                    self.human()
-                };
-                let (key, lease) = (self.fated(), 1 + self.random.number() % 5_000);
+                let actor = self.mostly_human(4);
+
+                let key = self.pick_task();
+                let lease = 1 + self.random.number() % 5_000;
                 let fallback = self.maybe(2, lease);
-                let to = self
-                    .known
-                    .sessions
-                    .pick(&mut self.random)
-                    .filter(|_| !self.random.one_in(3));
-                self.ask(actor, AssignTask { key, to, fallback })
+                let session = self.known.sessions.pick(&mut self.random);
+                let to = session.filter(|_| !self.random.one_in(3));
+                self.encode(actor, AssignTask { key, to, fallback })
             }
             _ if self.random.one_in(3) => {
-                let (key, token, actor) = self.claim_of();
+                let (key, token, actor) = self.pick_claim();
                 let to = self.known.sessions.pick(&mut self.random);
                 let lease = 1 + self.random.number() % 5_000;
                 let body = DelegateTask {
@@ -366,25 +375,23 @@ impl Generator {
                     lease: self.maybe(2, lease),
                     note: self.maybe(2, "landing".to_owned()),
                 };
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             _ if self.random.one_in(2) => {
-                let (key, token, actor) = self.claim_of();
+                let (key, token, actor) = self.pick_claim();
                 let delay = self.random.number() % 3 * 1_500;
                 let reason = self.maybe(2, "rate limited".to_owned());
-                self.ask(
-                    actor,
-                    SnoozeTask {
-                        key,
-                        token,
-                        delay,
-                        reason,
-                    },
-                )
+                let body = SnoozeTask {
+                    key,
+                    token,
+                    delay,
+                    reason,
+                };
+                self.encode(actor, body)
             }
             _ => {
-                let (key, token, actor) = self.claim_of();
-                self.ask(actor, ReleaseTask { key, token })
+                let (key, token, actor) = self.pick_claim();
+                self.encode(actor, ReleaseTask { key, token })
             }
         }
     }

@@ -4,34 +4,33 @@ use agentcoord_core::agent::{EvictAgent, ProcessIdentity, Register, RegisterAgen
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Owner;
 
-use super::{Asked, CAPABILITIES, Generator};
+use super::{CAPABILITIES, Generator, Request};
 
 const NAMES: [&str; 4] = ["ada", "bob", "grace hopper", "ada-2"];
 
 impl Generator {
-    pub(super) fn evict(&mut self) -> Asked {
+    pub(super) fn evict(&mut self) -> Request {
         let actor = match self.random.below(4) {
-            0 => self.actor(),
+            0 => self.pick_actor(),
             1 => Actor::System,
-            _ => self.human(),
+            _ => self.pick_human(),
         };
+
         let known = self.known.sessions.pick(&mut self.random);
         let agent = self.known.agents.pick(&mut self.random);
         let session = known.filter(|_| self.random.one_in(2));
-        let agent = session.is_none().then(|| self.typed(agent));
-        let audit = "{\"decision_type\":\"eviction\"}".to_owned();
-        self.ask(
-            actor,
-            EvictAgent {
-                session,
-                agent,
-                reason: "it hangs".to_owned(),
-                audit,
-            },
-        )
+        let agent = session.is_none().then(|| self.typed_id(agent));
+
+        let body = EvictAgent {
+            session,
+            agent,
+            reason: "it hangs".to_owned(),
+            audit: "{\"decision_type\":\"eviction\"}".to_owned(),
+        };
+        self.encode(actor, body)
     }
 
-    pub(super) fn register(&mut self) -> Asked {
+    pub(super) fn register(&mut self) -> Request {
         let shell = self.random.one_in(3);
         let known = self.known.sessions.pick(&mut self.random);
         let fresh = self.random.id();
@@ -41,10 +40,11 @@ impl Generator {
             boot_id: "boot-1".to_owned(),
             pid_namespace: 1 << 40,
         };
-        let above = Owner {
+        let parent = Owner {
             session: known.clone().unwrap_or_else(|| fresh.clone()),
-            lane: self.lane(),
+            lane: self.pick_lane(),
         };
+
         let body = Register {
             agent: self.random.id(),
             session: if self.random.one_in(12) {
@@ -52,15 +52,15 @@ impl Generator {
             } else {
                 fresh
             },
-            name: self.one(&NAMES),
+            name: self.pick_string(&NAMES),
             key: if shell {
-                self.one(&["", "tty-1", "tty-2"])
+                self.pick_string(&["", "tty-1", "tty-2"])
             } else {
                 String::new()
             },
-            role: self.one(&["Engineer", "Reviewer"]),
+            role: self.pick_string(&["Engineer", "Reviewer"]),
             working_on: self.maybe(2, "locks".to_owned()),
-            capabilities: self.some(&CAPABILITIES, 3),
+            capabilities: self.pick_strings(&CAPABILITIES, 3),
             host: "host".to_owned(),
             process: self.maybe(2, process),
             kind: if shell {
@@ -73,14 +73,15 @@ impl Generator {
             } else {
                 600_000
             },
-            parent: self.maybe(3, above),
+            parent: self.maybe(3, parent),
             resume: shell && !self.random.one_in(4),
             metadata: self.maybe(4, "{}".to_owned()),
         };
-        let actor = self.actor();
+
+        let actor = self.pick_actor();
         if shell && self.random.one_in(2) {
-            return self.ask(actor, RegisterAgent::generated(body));
+            return self.encode(actor, RegisterAgent::generated(body));
         }
-        self.ask(actor, body)
+        self.encode(actor, body)
     }
 }

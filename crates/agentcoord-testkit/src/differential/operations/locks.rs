@@ -7,110 +7,109 @@ use agentcoord_core::lock::{
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Lane;
 
-use super::{Asked, Generator, PATHS};
-use crate::differential::known::{Asking, Claimed};
+use super::{Generator, PATHS, Request};
+use crate::differential::known::{Claimed, PendingRequest};
 
 /// Checkouts that automatic locks protect.
 const CHECKOUTS: [&str; 2] = ["c0000000000040008000000000000001", "c0000000000040008000000000000002"];
 
 impl Generator {
-    pub(super) fn locks(&mut self) -> Asked {
+    pub(super) fn lock_request(&mut self) -> Request {
         match self.random.below(30) {
             29 => {
-                let actor = if self.random.one_in(4) {
-                    self.actor()
-                } else {
-                    self.human()
+                let actor = self.mostly_human(4);
+                let path = LockPath::parse(&self.pick_string(&PATHS)).expect("a valid lock path");
+                let body = RevokeLock {
+                    path,
+                    reason: "urgent".to_owned(),
+                    audit: "{}".to_owned(),
                 };
-                let path = LockPath::parse(&self.one(&PATHS)).expect("a valid lock path");
-                self.ask(
-                    actor,
-                    RevokeLock {
-                        path,
-                        reason: "urgent".to_owned(),
-                        audit: "{}".to_owned(),
-                    },
-                )
+                self.encode(actor, body)
             }
             0..13 => {
-                let (mut actor, mut body) = (self.actor(), AcquireLock::new(self.paths(1)));
-                body.lane = self.lane();
+                let mut actor = self.pick_actor();
+                let mut body = AcquireLock::new(self.pick_paths(1));
+                body.lane = self.pick_lane();
                 if self.random.one_in(4)
                     && let Some(Claimed { key, token, session }) = self.known.claims.pick(&mut self.random)
                 {
-                    actor = self.owner(session);
+                    actor = self.pick_owner(session);
                     body.lane = Lane::of_claim(&key, token);
                 }
+
                 body.mode = if self.random.one_in(3) {
                     LockMode::Shared
                 } else {
                     LockMode::Exclusive
                 };
                 body.intent = self.maybe(3, "refactoring".to_owned());
-                let (ttl, wait) = (1 + self.random.number() % 5_000, self.random.number() % 8_000);
+                let ttl = 1 + self.random.number() % 5_000;
+                let wait = self.random.number() % 8_000;
                 body.ttl = self.maybe(3, ttl);
                 body.wait = if self.random.one_in(4) {
                     Some(0)
                 } else {
                     self.maybe(3, wait)
                 };
+
                 if self.random.one_in(5) {
-                    return self.ask(actor, WaitLock::from(body));
+                    return self.encode(actor, WaitLock::from(body));
                 }
                 if body.wait == Some(0) && self.random.one_in(2) {
-                    body.checkout = Some(self.one(&CHECKOUTS).parse().expect("an id"));
+                    body.checkout = Some(self.pick_string(&CHECKOUTS).parse().expect("an id"));
                 }
-                self.ask(actor, body)
+                self.encode(actor, body)
             }
             13..19 => match self.known.lock_requests.pick(&mut self.random) {
-                Some(Asking {
+                Some(PendingRequest {
                     ticket: Some(ticket),
                     session,
                     ..
                 }) => {
-                    let actor = self.owner(session);
-                    self.ask(actor, ConfirmLock { ticket })
+                    let actor = self.pick_owner(session);
+                    self.encode(actor, ConfirmLock { ticket })
                 }
                 _ => {
-                    let (actor, ticket) = (self.actor(), Ticket::of(&self.random.id(), RequestNo(1)));
-                    self.ask(actor, ConfirmLock { ticket })
+                    let actor = self.pick_actor();
+                    let ticket = Ticket::of(&self.random.id(), RequestNo(1));
+                    self.encode(actor, ConfirmLock { ticket })
                 }
             },
             19..21 => {
-                let (number, session) = self.token();
-                let actor = self.owner(session);
+                let (number, session) = self.pick_token();
+                let actor = self.pick_owner(session);
                 let ttl = 1 + self.random.number() % 5_000;
                 let ttl = self.maybe(2, ttl);
-                self.ask(actor, RenewLock { number, ttl })
+                self.encode(actor, RenewLock { number, ttl })
             }
             21..26 => {
-                let (number, session) = self.token();
+                let (number, session) = self.pick_token();
                 let actor = if self.random.one_in(5) {
                     Actor::System
                 } else {
-                    self.owner(session)
+                    self.pick_owner(session)
                 };
                 let paths = if self.random.one_in(3) {
-                    self.paths(0)
+                    self.pick_paths(0)
                 } else {
                     Vec::new()
                 };
-                self.ask(actor, ReleaseLock { number, paths })
+                self.encode(actor, ReleaseLock { number, paths })
             }
             _ => {
-                let asking = self.known.lock_requests.pick(&mut self.random);
-                let (client, request, confirm) = self.withdrawn(asking);
-                let (_, number) = self.number_of(&client);
-                let actor = self.actor();
-                self.ask_as(client, number, actor, WithdrawLock { request, confirm })
+                let pending = self.known.lock_requests.pick(&mut self.random);
+                let (client, request, confirm) = self.pick_withdrawal(pending);
+                let (_, number) = self.next_request_id_for(&client);
+                let actor = self.pick_actor();
+                self.encode_as(client, number, actor, WithdrawLock { request, confirm })
             }
         }
     }
 
-    fn paths(&mut self, least: usize) -> Vec<LockPath> {
-        let mut list = self.some(&PATHS, 3);
-        while list.len() < least {
-            list.push(self.one(&PATHS));
+    fn pick_paths(&mut self, min: usize) -> Vec<LockPath> {
+        let mut list = self.pick_strings(&PATHS, 3);
+        while list.len() < min {
+            list.push(self.pick_string(&PATHS));
         }
         list.iter().map(|p| LockPath::parse(p).expect("a path")).collect()
     }
