@@ -12,6 +12,7 @@ pub struct Authority(TempDir);
 impl Authority {
     /// Creates a certificate authority.
     #[must_use]
+    // RENAME: generate
     pub fn found() -> Self {
         let authority = Self(tempfile::tempdir().expect("a directory for certificates"));
         authority.sign("authority", &["-addext", "basicConstraints=critical,CA:true"]);
@@ -27,18 +28,21 @@ impl Authority {
     /// Issues a certificate for a host and returns the paths to the certificate and its key.
     #[must_use]
     pub fn issue(&self, host: &str) -> (String, String) {
-        let (own, key, name) = (
-            self.certificate(),
-            self.file("authority.key"),
-            format!("subjectAltName=DNS:{host}"),
-        );
+        let ca_cert = self.certificate();
+        let key = self.file("authority.key");
+        let alt_name = format!("subjectAltName=DNS:{host}");
         let leaf = "basicConstraints=critical,CA:false";
-        self.sign(host, &["-CA", &own, "-CAkey", &key, "-addext", &name, "-addext", leaf]);
+
+        self.sign(
+            host,
+            &["-CA", &ca_cert, "-CAkey", &key, "-addext", &alt_name, "-addext", leaf],
+        );
         (self.file(&format!("{host}.crt")), self.file(&format!("{host}.key")))
     }
 
     /// Returns the paths to the CA certificate, which is self-signed and has no hostname, and its key.
     #[must_use]
+    // RENAME: self_signed_files
     pub fn own(&self) -> (String, String) {
         (self.certificate(), self.file("authority.key"))
     }
@@ -47,18 +51,21 @@ impl Authority {
     /// key.
     #[must_use]
     pub fn issue_version_1(&self) -> (String, String) {
-        let ((own, own_key), cert, key) = (self.own(), self.file("old.crt"), self.file("authority.key"));
+        let (ca_cert, ca_key) = self.own();
+        let cert = self.file("old.crt");
+        let key = self.file("authority.key");
         let request = self.file("old.csr");
-        run(&["req", "-new", "-key", &key, "-subj", "/CN=old", "-out", &request]);
-        run(&[
+
+        run_openssl(&["req", "-new", "-key", &key, "-subj", "/CN=old", "-out", &request]);
+        run_openssl(&[
             "x509",
             "-req",
             "-in",
             &request,
             "-CA",
-            &own,
+            &ca_cert,
             "-CAkey",
-            &own_key,
+            &ca_key,
             "-set_serial",
             "1",
             "-out",
@@ -68,8 +75,11 @@ impl Authority {
     }
 
     fn sign(&self, name: &str, options: &[&str]) {
-        let (subject, cert, key) = (format!("/CN={name}"), format!("{name}.crt"), format!("{name}.key"));
-        let new = [
+        let subject = format!("/CN={name}");
+        let cert = format!("{name}.crt");
+        let key = format!("{name}.key");
+
+        let new_key = [
             "req",
             "-x509",
             "-newkey",
@@ -79,7 +89,7 @@ impl Authority {
             "-nodes",
         ];
         let files = ["-out", &self.file(&cert), "-keyout", &self.file(&key)];
-        run(&[&new[..], &["-days", "2", "-subj", &subject], &files, options].concat());
+        run_openssl(&[&new_key[..], &["-days", "2", "-subj", &subject], &files, options].concat());
     }
 
     fn file(&self, name: &str) -> String {
@@ -88,10 +98,10 @@ impl Authority {
     }
 }
 
-fn run(words: &[&str]) {
-    let made = Command::new("openssl")
-        .args(words)
+fn run_openssl(args: &[&str]) {
+    let output = Command::new("openssl")
+        .args(args)
         .output()
         .expect("openssl must be installed to run this test");
-    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

@@ -7,9 +7,8 @@
 // This crate only runs inside tests, which report failures by panicking.
 #![allow(clippy::missing_panics_doc)]
 
-// There's no Redis server for Windows, so only the SQLite backend's tests run there.
-
 /// How long to wait for something that must happen. It's generous, because a slow machine shouldn't fail a test.
+// RENAME: TEST_TIMEOUT
 pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(300);
 
 pub mod actor;
@@ -29,6 +28,7 @@ pub mod lock_model;
 #[cfg(unix)]
 mod port;
 pub mod random;
+// There's no Redis server for Windows, so only the SQLite backend's tests run there.
 #[cfg(unix)]
 pub mod redis_server;
 pub mod released;

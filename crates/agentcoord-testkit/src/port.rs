@@ -14,12 +14,13 @@ pub(crate) struct Port {
 
 impl Port {
     /// Reserves a free port.
-    pub(crate) fn take() -> io::Result<Self> {
+    pub(crate) fn reserve() -> io::Result<Self> {
         let holder = TcpSocket::new_v4()?;
         // Sockets with this option can share an address, as long as at most one of them listens.
         holder.set_reuseaddr(true)?;
         holder.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
         let number = holder.local_addr()?.port();
+
         // On other systems they can't, so another test may take the port while the server is down.
         Ok(Self {
             number,

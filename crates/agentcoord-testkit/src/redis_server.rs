@@ -14,14 +14,14 @@ use crate::authority::Authority;
 use crate::port::Port;
 
 /// The environment variable that lists the server binaries to test against, separated by commas.
-pub const SERVERS: &str = "AGENTCOORD_TEST_SERVERS";
+pub const SERVERS_VAR: &str = "AGENTCOORD_TEST_SERVERS";
 
 /// How long to wait for a server to start, which includes loading its data.
-const LOADING: Duration = Duration::from_secs(120);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
 /// A placeholder for the server's port in its arguments.
-const PORT: &str = "{port}";
+const PORT_PLACEHOLDER: &str = "{port}";
 /// The directory for the copy of the data.
-const COPY: &str = "copy";
+const BACKUP_DIR: &str = "copy";
 
 /// A running server on a free port, with its own directory. Killed on drop.
 #[derive(Debug)]
@@ -40,17 +40,18 @@ impl RedisServer {
     /// Returns the binaries to test against: those in `AGENTCOORD_TEST_SERVERS`, or `redis-server` by default.
     #[must_use]
     pub fn binaries() -> Vec<String> {
-        let named = std::env::var(SERVERS).unwrap_or_default();
-        let named: Vec<_> = named
+        let configured = std::env::var(SERVERS_VAR).unwrap_or_default();
+        let configured: Vec<_> = configured
             .split(',')
             .map(str::trim)
-            .filter(|b| !b.is_empty())
+            .filter(|binary| !binary.is_empty())
             .map(str::to_owned)
             .collect();
-        if named.is_empty() {
+
+        if configured.is_empty() {
             vec!["redis-server".to_owned()]
         } else {
-            named
+            configured
         }
     }
 
@@ -76,7 +77,7 @@ impl RedisServer {
         Self::start_with_certificate(files, &files.0, "no")
     }
 
-    fn start_with_certificate((cert, key): &(String, String), trusted: &str, asks_clients: &str) -> Self {
+    fn start_with_certificate((cert, key): &(String, String), trusted: &str, auth_clients: &str) -> Self {
         let files = [
             "--tls-cert-file",
             cert,
@@ -85,14 +86,21 @@ impl RedisServer {
             "--tls-ca-cert-file",
             trusted,
         ];
-        let port = ["--port", "0", "--tls-port", PORT, "--tls-auth-clients", asks_clients];
+        let port = [
+            "--port",
+            "0",
+            "--tls-port",
+            PORT_PLACEHOLDER,
+            "--tls-auth-clients",
+            auth_clients,
+        ];
         Self::start_with(&Self::binaries()[0], &[&port[..], &files[..]].concat())
     }
 
     /// Starts a cluster node that has no slots and doesn't know any other nodes.
     #[must_use]
     pub fn start_node() -> Self {
-        let bus = Port::take().expect("a free port");
+        let bus = Port::reserve().expect("a free port");
         let arguments = ["--cluster-enabled", "yes", "--cluster-port", &bus.number().to_string()];
         let mut node = Self::start_with(&Self::binaries()[0], &arguments);
         node.bus = Some(bus);
@@ -103,6 +111,7 @@ impl RedisServer {
     #[must_use]
     pub fn start_sentinel(name: &str, primary: &Self) -> Self {
         let sentinel = Self::start_with(&Self::binaries()[0], &["--sentinel"]);
+
         let port = primary.port().to_string();
         assert_eq!(
             sentinel.command(&["SENTINEL", "MONITOR", name, "127.0.0.1", &port, "1"]),
@@ -122,12 +131,13 @@ impl RedisServer {
     #[must_use]
     pub fn start_with(binary: &str, args: &[&str]) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the server");
-        let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
+        let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
+
         // Another process may take the port before the server binds it, in which case we try another one.
         for _ in 0..10 {
-            let port = Port::take().expect("a free port");
+            let port = Port::reserve().expect("a free port");
             let mut child = spawn(binary, port.number(), &dir, &args);
-            if answers(&dir, &mut child) {
+            if wait_until_ready(&dir, &mut child) {
                 return Self {
                     binary: binary.to_owned(),
                     port,
@@ -139,6 +149,7 @@ impl RedisServer {
             }
             reap(&mut child);
         }
+
         let log = std::fs::read_to_string(dir.path().join("server.log")).unwrap_or_default();
         panic!("{binary} never started responding; its log:\n{log}");
     }
@@ -186,7 +197,7 @@ impl RedisServer {
         self.kill9();
         self.child = spawn(&self.binary, self.port.number(), &self.dir, &self.args);
         assert!(
-            answers(&self.dir, &mut self.child),
+            wait_until_ready(&self.dir, &mut self.child),
             "{} did not come back on port {}",
             self.binary,
             self.port()
@@ -196,13 +207,15 @@ impl RedisServer {
     /// Restarts the server without its data.
     pub fn restart_empty(&mut self) {
         self.kill9();
-        self.drop_data();
+        self.remove_data();
         self.restart();
     }
 
     /// Copies the data that's currently on disk, as a backup would.
+    // RENAME: back_up
     pub fn keep_copy(&self) {
-        let (from, to) = (self.data(), self.dir.path().join(COPY));
+        let from = self.data_dir();
+        let to = self.dir.path().join(BACKUP_DIR);
         // Either directory may be missing. If the data directory is, there's nothing to copy.
         drop(std::fs::remove_dir_all(&to));
         std::fs::create_dir_all(&to).expect("a directory for the copy");
@@ -213,23 +226,24 @@ impl RedisServer {
     }
 
     /// Restarts the server with the copied data.
+    // RENAME: restart_from_backup
     pub fn restart_from_copy(&mut self) {
         self.kill9();
-        self.drop_data();
-        let copy = self.dir.path().join(COPY);
+        self.remove_data();
+        let copy = self.dir.path().join(BACKUP_DIR);
         if copy.is_dir() {
-            std::fs::rename(copy, self.data()).expect("the copy can be moved");
+            std::fs::rename(copy, self.data_dir()).expect("the copy can be moved");
         }
         self.restart();
     }
 
-    fn data(&self) -> PathBuf {
+    fn data_dir(&self) -> PathBuf {
         self.dir.path().join("appendonlydir")
     }
 
-    fn drop_data(&self) {
+    fn remove_data(&self) {
         // The server may have no data.
-        drop(std::fs::remove_dir_all(self.data()));
+        drop(std::fs::remove_dir_all(self.data_dir()));
     }
 
     /// Suspends the server process. Connections stay open, but requests get no reply.
@@ -248,7 +262,7 @@ impl RedisServer {
 
     /// Sends one command and returns the first line of the reply, for setup and inspection.
     pub fn command(&self, words: &[&str]) -> String {
-        ask(&self.socket(), words).expect("the server replies")
+        send_command(&self.socket(), words).expect("the server replies")
     }
 }
 
@@ -272,6 +286,7 @@ fn spawn(binary: &str, port: u16, dir: &TempDir, args: &[String]) -> Child {
         .append(true)
         .open(path("server.conf"))
         .expect("a file for settings");
+
     Command::new(binary)
         .arg(path("server.conf"))
         .args([
@@ -300,23 +315,24 @@ fn spawn(binary: &str, port: u16, dir: &TempDir, args: &[String]) -> Child {
             "--daemonize",
             "no",
         ])
-        .args(args.iter().map(|arg| arg.replace(PORT, &port.to_string())))
+        .args(args.iter().map(|arg| arg.replace(PORT_PLACEHOLDER, &port.to_string())))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
         .unwrap_or_else(|e| {
-            panic!("could not start `{binary}` ({e}); install Redis 7 or Valkey, or list binaries in {SERVERS}")
+            panic!("could not start `{binary}` ({e}); install Redis 7 or Valkey, or list binaries in {SERVERS_VAR}")
         })
 }
 
 /// Waits until the server replies to PING or asks for a password. Returns false if it exits instead.
-fn answers(dir: &TempDir, child: &mut Child) -> bool {
+fn wait_until_ready(dir: &TempDir, child: &mut Child) -> bool {
     // Use the socket, which belongs to this server alone. On the port, the reply could come from another test's server
     // that took it before this one could bind. A server doesn't reply on any address until it's listening on all of
     // them.
-    let ping = || ask(&dir.path().join("redis.sock"), &["PING"]);
-    let deadline = Instant::now() + LOADING;
+    let ping = || send_command(&dir.path().join("redis.sock"), &["PING"]);
+
+    let deadline = Instant::now() + STARTUP_TIMEOUT;
     while Instant::now() < deadline {
         if ping().is_ok_and(|line| line.starts_with("+PONG") || line.starts_with("-NOAUTH")) {
             return true;
@@ -329,7 +345,7 @@ fn answers(dir: &TempDir, child: &mut Child) -> bool {
     false
 }
 
-fn ask(socket: &Path, words: &[&str]) -> std::io::Result<String> {
+fn send_command(socket: &Path, words: &[&str]) -> std::io::Result<String> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(PATIENCE))?;
     let mut request = format!("*{}\r\n", words.len());
@@ -337,6 +353,7 @@ fn ask(socket: &Path, words: &[&str]) -> std::io::Result<String> {
         request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
     }
     stream.write_all(request.as_bytes())?;
+
     let mut line = Vec::new();
     let mut byte = [0];
     while stream.read(&mut byte)? == 1 && byte[0] != b'\n' {
@@ -350,11 +367,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_whose_port_is_taken_is_not_mistaken_for_the_one_that_has_it() {
+    fn server_is_not_ready_if_its_port_is_taken() {
         let first = RedisServer::start();
         let dir = tempfile::tempdir().expect("a directory for the server");
         let mut second = spawn(&RedisServer::binaries()[0], first.port(), &dir, &[]);
-        let mistaken = answers(&dir, &mut second);
+        let mistaken = wait_until_ready(&dir, &mut second);
         reap(&mut second);
         assert!(!mistaken);
     }

@@ -16,25 +16,24 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
         .join(list)
         .with_extension("txt");
     let stored = fs::read_to_string(&path).unwrap_or_default();
-    let (stored, found): (BTreeSet<String>, BTreeSet<String>) =
-        (stored.lines().map(str::to_owned).collect(), found.into_iter().collect());
-    let gone = Vec::from_iter(stored.difference(&found).map(String::as_str));
+    let stored: BTreeSet<String> = stored.lines().map(str::to_owned).collect();
+    let found: BTreeSet<String> = found.into_iter().collect();
+
+    let removed = Vec::from_iter(stored.difference(&found).map(String::as_str));
     assert!(
-        gone.is_empty(),
+        removed.is_empty(),
         "programs of users may rely on these, which are gone from {list}:\n  {}\nKeep the old name beside the new one; \
          CONTRIBUTING.md says how under \"Backward compatibility\"",
-        gone.join("\n  ")
+        removed.join("\n  ")
     );
-    let new = Vec::from_iter(found.difference(&stored).map(String::as_str));
-    if !new.is_empty() {
-        fs::write(
-            &path,
-            Vec::from_iter(found.iter().map(String::as_str)).join("\n") + "\n",
-        )
-        .expect("the list can be written");
+
+    let added = Vec::from_iter(found.difference(&stored).map(String::as_str));
+    if !added.is_empty() {
+        let lines = Vec::from_iter(found.iter().map(String::as_str));
+        fs::write(&path, lines.join("\n") + "\n").expect("the list can be written");
         panic!(
             "compat/lists/{list}.txt has new lines: review the names, which are permanent, and commit the file\n  {}",
-            new.join("\n  ")
+            added.join("\n  ")
         );
     }
 }
@@ -43,13 +42,16 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
 #[must_use]
 pub fn fields(value: &Value) -> Vec<String> {
     match value {
-        Value::Object(object) => object.iter().flat_map(|(key, value)| below(key, value)).collect(),
-        Value::Array(items) => items.iter().flat_map(|item| below("[]", item)).collect(),
+        Value::Object(object) => object
+            .iter()
+            .flat_map(|(key, value)| nested_fields(key, value))
+            .collect(),
+        Value::Array(items) => items.iter().flat_map(|item| nested_fields("[]", item)).collect(),
         _ => Vec::new(),
     }
 }
 
-fn below(name: &str, value: &Value) -> Vec<String> {
+fn nested_fields(name: &str, value: &Value) -> Vec<String> {
     let join = |field: String| {
         if field.starts_with("[]") {
             name.to_owned() + &field
@@ -57,6 +59,7 @@ fn below(name: &str, value: &Value) -> Vec<String> {
             format!("{name}.{field}")
         }
     };
+
     std::iter::once(name.to_owned())
         .chain(fields(value).into_iter().map(join))
         .collect()

@@ -4,15 +4,15 @@
 use std::env::VarError;
 
 /// The environment variable that selects the size: `quick`, which is the default, or `full`.
-pub const VARIABLE: &str = "AGENTCOORD_TEST_SIZE";
+pub const SIZE_VAR: &str = "AGENTCOORD_TEST_SIZE";
 
 /// Returns whether the tests run at full size.
 #[must_use]
 pub fn is_full() -> bool {
-    match std::env::var(VARIABLE).as_deref() {
+    match std::env::var(SIZE_VAR).as_deref() {
         Ok("full") => true,
         Ok("quick" | "") | Err(VarError::NotPresent) => false,
-        other => panic!("{VARIABLE} must be `quick` or `full`, but is {other:?}"),
+        other => panic!("{SIZE_VAR} must be `quick` or `full`, but is {other:?}"),
     }
 }
 

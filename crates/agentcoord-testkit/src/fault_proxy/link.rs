@@ -15,7 +15,7 @@ use super::plan::{Counts, Plan};
 
 /// The pause between slices, which lets the reader see each one separately. There's no event to signal that the other
 /// end has read something.
-const BETWEEN_SLICES: Duration = Duration::from_micros(200);
+const SLICE_INTERVAL: Duration = Duration::from_micros(200);
 
 /// The client and server connections, and the data in flight between them.
 #[derive(Debug)]
@@ -23,19 +23,19 @@ pub(super) struct Link {
     /// `None` if the connection was reset while some of its requests were held.
     client: Option<TcpStream>,
     server: TcpStream,
-    requests: Lane,
-    replies: Lane,
+    requests: Direction,
+    replies: Direction,
     /// Complete requests that have not been sent yet.
     queue: VecDeque<Request>,
     /// Requests that the server hasn't replied to yet.
-    expected: VecDeque<Expected>,
-    /// Whether to stop sending requests. The link closes as soon as everything in `expected` has a reply.
+    pending: VecDeque<PendingReply>,
+    /// Whether to stop sending requests. The link closes as soon as everything in `pending` has a reply.
     cut: bool,
     subscribed: bool,
     /// Replies that are held back until the whole round is complete.
     round: Vec<u8>,
     /// Whether the client is waiting for a round's replies.
-    waits: bool,
+    is_waiting: bool,
 }
 
 #[derive(Debug)]
@@ -43,16 +43,16 @@ struct Request {
     bytes: Vec<u8>,
     held: bool,
     /// Whether it was held.
-    late: bool,
+    was_held: bool,
 }
 
 #[derive(Debug)]
-struct Expected {
+struct PendingReply {
     /// How many confirmation messages a subscription is still expecting. This is 0 for all other requests.
     confirmations: usize,
     /// Whether the reply is dropped.
     cut: bool,
-    late: bool,
+    was_held: bool,
 }
 
 impl Link {
@@ -66,29 +66,30 @@ impl Link {
         Ok(Self {
             client: Some(client),
             server,
-            requests: Lane::default(),
-            replies: Lane::default(),
+            requests: Direction::default(),
+            replies: Direction::default(),
             queue: VecDeque::new(),
-            expected: VecDeque::new(),
+            pending: VecDeque::new(),
             cut: false,
             subscribed: false,
             round: Vec::new(),
-            waits: false,
+            is_waiting: false,
         })
     }
 
     /// Moves all the data that's ready to move. Returns false if the link is finished and must be closed.
-    pub(super) fn turn(&mut self, plan: &mut Plan, counts: &mut Counts) -> bool {
+    pub(super) fn pump(&mut self, plan: &mut Plan, counts: &mut Counts) -> bool {
         if plan.half_open {
             return true;
         }
+
         let now = Instant::now();
         if let Some(client) = self.client.as_mut().filter(|_| !self.cut) {
             self.requests.read(client, now);
         }
         self.replies.read(&mut self.server, now);
-        self.requests.arrive(now, plan.delay);
-        self.replies.arrive(now, plan.delay);
+        self.requests.deliver_due(now, plan.delay);
+        self.replies.deliver_due(now, plan.delay);
 
         self.take_requests(plan, counts);
         self.send_requests(plan);
@@ -99,25 +100,26 @@ impl Link {
             Some(client) => self.replies.write(client, now, plan.slice),
             None => self.replies.out.clear(),
         }
-        self.goes_on(counts)
+
+        self.propagate_eof(counts)
     }
 
     /// Splits the client's stream into requests. An incomplete request at the end is dropped, since no server would run
     /// it.
     fn take_requests(&mut self, plan: &mut Plan, counts: &mut Counts) {
-        for mut bytes in frames::requests(&mut self.requests.arrived) {
+        for mut bytes in frames::take_requests(&mut self.requests.arrived) {
             plan.request_edits.apply(&mut bytes);
             let held = plan.holds(&bytes);
             counts.held += usize::from(held);
-            counts.rounds += usize::from(!self.waits);
-            self.waits = true;
+            counts.rounds += usize::from(!self.is_waiting);
+            self.is_waiting = true;
             self.queue.push_back(Request {
                 bytes,
                 held,
-                late: false,
+                was_held: false,
             });
         }
-        if self.requests.is_over() {
+        if self.requests.is_drained() {
             self.requests.arrived.clear();
         }
     }
@@ -125,20 +127,20 @@ impl Link {
     /// Sends requests up to the first one that's held or cut.
     fn send_requests(&mut self, plan: &mut Plan) {
         while !self.cut && self.queue.front().is_some_and(|request| !request.held) {
-            let Some(Request { bytes, late, .. }) = self.queue.pop_front() else {
+            let Some(Request { bytes, was_held, .. }) = self.queue.pop_front() else {
                 return;
             };
             if plan.cuts_request(&bytes) {
                 self.cut = true;
-            } else if let Some((command, rest)) = frames::words(&bytes).split_first() {
+            } else if let Some((command, rest)) = frames::parse_words(&bytes).split_first() {
                 let subscribes = command.to_ascii_lowercase().ends_with(b"subscribe");
                 self.subscribed |= subscribes;
                 let confirmations = if subscribes { rest.len().max(1) } else { 0 };
                 self.cut = plan.cuts_reply(&bytes);
-                self.expected.push_back(Expected {
+                self.pending.push_back(PendingReply {
                     confirmations,
                     cut: self.cut,
-                    late,
+                    was_held,
                 });
                 self.requests.out.extend(bytes);
             } else {
@@ -146,42 +148,45 @@ impl Link {
                 self.requests.out.extend(bytes);
             }
         }
+
         if self.cut {
             self.queue.clear();
-            self.requests.travelling.clear();
+            self.requests.in_flight.clear();
             self.requests.arrived.clear();
         }
     }
 
     /// Forwards replies up to the one that's cut.
     fn take_replies(&mut self, plan: &Plan, counts: &mut Counts) {
-        for mut reply in frames::replies(&mut self.replies.arrived) {
-            if self.cut && self.expected.is_empty() {
+        for mut reply in frames::take_replies(&mut self.replies.arrived) {
+            if self.cut && self.pending.is_empty() {
                 return;
             }
-            let answered = self.answered(&reply);
-            counts.delivered += usize::from(answered.as_ref().is_some_and(|request| request.late));
+            let answered = self.match_reply(&reply);
+            counts.delivered += usize::from(answered.as_ref().is_some_and(|request| request.was_held));
             if !answered.is_some_and(|request| request.cut) {
                 plan.reply_edits.apply(&mut reply);
                 self.round.extend(reply);
             }
         }
-        let is_answered = self.expected.is_empty() && self.queue.is_empty();
-        if is_answered || !plan.in_rounds || self.replies.is_over() {
+
+        let is_answered = self.pending.is_empty() && self.queue.is_empty();
+        if is_answered || !plan.in_rounds || self.replies.is_drained() {
             self.replies.out.append(&mut self.round);
-            self.waits &= !is_answered;
+            self.is_waiting &= !is_answered;
         }
-        if self.replies.is_over() {
+
+        if self.replies.is_drained() {
             self.replies.out.append(&mut self.replies.arrived);
         }
     }
 
     /// Returns the request that a server frame replies to, or `None` for an unsolicited message.
-    fn answered(&mut self, reply: &[u8]) -> Option<Expected> {
-        let kind = frames::kind(reply).unwrap_or_default();
+    fn match_reply(&mut self, reply: &[u8]) -> Option<PendingReply> {
+        let kind = frames::message_kind(reply).unwrap_or_default();
         let confirmation = kind.ends_with(b"subscribe");
         let message = confirmation || [&b"message"[..], b"pmessage", b"smessage"].contains(&kind);
-        let request = self.expected.front_mut()?;
+        let request = self.pending.front_mut()?;
         if frames::is_push(reply) || (self.subscribed && message) {
             if !confirmation || request.confirmations == 0 {
                 return None;
@@ -191,24 +196,25 @@ impl Link {
                 return None;
             }
         }
-        self.expected.pop_front()
+        self.pending.pop_front()
     }
 
     /// Propagates a connection's EOF once all the data before it has arrived. Returns false if the link is finished.
-    fn goes_on(&mut self, counts: &mut Counts) -> bool {
-        let server_is_gone = self.replies.is_over();
-        let told = self.replies.out.is_empty();
-        if self.cut && told && (self.expected.is_empty() || server_is_gone) {
+    fn propagate_eof(&mut self, counts: &mut Counts) -> bool {
+        let server_is_gone = self.replies.is_drained();
+        let replies_flushed = self.replies.out.is_empty();
+        if self.cut && replies_flushed && (self.pending.is_empty() || server_is_gone) {
             counts.cuts += 1;
             return false;
         }
-        if server_is_gone && told {
+        if server_is_gone && replies_flushed {
             return false;
         }
-        let sent = self.queue.is_empty() && self.requests.out.is_empty();
-        // Wait for the reply to a late request first, because a server may ignore a request that it reads together with
-        // EOF.
-        if self.requests.is_over() && sent && !self.expected.iter().any(|request| request.late) {
+
+        let requests_flushed = self.queue.is_empty() && self.requests.out.is_empty();
+        // Wait for the reply to a released request first, because a server may ignore a request that it reads together
+        // with EOF.
+        if self.requests.is_drained() && requests_flushed && !self.pending.iter().any(|request| request.was_held) {
             self.requests.close(&self.server);
         }
         true
@@ -217,7 +223,7 @@ impl Link {
     pub(super) fn release(&mut self) {
         for request in self.queue.iter_mut().filter(|request| request.held) {
             request.held = false;
-            request.late = true;
+            request.was_held = true;
         }
     }
 
@@ -227,6 +233,7 @@ impl Link {
         if let Some(client) = self.client.take() {
             abort(&client);
         }
+
         if self.queue.iter().any(|request| request.held) {
             self.requests.ended = true;
             return Some(self);
@@ -235,9 +242,9 @@ impl Link {
         None
     }
 
-    /// Adds the socket events after which [`Link::turn`] can move data.
+    /// Adds the socket events after which [`Link::pump`] can move data.
     pub(super) fn watch<'a>(&'a self, now: Instant, sockets: &mut Vec<PollFd<'a>>) {
-        let mut add = |stream: &'a TcpStream, from: &Lane, reads: bool, to: &Lane| {
+        let mut add = |stream: &'a TcpStream, from: &Direction, reads: bool, to: &Direction| {
             let mut events = PollFlags::empty();
             events.set(PollFlags::IN, reads && !from.ended);
             events.set(PollFlags::OUT, to.may_write(now));
@@ -246,23 +253,24 @@ impl Link {
                 sockets.push(PollFd::new(stream, events));
             }
         };
+
         if let Some(client) = &self.client {
             add(client, &self.requests, !self.cut, &self.replies);
         }
         add(&self.server, &self.replies, true, &self.requests);
     }
 
-    /// Returns the next time at which [`Link::turn`] can move data without a socket event.
-    pub(super) fn wakes_at(&self, now: Instant, delay: Duration) -> Option<Instant> {
-        let lanes = [&self.requests, &self.replies];
-        let arrivals = lanes
+    /// Returns the next time at which [`Link::pump`] can move data without a socket event.
+    pub(super) fn next_wakeup(&self, now: Instant, delay: Duration) -> Option<Instant> {
+        let directions = [&self.requests, &self.replies];
+        let arrivals = directions
             .iter()
-            .filter_map(|lane| lane.travelling.front())
+            .filter_map(|direction| direction.in_flight.front())
             .map(|(read, _)| *read + delay);
-        let slices = lanes
+        let slices = directions
             .iter()
-            .filter(|lane| !lane.out.is_empty())
-            .filter_map(|lane| lane.not_before);
+            .filter(|direction| !direction.out.is_empty())
+            .filter_map(|direction| direction.not_before);
         arrivals.chain(slices.filter(|at| *at > now)).min()
     }
 }
@@ -284,9 +292,9 @@ pub(super) fn abort(stream: &TcpStream) {
 
 /// The data in flight in one direction.
 #[derive(Debug, Default)]
-struct Lane {
+struct Direction {
     /// Data that has been read, with timestamps.
-    travelling: VecDeque<(Instant, Vec<u8>)>,
+    in_flight: VecDeque<(Instant, Vec<u8>)>,
     /// Whether the writer has closed the connection.
     ended: bool,
     /// Data whose delay has passed, but that doesn't form a complete frame yet.
@@ -297,13 +305,13 @@ struct Lane {
     closed: bool,
 }
 
-impl Lane {
+impl Direction {
     fn read(&mut self, from: &mut TcpStream, now: Instant) {
         let mut chunk = [0; 16 * 1024];
         while !self.ended {
             match from.read(&mut chunk) {
                 Ok(0) => self.ended = true,
-                Ok(length) => self.travelling.push_back((now, chunk[..length].to_vec())),
+                Ok(length) => self.in_flight.push_back((now, chunk[..length].to_vec())),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return,
                 Err(_) => self.ended = true,
@@ -311,9 +319,9 @@ impl Lane {
         }
     }
 
-    fn arrive(&mut self, now: Instant, delay: Duration) {
-        while self.travelling.front().is_some_and(|(read, _)| *read + delay <= now) {
-            let Some((_, chunk)) = self.travelling.pop_front() else {
+    fn deliver_due(&mut self, now: Instant, delay: Duration) {
+        while self.in_flight.front().is_some_and(|(read, _)| *read + delay <= now) {
+            let Some((_, chunk)) = self.in_flight.pop_front() else {
                 return;
             };
             self.arrived.extend(chunk);
@@ -321,8 +329,8 @@ impl Lane {
     }
 
     /// Returns whether the writer has closed the connection and all its data has arrived.
-    fn is_over(&self) -> bool {
-        self.ended && self.travelling.is_empty()
+    fn is_drained(&self) -> bool {
+        self.ended && self.in_flight.is_empty()
     }
 
     /// Returns whether there is data to write, and the pause after the previous slice is over.
@@ -332,15 +340,15 @@ impl Lane {
 
     fn write(&mut self, to: &mut TcpStream, now: Instant, slice: Option<usize>) {
         while self.may_write(now) {
-            let most = slice.unwrap_or(usize::MAX).min(self.out.len());
-            match to.write(&self.out[..most]) {
+            let max_bytes = slice.unwrap_or(usize::MAX).min(self.out.len());
+            match to.write(&self.out[..max_bytes]) {
                 Ok(length) => {
                     self.out.drain(..length);
-                    self.not_before = slice.map(|_| now + BETWEEN_SLICES);
+                    self.not_before = slice.map(|_| now + SLICE_INTERVAL);
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return,
-                // The reader has closed the connection, which the other lane detects.
+                // The reader has closed the connection, which the other direction detects.
                 Err(_) => self.out.clear(),
             }
         }
@@ -350,7 +358,7 @@ impl Lane {
     fn close(&mut self, to: &TcpStream) {
         if !self.closed {
             self.closed = true;
-            // Fails only when the reader has closed the connection, which the other lane detects.
+            // Fails only when the reader has closed the connection, which the other direction detects.
             drop(to.shutdown(Shutdown::Write));
         }
     }

@@ -37,12 +37,14 @@ impl FaultProxy {
     /// If the system can't provide a port, socket or thread.
     #[must_use]
     pub fn start(target_port: u16) -> Self {
-        let listening = Port::take().expect("a free port");
+        let listening = Port::reserve().expect("a free port");
         let port = listening.number();
         let shared = Arc::new(Shared::default());
+
         let (waker, woken) = UnixStream::pair().expect("a pair of sockets");
         waker.set_nonblocking(true).expect("socket options can be set");
         let relay = Relay::new(target_port, listening, shared.clone(), woken).expect("the port can be listened on");
+
         let thread = std::thread::Builder::new()
             .name(format!("proxy-{port}"))
             .spawn(|| relay.run());
@@ -69,20 +71,20 @@ impl FaultProxy {
     /// Cuts the connection before a matching request, so that it never reaches the server. Earlier requests on the same
     /// connection get their replies first. If one of them blocks, the cut waits for it.
     pub fn cut_requests(&self, which: Requests) {
-        self.plan(|plan| plan.cut_requests = Some(which));
+        self.update_plan(|plan| plan.cut_requests = Some(which));
     }
 
     /// Cuts the connection after the server has executed a matching request, but before its reply arrives. Earlier
     /// replies are forwarded. Later requests on the same connection don't reach the server.
     pub fn cut_replies(&self, which: Requests) {
-        self.plan(|plan| plan.cut_replies = Some(which));
+        self.update_plan(|plan| plan.cut_replies = Some(which));
     }
 
     /// Holds matching requests in flight, along with all later requests on the same connections. They're held until
     /// [`FaultProxy::release_requests`] delivers them, even if the client disconnects, or [`FaultProxy::reset`] or
     /// [`FaultProxy::refuse`] closes its connection.
     pub fn hold_requests(&self, which: Requests) {
-        self.plan(|plan| plan.hold = Some(which));
+        self.update_plan(|plan| plan.hold = Some(which));
     }
 
     /// Delivers the held requests and stops holding new ones. See [`FaultProxy::wait_delivered`].
@@ -95,29 +97,29 @@ impl FaultProxy {
 
     /// Delays all data in both directions, including data that's already in flight.
     pub fn delay(&self, delay: Duration) {
-        self.plan(|plan| plan.delay = delay);
+        self.update_plan(|plan| plan.delay = delay);
     }
 
     /// Forwards a connection's replies together, once all its requests have one. Anything that depends on a reply is
     /// therefore sent in the next round, as it would be with a distant server.
     pub fn answer_in_rounds(&self) {
-        self.plan(|plan| plan.in_rounds = true);
+        self.update_plan(|plan| plan.in_rounds = true);
     }
 
     /// Writes at most this many bytes at a time in both directions, pausing between writes so that the reader usually
     /// sees each slice separately.
     ///
     /// # Panics
-    /// If `most` is 0. Use [`FaultProxy::half_open`] instead.
-    pub fn slice_bytes(&self, most: usize) {
-        assert!(most > 0, "slices of 0 bytes never arrive");
-        self.plan(|plan| plan.slice = Some(most));
+    /// If `max_bytes` is 0. Use [`FaultProxy::half_open`] instead.
+    pub fn slice_bytes(&self, max_bytes: usize) {
+        assert!(max_bytes > 0, "slices of 0 bytes never arrive");
+        self.update_plan(|plan| plan.slice = Some(max_bytes));
     }
 
     /// Stops all traffic until [`FaultProxy::heal`]. Connections are accepted and stay open, but neither data nor EOF
     /// gets through in either direction. Data sent in the meantime arrives afterward, as it would after a partition.
     pub fn half_open(&self) {
-        self.plan(|plan| plan.half_open = true);
+        self.update_plan(|plan| plan.half_open = true);
     }
 
     /// Replaces a string in all replies, to mimic a service that hides details about its servers.
@@ -125,7 +127,7 @@ impl FaultProxy {
     /// # Panics
     /// If the strings are equal or differ in length.
     pub fn edit_replies(&self, from: &str, to: &str) {
-        self.plan(|plan| plan.reply_edits.add(from, to));
+        self.update_plan(|plan| plan.reply_edits.add(from, to));
     }
 
     /// Replaces a string in all requests, so that the server refuses something it would otherwise accept.
@@ -133,7 +135,7 @@ impl FaultProxy {
     /// # Panics
     /// See [`FaultProxy::edit_replies`].
     pub fn edit_requests(&self, from: &str, to: &str) {
-        self.plan(|plan| plan.request_edits.add(from, to));
+        self.update_plan(|plan| plan.request_edits.add(from, to));
     }
 
     /// Resets all connections and refuses new ones until [`FaultProxy::heal`]. The port stays reserved.
@@ -214,7 +216,7 @@ impl FaultProxy {
         self.wait(timeout, |counts| counts.delivered >= count)
     }
 
-    fn plan(&self, change: impl FnOnce(&mut Plan)) {
+    fn update_plan(&self, change: impl FnOnce(&mut Plan)) {
         self.change(|state| change(&mut state.plan));
     }
 
@@ -222,8 +224,8 @@ impl FaultProxy {
         self.shared.change(&self.waker, change);
     }
 
-    fn wait(&self, timeout: Duration, come: impl Fn(Counts) -> bool) -> bool {
-        self.shared.wait(timeout, come)
+    fn wait(&self, timeout: Duration, condition: impl Fn(Counts) -> bool) -> bool {
+        self.shared.wait(timeout, condition)
     }
 }
 

@@ -9,15 +9,15 @@ use super::frames;
 /// Which requests a fault applies to, and how many. Requests are matched in their wire format.
 #[derive(Clone, Debug)]
 pub struct Requests {
-    text: Text,
-    left: Option<usize>,
+    pattern: Pattern,
+    remaining: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
-enum Text {
+enum Pattern {
     Any,
     Containing(Vec<u8>),
-    Naming(Vec<u8>),
+    Word(Vec<u8>),
 }
 
 impl Requests {
@@ -25,8 +25,8 @@ impl Requests {
     #[must_use]
     pub fn all() -> Self {
         Self {
-            text: Text::Any,
-            left: None,
+            pattern: Pattern::Any,
+            remaining: None,
         }
     }
 
@@ -40,8 +40,8 @@ impl Requests {
         let bytes = bytes.as_ref().to_vec();
         assert!(!bytes.is_empty(), "specify the bytes to match, or use Requests::all()");
         Self {
-            text: Text::Containing(bytes),
-            left: None,
+            pattern: Pattern::Containing(bytes),
+            remaining: None,
         }
     }
 
@@ -49,36 +49,35 @@ impl Requests {
     #[must_use]
     pub fn naming(word: impl AsRef<[u8]>) -> Self {
         Self {
-            text: Text::Naming(word.as_ref().to_vec()),
-            left: None,
+            pattern: Pattern::Word(word.as_ref().to_vec()),
+            remaining: None,
         }
     }
 
     /// Limits the match to the next `times` requests.
     #[must_use]
     pub fn times(mut self, times: usize) -> Self {
-        self.left = Some(times);
+        self.remaining = Some(times);
         self
     }
 
     /// Returns whether a request matches, and counts it if so.
-    fn take(&mut self, request: &[u8]) -> bool {
-        let meant = match &self.text {
-            Text::Any => true,
-            Text::Containing(bytes) => request.windows(bytes.len()).any(|part| part == bytes),
-            Text::Naming(word) => frames::words(request)
+    fn try_match(&mut self, request: &[u8]) -> bool {
+        let is_match = match &self.pattern {
+            Pattern::Any => true,
+            Pattern::Containing(bytes) => request.windows(bytes.len()).any(|part| part == bytes),
+            Pattern::Word(word) => frames::parse_words(request)
                 .iter()
                 .any(|part| part.eq_ignore_ascii_case(word)),
         };
-        match &mut self.left {
-            _ if !meant => false,
-            Some(0) => false,
-            Some(left) => {
-                *left -= 1;
-                true
-            }
-            None => true,
+        if !is_match || self.remaining == Some(0) {
+            return false;
         }
+
+        if let Some(remaining) = &mut self.remaining {
+            *remaining -= 1;
+        }
+        true
     }
 }
 
@@ -122,15 +121,17 @@ impl Plan {
     pub(super) fn cuts_request(&mut self, request: &[u8]) -> bool {
         self.cut_requests
             .as_mut()
-            .is_some_and(|requests| requests.take(request))
+            .is_some_and(|requests| requests.try_match(request))
     }
 
     pub(super) fn cuts_reply(&mut self, request: &[u8]) -> bool {
-        self.cut_replies.as_mut().is_some_and(|requests| requests.take(request))
+        self.cut_replies
+            .as_mut()
+            .is_some_and(|requests| requests.try_match(request))
     }
 
     pub(super) fn holds(&mut self, request: &[u8]) -> bool {
-        self.hold.as_mut().is_some_and(|requests| requests.take(request))
+        self.hold.as_mut().is_some_and(|requests| requests.try_match(request))
     }
 }
 
@@ -152,17 +153,20 @@ mod tests {
     const LOAD: &[u8] = b"*2\r\n$8\r\nFUNCTION\r\n$14\r\n-- lock_acquire\r\n";
 
     #[test]
-    fn a_name_is_a_whole_word_and_a_text_may_stand_anywhere() {
-        assert!(Requests::all().take(LOAD));
-        assert!(Requests::containing("lock_acquire").take(LOCK) && Requests::containing("lock_acquire").take(LOAD));
-        assert!(Requests::naming("lock_acquire").take(LOCK) && !Requests::naming("lock_acquire").take(LOAD));
-        assert!(Requests::naming("fcall").take(LOCK) && !Requests::containing("fcall").take(LOCK));
+    fn naming_matches_words_and_containing_matches_substrings() {
+        assert!(Requests::all().try_match(LOAD));
+        assert!(
+            Requests::containing("lock_acquire").try_match(LOCK)
+                && Requests::containing("lock_acquire").try_match(LOAD)
+        );
+        assert!(Requests::naming("lock_acquire").try_match(LOCK) && !Requests::naming("lock_acquire").try_match(LOAD));
+        assert!(Requests::naming("fcall").try_match(LOCK) && !Requests::containing("fcall").try_match(LOCK));
     }
 
     #[test]
-    fn only_requests_that_are_meant_are_counted() {
+    fn only_matching_requests_are_counted() {
         let mut once = Requests::naming("FCALL").times(1);
-        assert!(!once.take(LOAD) && once.take(LOCK) && !once.take(LOCK));
-        assert!(!Requests::all().times(0).take(LOCK));
+        assert!(!once.try_match(LOAD) && once.try_match(LOCK) && !once.try_match(LOCK));
+        assert!(!Requests::all().times(0).try_match(LOCK));
     }
 }

@@ -16,7 +16,7 @@ use super::plan::{Counts, Plan};
 use crate::port::Port;
 
 /// The timeout for connecting to the server. The kernel accepts the connection even while the server is paused.
-const CONNECT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state that the test and the thread share.
 #[derive(Debug, Default)]
@@ -32,10 +32,10 @@ pub(super) struct State {
     pub(super) release: bool,
     pub(super) stop: bool,
     /// Whether the thread has exited.
-    over: bool,
+    exited: bool,
     counts: Counts,
-    asked: u64,
-    done: u64,
+    requested: u64,
+    applied: u64,
 }
 
 impl Shared {
@@ -43,13 +43,14 @@ impl Shared {
     pub(super) fn change(&self, waker: &UnixStream, change: impl FnOnce(&mut State)) {
         let mut state = self.lock();
         change(&mut state);
-        state.asked += 1;
-        let asked = state.asked;
+        state.requested += 1;
+        let requested = state.requested;
+
         // If the socket is full, the thread will wake up without another byte.
         drop((&*waker).write(&[1]));
         let waited = self
             .changed
-            .wait_while(state, |state| state.done < asked && !state.over);
+            .wait_while(state, |state| state.applied < requested && !state.exited);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
     }
 
@@ -58,12 +59,12 @@ impl Shared {
     }
 
     /// Waits until the counts satisfy a condition. Returns false on timeout.
-    pub(super) fn wait(&self, timeout: Duration, come: impl Fn(Counts) -> bool) -> bool {
+    pub(super) fn wait(&self, timeout: Duration, condition: impl Fn(Counts) -> bool) -> bool {
         let waited = self
             .changed
-            .wait_timeout_while(self.lock(), timeout, |state| !come(state.counts) && !state.over);
+            .wait_timeout_while(self.lock(), timeout, |state| !condition(state.counts) && !state.exited);
         let state = waited.unwrap_or_else(PoisonError::into_inner).0;
-        come(state.counts)
+        condition(state.counts)
     }
 
     /// Locks the state, even if the thread has panicked. Dropping the proxy joins the thread and reports the panic.
@@ -77,7 +78,7 @@ impl Shared {
 struct Listener(TcpListener);
 
 impl Listener {
-    fn on(port: &Port) -> std::io::Result<Self> {
+    fn bind(port: &Port) -> std::io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port.number()))?;
         listener.set_nonblocking(true)?;
         Ok(Self(listener))
@@ -107,7 +108,7 @@ impl Relay {
     pub(super) fn new(target: u16, port: Port, shared: Arc<Shared>, woken: UnixStream) -> std::io::Result<Self> {
         woken.set_nonblocking(true)?;
         let target = SocketAddr::from((Ipv4Addr::LOCALHOST, target));
-        let listener = Some(Listener::on(&port)?);
+        let listener = Some(Listener::bind(&port)?);
         Ok(Self {
             target,
             port,
@@ -121,24 +122,28 @@ impl Relay {
     /// Runs until the test stops the thread.
     pub(super) fn run(mut self) {
         let shared = self.shared.clone();
-        let _over = Over(&shared);
+        let _exit_guard = ExitGuard(&shared);
         loop {
             let mut state = shared.lock();
             if state.stop {
                 return;
             }
+
             let before = state.counts;
             self.accept(&mut state.counts);
-            self.obey(&mut state);
+            self.apply_instructions(&mut state);
             let State { plan, counts, .. } = &mut *state;
-            self.links.retain_mut(|link| link.turn(plan, counts));
-            if state.done != state.asked || state.counts != before {
-                state.done = state.asked;
+            self.links.retain_mut(|link| link.pump(plan, counts));
+
+            if state.applied != state.requested || state.counts != before {
+                state.applied = state.requested;
                 shared.changed.notify_all();
             }
-            let (half_open, delay) = (state.plan.half_open, state.plan.delay);
+
+            let half_open = state.plan.half_open;
+            let delay = state.plan.delay;
             drop(state);
-            self.sleep(half_open, delay);
+            self.wait_for_events(half_open, delay);
         }
     }
 
@@ -147,10 +152,11 @@ impl Relay {
             match accepted {
                 Ok((client, _)) => {
                     counts.accepted += 1;
-                    match TcpStream::connect_timeout(&self.target, CONNECT) {
-                        Ok(server) => self
-                            .links
-                            .push(Link::new(client, server).expect("socket options can be set")),
+                    match TcpStream::connect_timeout(&self.target, CONNECT_TIMEOUT) {
+                        Ok(server) => {
+                            let link = Link::new(client, server).expect("socket options can be set");
+                            self.links.push(link);
+                        }
                         // Once a connection has been accepted, a reset is the closest we can get to refusing it.
                         Err(_) => abort(&client),
                     }
@@ -163,14 +169,14 @@ impl Relay {
     }
 
     /// Applies any instructions that have changed since the last iteration.
-    fn obey(&mut self, state: &mut State) {
+    fn apply_instructions(&mut self, state: &mut State) {
         if std::mem::take(&mut state.release) {
             self.links.iter_mut().for_each(Link::release);
         }
         if state.plan.refuse {
             self.listener = None;
         } else if self.listener.is_none() {
-            self.listener = Some(Listener::on(&self.port).expect("the port is still ours"));
+            self.listener = Some(Listener::bind(&self.port).expect("the port is still ours"));
         }
         if std::mem::take(&mut state.reset) {
             self.links = self.links.drain(..).filter_map(Link::reset).collect();
@@ -178,18 +184,17 @@ impl Relay {
     }
 
     /// Waits for data to move or for new instructions.
-    fn sleep(&mut self, half_open: bool, delay: Duration) {
+    fn wait_for_events(&mut self, half_open: bool, delay: Duration) {
         let now = Instant::now();
         let mut sockets = vec![PollFd::new(&self.woken, PollFlags::IN)];
-        sockets.extend(
-            self.listener
-                .iter()
-                .map(|listener| PollFd::new(&listener.0, PollFlags::IN)),
-        );
+        if let Some(listener) = &self.listener {
+            sockets.push(PollFd::new(&listener.0, PollFlags::IN));
+        }
+
         let mut until = None;
         if !half_open {
             self.links.iter().for_each(|link| link.watch(now, &mut sockets));
-            until = self.links.iter().filter_map(|link| link.wakes_at(now, delay)).min();
+            until = self.links.iter().filter_map(|link| link.next_wakeup(now, delay)).min();
         }
         let timeout =
             until.map(|until| Timespec::try_from(until.saturating_duration_since(now)).expect("a short time"));
@@ -197,17 +202,18 @@ impl Relay {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => panic!("the proxy cannot wait for its sockets: {error}"),
         }
+
         let mut wakes = [0; 64];
         while self.woken.read(&mut wakes).is_ok_and(|length| length > 0) {}
     }
 }
 
 /// Wakes the waiting test when the thread exits, even if it panics.
-struct Over<'a>(&'a Shared);
+struct ExitGuard<'a>(&'a Shared);
 
-impl Drop for Over<'_> {
+impl Drop for ExitGuard<'_> {
     fn drop(&mut self) {
-        self.0.lock().over = true;
+        self.0.lock().exited = true;
         self.0.changed.notify_all();
     }
 }
