@@ -1,11 +1,11 @@
 //! The clients in a test case, with shorthand methods for their requests.
 
+mod client;
 mod outcomes;
-mod player;
 mod requests;
 mod scene;
 
+pub use self::client::Player;
 pub use self::outcomes::{assert_invalid, assert_refused, claimed, expect_contended, granted, queued, waiting};
-pub use self::player::Player;
 pub use self::requests::{consume_request, id_prefix, lane, lock_path, lock_request, registration, strings, vote};
 pub use self::scene::Scene;

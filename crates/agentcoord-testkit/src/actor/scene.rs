@@ -12,7 +12,7 @@ use agentcoord_core::record::Event;
 use agentcoord_core::store::{Backend, Store};
 use agentcoord_core::task::{Task, TaskDetail, TaskQueue};
 
-use super::player::Player;
+use super::client::Player;
 use super::requests::{id_prefix, lock_path, registration, strings};
 use crate::clock::ManualClock;
 use crate::harness::Harness;
