@@ -25,11 +25,11 @@ pub(crate) struct Cli {
 
 impl Cli {
     /// Returns the command-line arguments, with shorthands expanded.
-    pub(crate) fn words() -> Result<Vec<OsString>, CliError> {
+    pub(crate) fn read_words() -> Result<Vec<OsString>, CliError> {
         let words = piped_args::read_command_line()
             .map_err(|error| CliError::invalid(format!("{} expects a JSON array: {error}", piped_args::FLAG)))?;
 
-        Ok(synonyms::spelled_out(words, Self::command))
+        Ok(synonyms::expand_shorthand(words, Self::command))
     }
 
     /// Parses the command line, declaring only the commands that it mentions. Clap copies every global option into each
@@ -37,19 +37,23 @@ impl Cli {
     ///
     /// # Errors
     /// The same as [`Parser::try_parse`].
-    pub(crate) fn read(words: &[OsString]) -> Result<Self, clap::Error> {
+    pub(crate) fn parse_words(words: &[OsString]) -> Result<Self, clap::Error> {
         let all = Self::command();
         let is_word = |name: &str| words.iter().any(|word| word == name);
         let named = all
             .get_subcommands()
-            .filter(|c| is_word(c.get_name()) || c.get_all_aliases().any(is_word));
-        let line = clap::Command::new("agentcoord").disable_help_subcommand(true);
-        let line = line.args(all.get_arguments()).subcommands(named);
-        let read = line
+            .filter(|command| is_word(command.get_name()) || command.get_all_aliases().any(is_word));
+
+        let reduced = clap::Command::new("agentcoord")
+            .disable_help_subcommand(true)
+            .args(all.get_arguments())
+            .subcommands(named);
+        let parsed = reduced
             .try_get_matches_from(words)
             .and_then(|mut matches| Self::from_arg_matches_mut(&mut matches));
+
         // Errors and help are only correct with the full set of commands.
-        read.or_else(|_| Self::try_parse_from(words))
+        parsed.or_else(|_| Self::try_parse_from(words))
     }
 }
 
@@ -59,7 +63,7 @@ mod tests {
 
     #[test]
     fn help_lists_every_visible_command_once() {
-        let help = crate::commands::help::texts(Cli::command())
+        let help = crate::commands::help::prepare_for_help(Cli::command())
             .render_long_help()
             .to_string();
 
@@ -71,7 +75,7 @@ mod tests {
 
     /// Clap gives a global option the value of a command's own argument that has the same id.
     #[test]
-    fn no_argument_of_a_command_sets_a_global_option() {
+    fn command_arguments_do_not_clash_with_global_options() {
         Cli::command().debug_assert();
     }
 }

@@ -133,7 +133,7 @@ commands! {
 impl Command {
     /// Returns true if an agent or a person reads the command's notes about the workspace.
     pub(crate) fn has_reader(&self) -> bool {
-        !self.standalone() && !matches!(self, Self::LandWorker(_) | Self::TurnKeeper(_))
+        !self.is_standalone() && !matches!(self, Self::LandWorker(_) | Self::TurnKeeper(_))
     }
 
     /// Runs the command. If it fails because of a task, the error gets that task's title.
@@ -147,7 +147,7 @@ impl Command {
     }
 
     /// Returns true for commands that work without a workspace.
-    pub(crate) fn standalone(&self) -> bool {
+    pub(crate) fn is_standalone(&self) -> bool {
         matches!(
             self,
             Self::Completions(_) | Self::Help(_) | Self::Hook(_) | Self::Mcp(_) | Self::Version(_)

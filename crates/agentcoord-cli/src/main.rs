@@ -64,58 +64,62 @@ fn main() -> ExitCode {
         return ExitCode::from(commands::hook::run_hook(&args).code());
     }
 
-    let exit = match Cli::words() {
-        Ok(words) => match Cli::read(&words) {
-            Ok(cli) => answer(cli),
-            Err(error) => refuse_usage(error, &words),
+    let exit = match Cli::read_words() {
+        Ok(words) => match Cli::parse_words(&words) {
+            Ok(cli) => run_cli(cli),
+            Err(error) => report_usage_error(error, &words),
         },
         Err(error) => output::fail(&error, Format::Table),
     };
     ExitCode::from(exit.code())
 }
 
-fn answer(cli: Cli) -> Exit {
+fn run_cli(cli: Cli) -> Exit {
     if cli.global.verbose > 0 {
         output::logging::start(cli.global.verbose);
     }
+
     let environment = Environment::process();
     let settings = match Settings::resolve(&cli.global.overrides(), &environment) {
         Ok(settings) => settings,
         // Commands that don't need a workspace still work in a broken one.
-        Err(_) if cli.command.standalone() => Settings::without_workspace(&environment),
+        Err(_) if cli.command.is_standalone() => Settings::without_workspace(&environment),
         Err(error) => return output::fail(&error.into(), cli.global.early_format()),
     };
+
     let options = cli.global.options(&settings);
     let format = options.format;
     let context = Context::new(settings, options, Cli::command);
-    if !cli.command.standalone() {
+    if !cli.command.is_standalone() {
         context.warn_about_unknown_keys();
     }
-    for moment in clock::moment::taken() {
-        context.note(&moment);
+    for note in clock::moment::take_notes() {
+        context.note(&note);
     }
 
     let runtime = match process::build_runtime() {
         Ok(runtime) => runtime,
         Err(error) => return output::fail(&error, format),
     };
-    let hears_landings = cli.command.has_reader();
-    let exit = runtime.block_on(work(&context, cli));
+    let has_reader = cli.command.has_reader();
+    let exit = runtime.block_on(run_and_print(&context, cli));
     let exit = exit.unwrap_or_else(|error| output::fail(&error, format));
 
     // This comes last, so that it includes what happened while the command ran, even if the command failed.
-    if hears_landings {
+    if has_reader {
         runtime.block_on(operations::landings::announce_landings(&context));
     }
     exit
 }
 
 #[boxed(?Send)]
-async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
+async fn run_and_print(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let has_reader = cli.command.has_reader();
     let answer = cli.command.execute(context).await?;
+
     let meta = context.meta().await;
-    let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.form());
+    let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.render_options());
+
     // Messages are only marked as read once they've been printed.
     if let Some(receipt) = answer.receipt().filter(|_| delivered) {
         let body = ReadInbox { up_to: receipt.up_to };
@@ -135,19 +139,21 @@ async fn work(context: &Context, cli: Cli) -> Result<Exit, CliError> {
 
 /// Prints help or the version to stdout and returns 0, or prints a usage error to stderr (as JSON, if requested) and
 /// returns 2.
-fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
+fn report_usage_error(error: clap::Error, words: &[OsString]) -> Exit {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+
     // Parse again with the full help text, and with control characters escaped so that they're visible in errors.
-    let again = commands::help::texts(Cli::command())
+    let reparsed = commands::help::prepare_for_help(Cli::command())
         .try_get_matches_from(words.iter().map(|word| escape_line(word)))
         .err();
-    let mut error = again
-        .filter(|again| again.use_stderr() == error.use_stderr())
+    let mut error = reparsed
+        .filter(|reparsed| reparsed.use_stderr() == error.use_stderr())
         .unwrap_or(error);
     if !error.use_stderr() {
         return output::print(&error.to_string());
     }
-    let tip = synonyms::tip(&error, &words);
+
+    let tip = synonyms::find_usage_tip(&error, &words);
     match Global::guess_format(words.into_iter()) {
         Format::Table | Format::Id => {
             if let Some(tip) = tip {
@@ -155,7 +161,7 @@ fn refuse_usage(error: clap::Error, words: &[OsString]) -> Exit {
                 let tip = format!("{}: {}", tip.purpose, tip.command).into();
                 error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
             }
-            output::complain(&error.to_string());
+            output::write_stderr(&error.to_string());
             Exit::Invalid
         }
         format @ (Format::Json | Format::Jsonl) => output::fail(

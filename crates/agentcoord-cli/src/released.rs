@@ -6,25 +6,31 @@ use clap::{Arg, Command, CommandFactory};
 use crate::cli::Cli;
 
 /// Lists a command, its options and its subcommands, under all of their names.
-fn all_of(command: &Command, parents: &[String]) -> Vec<String> {
+fn list_command_forms(command: &Command, parents: &[String]) -> Vec<String> {
     let names = std::iter::once(command.get_name()).chain(command.get_all_aliases());
     let names = Vec::from_iter(names.flat_map(|name| match parents {
         [] => vec![name.to_owned()],
         parents => parents.iter().map(|parent| format!("{parent} {name}")).collect(),
     }));
+
     // Clap copies the global options into every command.
     let is_own = |argument: &&Arg| parents.is_empty() || !argument.is_global_set() && argument.get_id() != "help";
-    let arguments = Vec::from_iter(command.get_arguments().filter(is_own).flat_map(all_of_argument));
+    let arguments = Vec::from_iter(command.get_arguments().filter(is_own).flat_map(list_argument_forms));
+
     let own = names
         .iter()
         .flat_map(|name| arguments.iter().map(move |argument| format!("{name} {argument}")));
-    own.chain(command.get_subcommands().flat_map(|verb| all_of(verb, &names)))
-        .chain(names.clone())
-        .collect()
+    own.chain(
+        command
+            .get_subcommands()
+            .flat_map(|verb| list_command_forms(verb, &names)),
+    )
+    .chain(names.clone())
+    .collect()
 }
 
 /// Lists an option under all of its names, or a positional argument by its index, along with the values it accepts.
-fn all_of_argument(argument: &Arg) -> Vec<String> {
+fn list_argument_forms(argument: &Arg) -> Vec<String> {
     let long = argument
         .get_long()
         .into_iter()
@@ -33,11 +39,12 @@ fn all_of_argument(argument: &Arg) -> Vec<String> {
         .get_short()
         .into_iter()
         .chain(argument.get_all_short_aliases().into_iter().flatten());
-    let place = argument.get_index().map(|index| format!("argument {index}"));
+    let position = argument.get_index().map(|index| format!("argument {index}"));
     let names = long
         .map(|name| format!("--{name}"))
         .chain(short.map(|name| format!("-{name}")))
-        .chain(place);
+        .chain(position);
+
     let takes_values = argument.get_action().takes_values();
     let mut words = Vec::from_iter(
         argument
@@ -49,6 +56,7 @@ fn all_of_argument(argument: &Arg) -> Vec<String> {
         words.push("VALUE".to_owned());
     }
     words.retain(|_| takes_values);
+
     let with_words =
         |name: String| std::iter::once(name.clone()).chain(words.iter().map(move |word| format!("{name} {word}")));
     names.flat_map(with_words).collect()
@@ -58,5 +66,5 @@ fn all_of_argument(argument: &Arg) -> Vec<String> {
 fn commands_and_options_stay() {
     let mut command = Cli::command();
     command.build();
-    released::check("commands", all_of(&command, &[]));
+    released::check("commands", list_command_forms(&command, &[]));
 }

@@ -84,7 +84,7 @@ const TIPS: &[(&[&str], &str, &str)] = &[
 ];
 
 /// Shorthands, and the noun and verb that each one expands to.
-const SHORT: &[(&str, [&str; 2])] = &[
+const SHORTHANDS: &[(&str, [&str; 2])] = &[
     ("unlock", ["locks", "release"]),
     ("message", ["agents", "tell"]),
     ("tell", ["agents", "tell"]),
@@ -92,36 +92,38 @@ const SHORT: &[(&str, [&str; 2])] = &[
 
 /// Expands a shorthand, such as `lock PATH`, into the full command line. If `lock` is followed by a verb, it's left
 /// alone.
-pub(crate) fn spelled_out(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
+pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
     // Most command lines contain none of these words, and building the clap definition takes time.
-    if !words
-        .iter()
-        .any(|word| word == "lock" || SHORT.iter().any(|(short, _)| word == short))
-    {
+    let may_be_shorthand = |word: &OsString| word == "lock" || SHORTHANDS.iter().any(|(short, _)| word == short);
+    if !words.iter().any(may_be_shorthand) {
         return words;
     }
+
     let mut commands = commands();
-    let Some(at) = command_at(&commands, &words) else {
+    let Some(index) = find_command_index(&commands, &words) else {
         return words;
     };
-    if let Some((_, whole)) = SHORT.iter().find(|(short, _)| words[at] == *short) {
-        words.splice(at..=at, whole.map(OsString::from));
+
+    if let Some((_, expansion)) = SHORTHANDS.iter().find(|(short, _)| words[index] == *short) {
+        words.splice(index..=index, expansion.map(OsString::from));
         return words;
     }
+
     // `lock` alone lists the locks.
-    let has_path = words[at + 1..].iter().any(|word| !is_option(word));
-    let Some(next) = words.get(at + 1).filter(|_| has_path && words[at] == "lock") else {
+    let has_path = words[index + 1..].iter().any(|word| !is_option(word));
+    let Some(next) = words.get(index + 1).filter(|_| has_path && words[index] == "lock") else {
         return words;
     };
+
     commands.build();
     let locks = commands.find_subcommand("locks").cloned().unwrap_or_default();
     let is_path = if is_option(next) {
-        takes(&locks, next)
+        is_acquire_option(&locks, next)
     } else {
         !is_verb(&locks, next)
     };
     if is_path {
-        words.insert(at + 1, "acquire".into());
+        words.insert(index + 1, "acquire".into());
     }
     words
 }
@@ -131,15 +133,15 @@ fn is_option(word: &OsStr) -> bool {
 }
 
 /// Returns the index of the command, which is the first word that isn't a global option or an option's value.
-fn command_at(commands: &Command, words: &[OsString]) -> Option<usize> {
-    let mut at = 1;
-    while is_option(words.get(at)?) {
-        let word = words[at].to_string_lossy();
+fn find_command_index(commands: &Command, words: &[OsString]) -> Option<usize> {
+    let mut index = 1;
+    while is_option(words.get(index)?) {
+        let word = words[index].to_string_lossy();
         let mut options = commands.get_arguments().filter(|arg| arg.get_action().takes_values());
         let has_value = options.any(|arg| is_named(arg, &word));
-        at += if has_value { 2 } else { 1 };
+        index += if has_value { 2 } else { 1 };
     }
-    Some(at)
+    Some(index)
 }
 
 fn is_named(arg: &Arg, option: &str) -> bool {
@@ -158,7 +160,7 @@ fn is_verb(locks: &Command, word: &OsStr) -> bool {
 }
 
 /// Returns whether `option` belongs to `locks acquire`, rather than being a global option.
-fn takes(locks: &Command, option: &OsStr) -> bool {
+fn is_acquire_option(locks: &Command, option: &OsStr) -> bool {
     let option = option.to_string_lossy();
     let name = option.split('=').next().unwrap_or_default();
     let mut own = locks
@@ -174,62 +176,69 @@ fn is_path(word: &OsStr) -> bool {
 }
 
 /// Suggests what the user may have meant, along with the command for it.
-pub(crate) fn tip(error: &Error, words: &[String]) -> Option<Next> {
+pub(crate) fn find_usage_tip(error: &Error, words: &[String]) -> Option<Next> {
     let value = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         _ => None,
     };
+
     if let Some(word) = value(ContextKind::InvalidSubcommand) {
-        let noun = words
-            .iter()
-            .position(|typed| typed == word)
-            .and_then(|at| words.get(at.checked_sub(1)?));
-        let noun = noun.map(String::as_str).unwrap_or_default();
-        let has_slip = error.get(ContextKind::SuggestedSubcommand).is_some();
-        if noun == "locks" && (is_path(OsStr::new(word)) || !has_slip) {
-            return Some(Next::new(
-                "to see who holds the lock",
-                format!("agentcoord locks show {}", shell_quote(word)),
-            ));
-        }
-        let both = format!("{noun} {word}");
-        let known = TIPS.iter().find(|(typed, ..)| typed.contains(&both.as_str()));
-        let known = known.or_else(|| TIPS.iter().find(|(typed, ..)| typed.contains(&word)));
-        return known.map(|(_, purpose, command)| Next::new(*purpose, *command));
+        let is_typo = error.get(ContextKind::SuggestedSubcommand).is_some();
+        return suggest_subcommand(word, words, is_typo);
     }
+
     // If text is unquoted, or in curly quotes, its second word is reported as an unexpected argument.
-    let second = value(ContextKind::InvalidArg).filter(|word| !word.starts_with('-'))?;
-    let at = words.iter().position(|word| word == second)?;
-    let is_option = |word: &&String| word.starts_with('-');
-    let end = words[at..]
-        .iter()
-        .position(|word| is_option(&word))
-        .map_or(words.len(), |length| at + length);
-    let has = |verb: &str| words[..at].iter().any(|word| word == verb);
-    if has("post") || has("reply") {
-        let command = if has("post") {
-            "board post \"TITLE\" \"TEXT\""
-        } else {
-            "board reply ID \"TEXT\""
-        };
-        return Some(Next::new(
-            "put each argument in straight quotes",
-            format!("agentcoord {command}"),
-        ));
+    let unexpected = value(ContextKind::InvalidArg).filter(|word| !word.starts_with('-'))?;
+    suggest_quotes(unexpected, words)
+}
+
+/// Suggests a command in place of the unknown subcommand `word`. `is_typo` is set if clap knows a similar one.
+fn suggest_subcommand(word: &str, words: &[String], is_typo: bool) -> Option<Next> {
+    let position = words.iter().position(|typed| typed == word);
+    let noun = position
+        .and_then(|index| words.get(index.checked_sub(1)?))
+        .map_or("", String::as_str);
+
+    if noun == "locks" && (is_path(OsStr::new(word)) || !is_typo) {
+        let command = format!("agentcoord locks show {}", shell_quote(word));
+        return Some(Next::new("to see who holds the lock", command));
     }
-    let is_title = at > 2 && words[at - 2] == "add";
-    is_title.then(|| {
-        let text = words[at - 1..end].join(" ");
-        let text = text.trim_matches(|c| "“”„‟«»‘’‚\"'".contains(c));
-        let rest: String = words[end..]
-            .iter()
-            .map(|word| format!(" {}", shell_quote(word)))
-            .collect();
-        Next::new(
-            "put the title in straight quotes",
-            format!("agentcoord tasks add \"{text}\"{rest}"),
-        )
-    })
+
+    let find_tip = |phrase: &str| TIPS.iter().find(|(phrases, ..)| phrases.contains(&phrase));
+    let (_, purpose, command) = find_tip(&format!("{noun} {word}")).or_else(|| find_tip(word))?;
+    Some(Next::new(*purpose, *command))
+}
+
+/// Suggests quoting a message or a title whose second word was taken for an `unexpected` argument.
+fn suggest_quotes(unexpected: &str, words: &[String]) -> Option<Next> {
+    let index = words.iter().position(|word| word == unexpected)?;
+
+    let has_verb = |verb: &str| words[..index].iter().any(|word| word == verb);
+    if has_verb("post") || has_verb("reply") {
+        let command = if has_verb("post") {
+            "agentcoord board post \"TITLE\" \"TEXT\""
+        } else {
+            "agentcoord board reply ID \"TEXT\""
+        };
+        return Some(Next::new("put each argument in straight quotes", command));
+    }
+
+    let is_title = index > 2 && words[index - 2] == "add";
+    if !is_title {
+        return None;
+    }
+
+    // The title ends at the next option.
+    let end = index + words[index..].iter().take_while(|word| !word.starts_with('-')).count();
+    let title = words[index - 1..end].join(" ");
+    let title = title.trim_matches(|c| "“”„‟«»‘’‚\"'".contains(c));
+    let options: String = words[end..]
+        .iter()
+        .map(|word| format!(" {}", shell_quote(word)))
+        .collect();
+
+    let command = format!("agentcoord tasks add \"{title}\"{options}");
+    Some(Next::new("put the title in straight quotes", command))
 }
 
 #[cfg(test)]
@@ -240,7 +249,7 @@ mod tests {
     use crate::cli::Cli;
 
     #[test]
-    fn short_forms_are_spelled_out_and_other_lines_stay() {
+    fn only_shorthands_are_expanded() {
         let cases = [
             ("lock a", "lock acquire a"),
             ("lock a b --wait 5m", "lock acquire a b --wait 5m"),
@@ -265,7 +274,7 @@ mod tests {
                     .map(OsString::from)
                     .collect()
             };
-            assert_eq!(spelled_out(words(typed), Cli::command), words(expected), "{typed}");
+            assert_eq!(expand_shorthand(words(typed), Cli::command), words(expected), "{typed}");
         }
     }
 }

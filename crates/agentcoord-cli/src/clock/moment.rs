@@ -12,19 +12,19 @@ use super::Stamp;
 
 thread_local! {
     // A clap parser can only return its value, so notes for the user are collected here.
-    static TAKEN: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    static NOTES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Takes the notes that tell the user how each local time, such as `tomorrow 9:00`, was resolved.
-pub(crate) fn taken() -> Vec<String> {
-    TAKEN.take()
+pub(crate) fn take_notes() -> Vec<String> {
+    NOTES.take()
 }
 
 /// Parses a time, or a duration before now. This is a value parser for clap, which adds the flag's name to errors.
 ///
 /// # Errors
 /// A message for the user.
-pub(crate) fn past(text: &str) -> Result<Stamp, String> {
+pub(crate) fn parse_past(text: &str) -> Result<Stamp, String> {
     parse(text.trim().strip_suffix(" ago").unwrap_or(text), true)
 }
 
@@ -32,16 +32,16 @@ pub(crate) fn past(text: &str) -> Result<Stamp, String> {
 ///
 /// # Errors
 /// A message for the user.
-pub(crate) fn future(text: &str) -> Result<Stamp, String> {
+pub(crate) fn parse_future(text: &str) -> Result<Stamp, String> {
     parse(text.trim().strip_prefix("in ").unwrap_or(text), false)
 }
 
 /// Parses an RFC 3339 timestamp. Relative and local times aren't accepted.
-pub(crate) fn exact(text: &str) -> Result<Stamp, TimestampError> {
+pub(crate) fn parse_rfc3339(text: &str) -> Result<Stamp, TimestampError> {
     timestamp::parse(text).map(Stamp)
 }
 
-fn stamp(at: Timestamp) -> Result<Stamp, String> {
+fn to_stamp(at: Timestamp) -> Result<Stamp, String> {
     timestamp::to_unix_millis(at)
         .map(Stamp)
         .map_err(|error| error.to_string())
@@ -50,30 +50,34 @@ fn stamp(at: Timestamp) -> Result<Stamp, String> {
 fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
     let text = text.trim();
     if let Ok(at) = text.parse() {
-        return stamp(at);
+        return to_stamp(at);
     }
+
     let now = ZonedDateTime::now();
-    if let Some(at) = local(&text.to_lowercase(), now.datetime(), is_past) {
+    if let Some(at) = parse_local(&text.to_lowercase(), now.datetime(), is_past) {
         let at = at
             .to_zoned_datetime(now.time_zone().clone())
-            .map_err(|e| e.to_string())?;
+            .map_err(|error| error.to_string())?;
         let sentence = format!("`{text}` is {}", at.strftime("%a %Y-%m-%d %H:%M UTC%:z"));
-        TAKEN.with_borrow_mut(|taken| taken.push(sentence));
-        return stamp(at.timestamp());
+        NOTES.with_borrow_mut(|notes| notes.push(sentence));
+        return to_stamp(at.timestamp());
     }
+
     let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
-    let duration = duration::parse(text).map_err(|e| format!("{e}; you can also give {form}"))?;
-    let (now, millis) = (Stamp::now().0, duration::millis(duration));
-    Ok(Stamp(if is_past {
+    let duration = duration::parse(text).map_err(|error| format!("{error}; you can also give {form}"))?;
+    let now = Stamp::now().0;
+    let millis = duration::millis(duration);
+    let at = if is_past {
         now.saturating_sub(millis)
     } else {
         now.saturating_add(millis)
-    }))
+    };
+    Ok(Stamp(at))
 }
 
 /// Parses a local time relative to `now`. A time without a date means its most recent occurrence if `is_past` is set,
 /// and its next one otherwise.
-fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
+fn parse_local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
     let today = now.date();
     let named = [
         ("today", Some(today)),
@@ -83,28 +87,33 @@ fn local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
     let named = named
         .into_iter()
         .find_map(|(word, day)| Some((day?, text.strip_prefix(word)?)));
+
     let dated = || {
         let (date, time) = text.split_at_checked("2026-01-31".len())?;
         Some((date.parse().ok()?, time.strip_prefix('t').unwrap_or(time)))
     };
     if let Some((day, time)) = named.or_else(dated) {
         let time = time.trim().trim_start_matches("at ");
-        return Some(day.to_datetime(if time.is_empty() {
+        let time = if time.is_empty() {
             Time::midnight()
         } else {
-            of_day(time)?
-        }));
+            parse_time_of_day(time)?
+        };
+        return Some(day.to_datetime(time));
     }
-    let at = today.to_datetime(of_day(text)?);
-    match is_past {
-        true if at > now => at.checked_sub(1.day()).ok(),
-        false if at <= now => at.checked_add(1.day()).ok(),
-        _ => Some(at),
+
+    let at = today.to_datetime(parse_time_of_day(text)?);
+    if is_past && at > now {
+        at.checked_sub(1.day()).ok()
+    } else if !is_past && at <= now {
+        at.checked_add(1.day()).ok()
+    } else {
+        Some(at)
     }
 }
 
 /// Parses a time of day, such as `9:00`.
-fn of_day(text: &str) -> Option<Time> {
+fn parse_time_of_day(text: &str) -> Option<Time> {
     let (hour, _) = text.split_once(':')?;
     let padded = if hour.len() == 1 {
         format!("0{text}")
@@ -119,17 +128,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_and_durations_are_read() {
-        assert_eq!(past("2026-01-02T03:04:05.006Z"), Ok(Stamp(1_767_323_045_006)));
-        assert_eq!(future("2026-01-02T04:04:05.006+01:00"), Ok(Stamp(1_767_323_045_006)));
+    fn times_and_durations_are_parsed() {
+        assert_eq!(parse_past("2026-01-02T03:04:05.006Z"), Ok(Stamp(1_767_323_045_006)));
+        assert_eq!(
+            parse_future("2026-01-02T04:04:05.006+01:00"),
+            Ok(Stamp(1_767_323_045_006))
+        );
         let now = Stamp::now();
-        assert!(future("1h").unwrap_or(now).0 >= now.0 + 3_600_000);
-        assert!(past("1h").unwrap_or(now).0 < now.0);
-        assert!(past("2 days ago").unwrap_or(now).0 < now.0);
+        assert!(parse_future("1h").unwrap_or(now).0 >= now.0 + 3_600_000);
+        assert!(parse_past("1h").unwrap_or(now).0 < now.0);
+        assert!(parse_past("2 days ago").unwrap_or(now).0 < now.0);
     }
 
     #[test]
-    fn words_mean_a_time_in_the_zone_of_the_machine() {
+    fn local_times_resolve_relative_to_now() {
         let now: DateTime = "2026-12-24T13:00".parse().expect("a time");
         let cases = [
             ("9:00", "2026-12-25T09:00", "2026-12-24T09:00"),
@@ -146,7 +158,7 @@ mod tests {
             ("2026-12-31t09:00:30", "2026-12-31T09:00:30", "2026-12-31T09:00:30"),
         ];
         for (text, next, last) in cases {
-            let read = |is_past| local(text, now, is_past);
+            let read = |is_past| parse_local(text, now, is_past);
             assert_eq!(
                 (read(false), read(true)),
                 (next.parse().ok(), last.parse().ok()),
@@ -156,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_no_moment_is_refused() {
+    fn invalid_times_are_rejected() {
         for text in [
             "",
             "soon",
@@ -166,7 +178,7 @@ mod tests {
             "-5m",
             "tomorrow morning",
         ] {
-            assert!(future(text).is_err(), "{text}");
+            assert!(parse_future(text).is_err(), "{text}");
         }
     }
 }

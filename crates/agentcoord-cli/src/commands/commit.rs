@@ -19,7 +19,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::tasks::view::OneTask;
-use super::tasks::view::claim::{MaybeTask, went_on};
+use super::tasks::view::claim::{MaybeTask, print_done_and_next};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -154,7 +154,7 @@ impl Render for View {
             page.line(line);
         }
 
-        went_on(self.done.as_ref(), self.next.as_ref(), page);
+        print_done_and_next(self.done.as_ref(), self.next.as_ref(), page);
     }
 
     fn ids(&self) -> Vec<String> {

@@ -16,9 +16,9 @@ use crate::output::markdown::{code_block, escape};
 use crate::output::{Fact, Stamp};
 
 /// The first line of every exported file. A file that doesn't start with it is only replaced with `--force`.
-const MARK: &str = "<!-- Written by `agentcoord export`; the next export overwrites your changes. -->";
+const GENERATED_MARKER: &str = "<!-- Written by `agentcoord export`; the next export overwrites your changes. -->";
 /// How many tasks or threads to read at a time.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 
 /// Where to write the files.
 #[derive(Debug, clap::Args)]
@@ -36,31 +36,29 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_OURS` if a file exists that `export` didn't write; `INVALID` if the directory isn't writable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let dir = args.dir.map_or_else(
-        || context.settings().cwd.clone(),
-        |dir| context.settings().cwd.join(dir),
-    );
+    let cwd = &context.settings().cwd;
+    let dir = args.dir.map_or_else(|| cwd.clone(), |dir| cwd.join(dir));
     let paths = [dir.join("STATUS.md"), dir.join("BOARD.md")];
+
     // Check both files before writing either, so that a refusal changes nothing.
     if !args.force {
-        paths.iter().try_for_each(|path| is_ours(path))?;
+        paths.iter().try_for_each(|path| ensure_generated(path))?;
     }
+
     let store = context.store().await?;
-    let texts = [status(&store).await?, board(&store).await?];
+    let texts = [render_status(&store).await?, render_board(&store).await?];
     for (path, text) in paths.iter().zip(texts) {
-        replace(&dir, path, &text)
-            .map_err(|e| CliError::invalid(format!("could not write {}: {e}", path.display())))?;
+        replace_file(&dir, path, &text)
+            .map_err(|error| CliError::invalid(format!("could not write {}: {error}", path.display())))?;
     }
-    Ok(Fact::of_each(
-        "files",
-        paths.iter().map(|path| path.display().to_string()).collect(),
-        String::clone,
-    ))
+
+    let paths = paths.iter().map(|path| path.display().to_string()).collect();
+    Ok(Fact::from_files("files", paths, String::clone))
 }
 
-fn is_ours(path: &Path) -> Result<(), CliError> {
+fn ensure_generated(path: &Path) -> Result<(), CliError> {
     match std::fs::read(path) {
-        Ok(bytes) if !bytes.is_empty() && !bytes.starts_with(MARK.as_bytes()) => {
+        Ok(bytes) if !bytes.is_empty() && !bytes.starts_with(GENERATED_MARKER.as_bytes()) => {
             let message = format!("{} was not written by `agentcoord export`", path.display());
             let error = CliError::new(Exit::Refused, "NOT_OURS", message);
             Err(error.next("overwrite the file", "agentcoord export --force"))
@@ -71,53 +69,69 @@ fn is_ours(path: &Path) -> Result<(), CliError> {
 }
 
 /// Replaces a file atomically.
-fn replace(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
+fn replace_file(dir: &Path, path: &Path, text: &str) -> std::io::Result<()> {
     // Use the same directory, because a rename can't cross file systems.
     let mut file = tempfile::NamedTempFile::new_in(dir)?;
     file.write_all(text.as_bytes())?;
+
     // A temporary file is only readable by its owner, but this one may be meant for others.
     if let Some(readable) = agentcoord_system::files::permissions(0o644) {
         file.as_file().set_permissions(readable)?;
     }
-    file.persist(path).map_err(|e| e.error)?;
+
+    file.persist(path).map_err(|error| error.error)?;
     Ok(())
 }
 
-fn when(ms: u64) -> String {
-    Stamp(ms)
-        .rfc3339()
-        .chars()
-        .take(16)
-        .collect::<String>()
-        .replace('T', " ")
+/// Formats a time in UTC, to the minute.
+fn format_time(millis: u64) -> String {
+    let to_the_minute: String = Stamp(millis).rfc3339().chars().take(16).collect();
+    to_the_minute.replace('T', " ")
 }
 
-async fn status(store: &Store) -> Result<String, CliError> {
-    let mut out = format!("{MARK}\n# Status\n\n{} UTC\n", when(Stamp::now().0));
+async fn render_status(store: &Store) -> Result<String, CliError> {
+    let mut out = format!("{GENERATED_MARKER}\n# Status\n\n{} UTC\n", format_time(Stamp::now().0));
+    out += &render_agents(store).await?;
+    out += &render_locks(store).await?;
+    out += &render_approvals(store).await?;
+    out += &render_tasks(store).await?;
+    Ok(out)
+}
+
+async fn render_agents(store: &Store) -> Result<String, CliError> {
     let agents = store.agents().list(false).await?;
-    out.push_str("\n## Agents\n\n");
+
+    let mut out = String::from("\n## Agents\n\n");
     if agents.is_empty() {
         out.push_str("No agents.\n");
     } else {
         out.push_str("| Name | Role | Doing | Locks | Tasks | Last seen |\n|---|---|---|---|---|---|\n");
     }
+
     for agent in agents {
         let doing = escape(agent.doing.as_deref().unwrap_or_default());
-        let seen = when(agent.last_heartbeat);
-        let (name, role) = (escape(&agent.name), escape(&agent.role));
+        let seen = format_time(agent.last_heartbeat);
+        let name = escape(&agent.name);
+        let role = escape(&agent.role);
         out += &format!(
             "| {name} | {role} | {doing} | {} | {} | {seen} |\n",
             agent.locks.len(),
             agent.tasks
         );
     }
-    out.push_str("\n## Locks\n\n");
+    Ok(out)
+}
+
+async fn render_locks(store: &Store) -> Result<String, CliError> {
     let locks = store.locks().list().await?;
+
+    let mut out = String::from("\n## Locks\n\n");
     if locks.is_empty() {
         out.push_str("Nothing is locked.\n");
     } else {
         out.push_str("| Path | Held by | Reason |\n|---|---|---|\n");
     }
+
     for (path, state) in locks {
         for holder in &state.holders {
             let intent = holder.intent.as_deref().unwrap_or_default();
@@ -125,18 +139,33 @@ async fn status(store: &Store) -> Result<String, CliError> {
             out += &format!("| {} |\n", cells.join(" | "));
         }
     }
-    out.push_str("\n## Pending approvals\n\n");
+    Ok(out)
+}
+
+async fn render_approvals(store: &Store) -> Result<String, CliError> {
     let pending = store.approvals().list(Some(ApprovalStatus::Pending)).await?;
+
+    let mut out = String::from("\n## Pending approvals\n\n");
     if pending.is_empty() {
         out.push_str("None.\n");
     }
+
     for approval in pending {
-        let (kind, what) = (escape(&approval.action_type), escape(&approval.description));
-        out += &format!("- {} {kind}: {what} (`agentcoord approve {0}`)\n", approval.key);
+        let action = escape(&approval.action_type);
+        let description = escape(&approval.description);
+        out += &format!(
+            "- {} {action}: {description} (`agentcoord approve {0}`)\n",
+            approval.key
+        );
     }
-    out.push_str("\n## Tasks\n\n");
+    Ok(out)
+}
+
+async fn render_tasks(store: &Store) -> Result<String, CliError> {
     let (counts, _) = store.now().await?;
+    let mut out = String::from("\n## Tasks\n\n");
     out += &format!("{} pending, {} completed\n", counts.pending, counts.completed);
+
     let statuses = vec![
         TaskStatus::Claimed,
         TaskStatus::InProgress,
@@ -145,10 +174,11 @@ async fn status(store: &Store) -> Result<String, CliError> {
     ];
     let mut filter = TaskFilter {
         statuses,
-        limit: PAGE,
+        limit: PAGE_SIZE,
         ..TaskFilter::default()
     };
     let mut header = "\n| Id | Title | Status | Claimed by |\n|---|---|---|---|\n";
+
     loop {
         let page = store.tasks().list(&filter).await?;
         for task in page.items {
@@ -168,13 +198,14 @@ async fn status(store: &Store) -> Result<String, CliError> {
     }
 }
 
-async fn board(store: &Store) -> Result<String, CliError> {
-    let mut out = format!("{MARK}\n# Board\n");
+async fn render_board(store: &Store) -> Result<String, CliError> {
+    let mut out = format!("{GENERATED_MARKER}\n# Board\n");
     let mut filter = ThreadFilter {
         statuses: ThreadStatus::ALL.to_vec(),
-        limit: PAGE,
+        limit: PAGE_SIZE,
         ..ThreadFilter::default()
     };
+
     loop {
         let page = store.board().list(&filter).await?;
         for thread in page.items {
@@ -185,10 +216,11 @@ async fn board(store: &Store) -> Result<String, CliError> {
                 thread.priority.word().to_owned(),
             ];
             let by = escape(&thread.posted_by);
-            out += &format!("{}, by {by}, {} UTC\n", facts.join(", "), when(thread.posted_at));
-            let most = usize::try_from(thread.count).unwrap_or(usize::MAX);
-            for message in Board::messages(store, &thread, 0, most).await? {
-                let at = when(message.posted_at);
+            out += &format!("{}, by {by}, {} UTC\n", facts.join(", "), format_time(thread.posted_at));
+
+            let limit = usize::try_from(thread.count).unwrap_or(usize::MAX);
+            for message in Board::messages(store, &thread, 0, limit).await? {
+                let at = format_time(message.posted_at);
                 out += &format!("\n**{}**, {at} UTC\n\n", escape(&message.author));
                 out += &code_block(&message.content);
             }

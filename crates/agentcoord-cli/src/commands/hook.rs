@@ -89,7 +89,7 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
             args.program,
             Integration::list_names()
         );
-        output::complain(&format!("agentcoord hook: {problem}\n"));
+        output::write_stderr(&format!("agentcoord hook: {problem}\n"));
         log_unhandled_event(CallSource::Unknown, problem);
         return Exit::Done;
     };
@@ -178,7 +178,7 @@ fn write_response(response: Response) -> Exit {
             Exit::Done
         }
         Response::Fail(reason) => {
-            output::complain(&format!("{reason}\n"));
+            output::write_stderr(&format!("{reason}\n"));
             Exit::Code(2)
         }
     }

@@ -45,29 +45,22 @@ pub(crate) struct SuspectView {
 }
 
 impl SuspectView {
-    fn new(
-        Suspect {
-            agent,
-            verdict,
-            evidence,
-            ..
-        }: Suspect,
-        threshold: Duration,
-    ) -> Self {
-        let agent = AgentView::new(agent, threshold);
+    fn new(suspect: Suspect, threshold: Duration) -> Self {
+        let agent = AgentView::new(suspect.agent, threshold);
         Self {
             last_heartbeat: agent.last_heartbeat,
             last_progress: agent.last_progress,
             agent,
-            verdict,
-            evidence,
+            verdict: suspect.verdict,
+            evidence: suspect.evidence,
         }
     }
 }
 
-fn grid(items: &[SuspectView]) -> Grid {
+fn build_grid(items: &[SuspectView]) -> Grid {
     let header = ["NAME", "VERDICT", "LOCKS", "TASKS", "EVIDENCE", "DOING"];
     let mut grid = Grid::new(header).prose(["EVIDENCE", "DOING"]);
+
     for item in items {
         let verdict = match item.verdict {
             Suspicion::Silent => "silent",
@@ -93,7 +86,11 @@ impl Render for View {
             "no agent is silent or stuck (threshold {})",
             duration::format_short(self.threshold_s * 1_000)
         );
-        page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord hung | less");
+        page.grid(
+            build_grid(&self.items).or_line(none),
+            page.rows(),
+            "agentcoord hung | less",
+        );
     }
 
     items!(|item| item.agent.id.clone());
@@ -113,17 +110,15 @@ impl Render for View {
 /// If the backend is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let threshold = args.threshold.unwrap_or(context.settings().duration(STUCK_AFTER));
-    let suspects = context
-        .store()
-        .await?
-        .agents()
-        .hung(duration::millis(threshold))
-        .await?;
+    let store = context.store().await?;
+    let suspects = store.agents().hung(duration::millis(threshold)).await?;
+
     // An agent that's waiting for a person can't make progress, so it doesn't count as hung.
-    let hangs = suspects
+    let hung = suspects
         .into_iter()
         .filter(|suspect| WaitingFor::from_agent(&suspect.agent).is_none());
-    let items = hangs.map(|suspect| SuspectView::new(suspect, threshold)).collect();
+    let items = hung.map(|suspect| SuspectView::new(suspect, threshold)).collect();
+
     Ok(View {
         items,
         threshold_s: threshold.as_secs(),

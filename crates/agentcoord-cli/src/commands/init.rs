@@ -139,7 +139,7 @@ fn choose_hint(settings: &Settings, report: &Report) -> Option<&'static str> {
     let is_useful = report.written && has_prompts && settings.permission_prompt_wait().is_none();
 
     // Only a person can follow the hint, so agents and scripts don't get it.
-    (is_useful && output::is_screen()).then_some(PROMPTS_HINT)
+    (is_useful && output::stdout_is_terminal()).then_some(PROMPTS_HINT)
 }
 
 #[derive(Debug, Serialize)]

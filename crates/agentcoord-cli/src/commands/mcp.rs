@@ -22,10 +22,10 @@ use crate::output::{self, text};
 use crate::process::{Signals, piped_args};
 
 /// The maximum number of unread messages that a response counts.
-const COUNTED: usize = 20;
+const MAX_COUNTED_MESSAGES: usize = 20;
 
 /// The environment variable that holds the HTTP server's token.
-const TOKEN: &str = "AGENTCOORD_MCP_TOKEN";
+const TOKEN_VARIABLE: &str = "AGENTCOORD_MCP_TOKEN";
 
 /// Which transport to use.
 #[derive(Debug, clap::Args)]
@@ -48,12 +48,14 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let program = std::env::current_exe()
         .map_err(|cause| CliError::internal("could not find the agentcoord executable", cause))?;
+
     let mut words = std::env::args_os().skip(1);
     let mut options: Vec<_> = words.by_ref().take_while(|word| word != "mcp").collect();
     // Global options can also come after `mcp`, mixed in with its own.
     options.extend(words.by_ref().take_while(|word| word != "--http"));
     options.extend(words.skip(1));
     options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
+
     let context = Context::silent(context.settings().clone(), context.options().clone());
     let server = Server {
         context,
@@ -61,6 +63,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         program,
         options,
     };
+
     match args.http {
         None => agentcoord_mcp::serve(server)
             .await
@@ -72,21 +75,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
 
 /// Serves clients over HTTP, until a signal arrives.
 async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
-    let (token, shown) = match server.context.environment().variable(TOKEN) {
-        Some(token) => (token, format!("${TOKEN}")),
+    let (token, shown) = match server.context.environment().variable(TOKEN_VARIABLE) {
+        Some(token) => (token, format!("${TOKEN_VARIABLE}")),
         None => {
             let token = Id::random().to_string();
             (token.clone(), token)
         }
     };
-    BearerToken::new(&token).map_err(|error| CliError::invalid(format!("{TOKEN} {error}")))?;
+    BearerToken::new(&token).map_err(|error| CliError::invalid(format!("{TOKEN_VARIABLE} {error}")))?;
 
     let mut signals = Signals::catch_termination()?;
     let refused = |cause| CliError::invalid(format!("--http: could not listen on {address}: {cause}"));
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
 
-    output::complain(&format!(
+    output::write_stderr(&format!(
         "MCP server: http://{at}/NAME\nheader: Authorization: Bearer {shown}\n"
     ));
     let host = address.rsplit_once(':').map(|(host, _)| host.to_owned());
@@ -106,7 +109,7 @@ struct Server {
 
 impl Runner for Server {
     async fn run(&self, commands: Vec<Command>, caller: Caller) -> Output {
-        let answer = self.answer(commands, caller).await;
+        let answer = self.run_commands(commands, caller).await;
         answer.unwrap_or_else(|error| Output {
             text: text::error(&error),
             is_error: true,
@@ -116,16 +119,14 @@ impl Runner for Server {
     async fn end(&self) {
         if let Some(agent) = self.client.own_agent().await {
             // The client is gone, so there's nobody to report a failure to. The session would expire anyway.
-            drop(
-                self.command(Command::new("agents deregister"), &agent.variables())
-                    .await,
-            );
+            let command = Command::new("agents deregister");
+            drop(self.run_command(command, &agent.variables()).await);
         }
     }
 }
 
 impl Server {
-    async fn answer(&self, commands: Vec<Command>, caller: Caller) -> Result<Output, CliError> {
+    async fn run_commands(&self, commands: Vec<Command>, caller: Caller) -> Result<Output, CliError> {
         let agent = match caller {
             Caller::Session(session) => {
                 self.client
@@ -134,26 +135,30 @@ impl Server {
             }
             Caller::Name(name) => McpAgent::for_http_client(self.context.invocation(), name).await?,
         };
+
         // `me` already shows the count, and `board read` shows the messages themselves.
         let shows_messages = commands
             .iter()
             .any(|command| matches!(command.words[0].as_str(), "board" | "me"));
+
         let mut answer = Output::default();
         for command in commands {
-            let Output { text, is_error } = self.command(command, &agent.variables()).await?;
+            let Output { text, is_error } = self.run_command(command, &agent.variables()).await?;
             answer.text.push_str(&text);
             answer.is_error = is_error;
             if is_error {
                 break;
             }
         }
+
         if !shows_messages {
             let store = self.context.store().await?;
-            match store.board().unread(&format!("agent:{}", agent.name), COUNTED).await? {
-                0 => {}
-                unread => answer
-                    .text
-                    .push_str(&format!("unread messages for you: {unread} (board_read)\n")),
+            let unread = store
+                .board()
+                .unread(&format!("agent:{}", agent.name), MAX_COUNTED_MESSAGES)
+                .await?;
+            if unread > 0 {
+                answer.text += &format!("unread messages for you: {unread} (board_read)\n");
             }
         }
 
@@ -163,7 +168,7 @@ impl Server {
         Ok(answer)
     }
 
-    async fn command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
+    async fn run_command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
         let failed = |cause: std::io::Error| CliError::internal("could not run the command", cause);
         let mut process = tokio::process::Command::new(&self.program);
         process
@@ -174,8 +179,9 @@ impl Server {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
+
         let mut child = process.spawn().map_err(failed)?;
-        let mut running = Running(child.id());
+        let mut running = InterruptOnDrop(child.id());
 
         let stdin = child.stdin.take();
         let input = piped_args::encode(command.words) + &command.input.unwrap_or_default();
@@ -190,6 +196,7 @@ impl Server {
         let output = output.map_err(failed)?;
         // The process has exited, so its ID may be reused from now on.
         running.0 = None;
+
         let text = [output.stdout, output.stderr].concat();
         // Exit code 6 means that there's no task, message or decision yet, which is a normal result.
         let is_error = !matches!(output.status.code(), Some(0 | 6));
@@ -201,9 +208,9 @@ impl Server {
 }
 
 /// The process ID of a running command. Dropping this interrupts the command.
-struct Running(Option<u32>);
+struct InterruptOnDrop(Option<u32>);
 
-impl Drop for Running {
+impl Drop for InterruptOnDrop {
     fn drop(&mut self) {
         if let Some(pid) = self.0 {
             // Don't use SIGKILL, which would leave the command's request in the queue. On SIGTERM, it withdraws it.

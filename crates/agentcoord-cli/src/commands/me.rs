@@ -16,7 +16,7 @@ use crate::operations::landings::list_queued_tasks;
 use crate::output::{Page, Render, Tone};
 
 /// The maximum number of locks, approvals and unread messages to report.
-const MOST: usize = 100;
+const MAX_ITEMS: usize = 100;
 
 /// No arguments.
 #[derive(Debug, clap::Args)]
@@ -50,14 +50,16 @@ impl Render for View {
         if let Some(block) = &self.blocked {
             page.toned(Tone::Warn, format!("you are {}", block.describe()));
         }
+
         let lists: [&dyn Render; 3] = [&self.locks, &self.tasks, &self.approvals];
         for list in lists.into_iter().filter(|list| !list.ids().is_empty()) {
             page.gap();
             list.table(page);
         }
+
         if let Some(landing) = &self.landing {
             page.gap();
-            page.line(format!("landing: {}   agentcoord land", landing.words()));
+            page.line(format!("landing: {}   agentcoord land", landing.summarize()));
         }
         if !self.queued_tasks.is_empty() {
             page.line(format!(
@@ -65,6 +67,7 @@ impl Render for View {
                 self.queued_tasks.join(", ")
             ));
         }
+
         if self.unread > 0 {
             page.gap();
             page.toned(
@@ -98,11 +101,11 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     };
 
     let store = context.store().await?;
-    let (unread, blocked) = tokio::join!(store.board().unread(&principal, MOST), find_block(&store, &name));
+    let (unread, blocked) = tokio::join!(store.board().unread(&principal, MAX_ITEMS), find_block(&store, &name));
     Ok(View {
-        locks: LockList::read(context, Some(&name), MOST).await?,
+        locks: LockList::read(context, Some(&name), MAX_ITEMS).await?,
         tasks: TaskList::claimed_by(context, &name).await?,
-        approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MOST).await?,
+        approvals: ApprovalList::read(context, Some(ApprovalStatus::Pending), Some(&principal), MAX_ITEMS).await?,
         unread: unread?,
         blocked: blocked?,
         landing: find_agents_landing(context, &name),

@@ -16,7 +16,6 @@ pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod help;
-#[path = "hook.rs"]
 pub(crate) mod hook;
 pub(crate) mod hung;
 pub(crate) mod inbox;

@@ -11,7 +11,8 @@ impl<A: Args> Args for Named<A> {
     fn augment_args(command: Command) -> Command {
         command.defer(|command| {
             // The description comes from the command table, so don't let the doc comment on the arguments replace it.
-            let (about, long) = (command.get_about().cloned(), command.get_long_about().cloned());
+            let about = command.get_about().cloned();
+            let long = command.get_long_about().cloned();
             A::augment_args(command)
                 .about(Resettable::from(about))
                 .long_about(Resettable::from(long))

@@ -52,6 +52,7 @@ impl Render for View {
             ];
             grid.row(if landing.has_failed() { Tone::Warn } else { Tone::Plain }, cells);
         }
+
         page.grid(
             grid.or_line("the merge queue is empty"),
             page.rows(),

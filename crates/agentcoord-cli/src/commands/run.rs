@@ -49,7 +49,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let exit = process::supervise(command, &mut signals, wait_for_eviction(connection, &client)).await;
 
     if client.is_lost() {
-        output::complain(
+        output::write_stderr(
             "warning: the agent's session ended before the command did; others may have taken its locks and tasks\n",
         );
     }
@@ -89,7 +89,7 @@ async fn wait_for_eviction(connection: &Connection, client: &CoordinationClient)
     if !was_evicted(connection, client.session_id()).await.unwrap_or(false) {
         std::future::pending::<()>().await;
     }
-    output::complain("a person evicted this agent; stopping its command\n");
+    output::write_stderr("a person evicted this agent; stopping its command\n");
 }
 
 async fn was_evicted(connection: &Connection, session: &Id) -> agentcoord::Result<bool> {

@@ -28,16 +28,16 @@ use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::{find_blocks, view_needs};
 use crate::output::needs::{self, NeedView};
-use crate::output::text::brief_list;
-use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, is_screen, rendered, write};
+use crate::output::text::{brief_list, join_nonempty};
+use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
 const MAX_LISTED_BRANCHES: usize = 6;
 const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
-const PAUSE: Duration = Duration::from_millis(250);
+const MIN_REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 /// The longest time between two updates on a screen.
-const AGES: Duration = Duration::from_secs(10);
+const MAX_REDRAW_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Whether to show the status once or continuously.
 #[derive(Debug, clap::Args)]
@@ -101,29 +101,32 @@ struct Locks {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         // The totals take six rows. Items that need a person get at most half of what's left, and agents get the rest.
-        let more = usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len();
-        let mut rows = page.screen().saturating_sub(6 + more);
+        let extra_rows = usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len();
+        let mut rows = page.screen().saturating_sub(6 + extra_rows);
         if !self.needs.is_empty() {
-            let most = (rows / 2).max(1);
+            let max_rows = (rows / 2).max(1);
             let before = page.len();
-            needs::add_table(page, &self.needs, self.omitted, most, self.is_for_agent);
+            needs::add_table(page, &self.needs, self.omitted, max_rows, self.is_for_agent);
             page.gap();
             rows = rows.saturating_sub(page.len() - before);
         }
-        page.line(format!("agents  {}", view::totals(&self.agents)));
+
+        page.line(format!("agents  {}", view::summarize_states(&self.agents)));
         // Always show a few agents, even if that overflows a small screen.
-        page.grid(view::grid(&self.agents), rows.max(3), "agentcoord agents");
+        page.grid(view::build_grid(&self.agents), rows.max(3), "agentcoord agents");
         page.gap();
+
         page.line(format!(
             "locks   {} held, {} waiting",
             self.locks.held - self.locks.internal,
             self.locks.waiting.saturating_sub(self.locks.queued_landings) + self.locks.blocked
         ));
         let parts = self.progress.parts().into_iter();
-        let tasks = parts
-            .map(|(word, number, _)| format!("{number} {word}"))
-            .reduce(|all, part| all + ", " + &part);
-        page.line(format!("tasks   {}", tasks.as_deref().unwrap_or("none")));
+        let tasks: Vec<String> = parts.map(|(word, number, _)| format!("{number} {word}")).collect();
+        page.line(format!(
+            "tasks   {}",
+            join_nonempty(&tasks).as_deref().unwrap_or("none")
+        ));
 
         for (index, branch) in self.branches.iter().enumerate() {
             page.line(format!("{:<8}{branch}", if index == 0 { "landing" } else { "" }));
@@ -155,17 +158,17 @@ impl Render for View {
 /// If the backend is unavailable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     if args.watch {
-        return Ok(watch(context).await?.into_answer());
+        return Ok(watch_status(context).await?.into_answer());
     }
-    Ok(look(context).await?.into_answer())
+    Ok(read_status(context).await?.into_answer())
 }
 
 /// Redraws the status after each change, until the command is stopped. Resizing the terminal counts as a change.
 ///
 /// # Errors
 /// Any backend error other than an outage, which is waited out.
-async fn watch(context: &Context) -> Result<Exit, CliError> {
-    let mut stop = if is_screen() {
+async fn watch_status(context: &Context) -> Result<Exit, CliError> {
+    let mut stop = if stdout_is_terminal() {
         StopConditions::for_screen()?
     } else {
         StopConditions::for_output()?
@@ -174,74 +177,112 @@ async fn watch(context: &Context) -> Result<Exit, CliError> {
     let mut stream = context.connection().await?.events(None);
     // Start the stream before the first read, so that no change is missed in between.
     stream.begin().await?;
+
     loop {
         let answer = tokio::select! {
-            answer = events::retry_while_unavailable(context, async || look(context).await) => answer?,
+            answer = events::retry_while_unavailable(context, async || read_status(context).await) => answer?,
             exit = stop.next() => return Ok(exit),
         };
-        let text = rendered(&answer, &context.meta().await, context.form())
-            .map_err(|cause| CliError::internal("could not write the output as JSON", cause))?;
-        let text = if is_screen() { redrawn(&text) } else { text };
+        let text = render(&answer, &context.meta().await, context.render_options())?;
+        let text = if stdout_is_terminal() {
+            overwrite_screen(&text)
+        } else {
+            text
+        };
+
         if let Some(exit) = write(&text).break_value() {
             return Ok(exit);
         }
-        if !is_screen() && context.options().format == Format::Table {
+        if !stdout_is_terminal() && context.options().format == Format::Table {
             return events::print_events(context, stream, Vec::new(), Detail::Normal).await;
         }
+
         let change = async {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(MIN_REDRAW_INTERVAL).await;
             if stream.ready().is_none() {
                 tokio::select! {
                     next = events::next_event(context, &mut stream) => drop(next?),
                     // Relative times on the screen change even when there are no events.
-                    () = tokio::time::sleep(AGES), if is_screen() => {}
+                    () = tokio::time::sleep(MAX_REDRAW_INTERVAL), if stdout_is_terminal() => {}
                 }
             }
             // One redraw covers all pending events.
             while stream.ready().is_some() {}
             Ok::<_, CliError>(())
         };
+
         tokio::select! {
             changed = change => changed?,
-            _ = resized.wait(), if is_screen() => {}
+            _ = resized.wait(), if stdout_is_terminal() => {}
             exit = stop.next() => return Ok(exit),
         }
     }
 }
 
 /// Adds the escape sequences that make a page overwrite the previous one.
-fn redrawn(text: &str) -> String {
+fn overwrite_screen(text: &str) -> String {
     // Erase the rest of each line, and then everything below the last one. The screen is never cleared, so it doesn't
     // flicker.
     format!("\u{1b}[H{}\u{1b}[J", text.replace('\n', "\u{1b}[K\n"))
 }
 
-async fn look(context: &Context) -> Result<View, CliError> {
+async fn read_status(context: &Context) -> Result<View, CliError> {
     // This runs git, so do it in parallel with the backend queries.
     let settings = context.settings().clone();
     let unprotected = tokio::task::spawn_blocking(move || find_gaps(&settings));
+
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;
     let (agents, backlog, mut state, progress) = loop {
-        let read = tokio::try_join!(biased; agents.list(false), Backlog::read(&store), store.state(), GraphProgress::read(&store))?;
+        let (agents, backlog, state, progress) = tokio::try_join!(
+            biased;
+            agents.list(false),
+            Backlog::read(&store),
+            store.state(),
+            GraphProgress::read(&store),
+        )?;
+
         // Ending a session releases its locks and tasks, so read everything again if any were evicted.
-        if !connection.evict_ended(&read.0).await {
-            break read;
+        if !connection.evict_ended(&agents).await {
+            break (agents, backlog, state, progress);
         }
     };
+
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
-    let count = |n: i64| u64::try_from(n).unwrap_or(0);
+
     let mut landing = list_landings(context).await?;
     let branches = describe_branches(context, &landing);
-    landing.retain(|one| !one.is_reported);
-    let locks = || agents.iter().flat_map(|agent| &agent.locks);
+    landing.retain(|landing| !landing.is_reported);
+
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
     let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
     let blocks = find_blocks(&store, &agents).await?;
-    let unqueued = blocks.values().filter(|block| !block.is_queued);
+
+    let held_paths = || agents.iter().flat_map(|agent| &agent.locks);
+    let queued_landings = agents
+        .iter()
+        .filter(|agent| is_merge_queue(agent) && agent.waiting_for.is_some());
+    let locks = Locks {
+        held: held_paths().count(),
+        internal: held_paths().filter(|path| is_internal_lock(path.as_str())).count(),
+        queued_landings: queued_landings.count() as u64,
+        waiting: u64::try_from(state.counts.lock_waiters).unwrap_or(0),
+        blocked: blocks.values().filter(|block| !block.is_queued).count() as u64,
+    };
+
+    // The merge queue has a line of its own.
+    let agents = agents
+        .into_iter()
+        .filter(|agent| !is_merge_queue(agent))
+        .map(|agent| {
+            let block = blocks.get(&agent.name).cloned();
+            AgentView::new(agent, stuck_after).with_block(block)
+        })
+        .collect();
+
     Ok(View {
         landing,
         branches,
@@ -249,27 +290,8 @@ async fn look(context: &Context) -> Result<View, CliError> {
         machine: BuildQueue::new(context.settings()).usage().await,
         needs: view_needs(&needs, &blocks),
         omitted,
-        locks: Locks {
-            held: locks().count(),
-            internal: locks().filter(|path| is_internal_lock(path.as_str())).count(),
-            queued_landings: agents
-                .iter()
-                .filter(|agent| is_merge_queue(agent) && agent.waiting_for.is_some())
-                .count() as u64,
-            waiting: count(state.counts.lock_waiters),
-            blocked: unqueued.count() as u64,
-        },
-        agents: view::by_urgency(
-            agents
-                .into_iter()
-                // The merge queue has a line of its own.
-                .filter(|agent| !is_merge_queue(agent))
-                .map(|agent| {
-                    let block = blocks.get(&agent.name).cloned();
-                    AgentView::new(agent, stuck_after).with_block(block)
-                })
-                .collect(),
-        ),
+        locks,
+        agents: view::sort_by_urgency(agents),
         tasks: TaskStatus::ALL
             .map(|status| (status.word(), *status.counter(&mut state.counts)))
             .into(),
@@ -285,8 +307,8 @@ async fn look(context: &Context) -> Result<View, CliError> {
 
 fn describe_branches(context: &Context, landings: &[Landing]) -> Vec<String> {
     let describe = |landing: &Landing| match &landing.list_files(context)[..] {
-        [] => landing.words(),
-        files => format!("{}: {}", landing.words(), brief_list(files, MAX_LISTED_FILES)),
+        [] => landing.summarize(),
+        files => format!("{}: {}", landing.summarize(), brief_list(files, MAX_LISTED_FILES)),
     };
     if context.options().format != Format::Table {
         return Vec::new();

@@ -46,7 +46,8 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
-    let (name, from) = (args.work.as_str(), args.from.as_deref());
+    let name = args.work.as_str();
+    let from = args.from.as_deref();
     if queue.checkout.git.find_commit(&branch_ref(name))?.is_some() {
         return Ok(View(queue.switch(Work::Branch(name), None)?));
     }

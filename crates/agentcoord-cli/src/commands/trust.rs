@@ -31,14 +31,17 @@ pub(crate) struct Args;
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let settings = context.settings();
     require_person(settings, "trust")?;
+
     let Some(trust) = settings.trust() else {
         let line = "this repository has no settings that need approval".to_owned();
-        return Ok(Fact::of_lines(
+        return Ok(Fact::from_lines(
             vec![line],
             [("file", Value::Null), ("digest", Value::Null)],
         ));
     };
-    let (file, digest) = (trust.file.display().to_string(), trust.digest());
+
+    let file = trust.file.display().to_string();
+    let digest = trust.digest();
     let approved = |line| Fact::new(line, digest, [("file", file.clone().into()), ("digest", digest.into())]);
     if trust.is_fully_approved() {
         return Ok(approved(format!(
@@ -46,14 +49,18 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
         )));
     }
 
-    let Some(is_yes) = input::confirm(context, &format!("{}Approve these settings?", described(trust)?))? else {
+    let Some(is_approved) = input::confirm(
+        context,
+        &format!("{}Approve these settings?", describe_settings(trust)?),
+    )?
+    else {
         return Err(CliError::new(
             Exit::Refused,
             "HUMANS_ONLY",
             "`trust` must be confirmed by a person at a terminal",
         ));
     };
-    if !is_yes {
+    if !is_approved {
         return Err(CliError::new(
             Exit::Refused,
             "NOT_TRUSTED",
@@ -66,16 +73,17 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
 }
 
 /// Describes everything that the digest covers.
-fn described(trust: &Trust) -> Result<String, CliError> {
+fn describe_settings(trust: &Trust) -> Result<String, CliError> {
     let mut out = String::new();
     // All of this text comes from the repository. Escape it, because control characters could hide a line from the
     // person who's reviewing it.
     for KeyFile { key, path, contents } in trust.key_files()? {
         out.push_str(&format!("{key}, {}:\n", escape_line(&path.display().to_string())));
-        String::from_utf8_lossy(contents)
-            .lines()
-            .for_each(|line| out.push_str(&format!("    {}\n", escape_line(line))));
+        for line in String::from_utf8_lossy(contents).lines() {
+            out.push_str(&format!("    {}\n", escape_line(line)));
+        }
     }
+
     // The values come last, so that a long file doesn't scroll them off the screen.
     out.push_str(&format!("{} sets:\n", escape_line(&trust.file.display().to_string())));
     for (key, value) in &trust.values {

@@ -13,7 +13,8 @@ pub(crate) struct Args;
 /// # Errors
 /// Never fails.
 pub(crate) async fn run(_: &Context, _: Args) -> Result<Fact, CliError> {
-    let (name, version) = ("agentcoord", env!("CARGO_PKG_VERSION"));
+    let name = "agentcoord";
+    let version = env!("CARGO_PKG_VERSION");
     Ok(Fact::new(
         format!("{name} {version}"),
         version,

@@ -32,7 +32,7 @@ pub(crate) fn text_or_file(context: &Context, field: &str, typed: String) -> Res
         return text(field, typed);
     };
     let file = File::open(context.settings().cwd.join(name))
-        .map_err(|e| CliError::invalid(format!("could not read the {field} file `{name}`: {e}")))?;
+        .map_err(|error| CliError::invalid(format!("could not read the {field} file `{name}`: {error}")))?;
     read(field, name, file)
 }
 
@@ -72,25 +72,27 @@ pub(crate) fn json(
 /// If stdin can't be read.
 pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>, CliError> {
     // Both the question and the answer go through the terminal.
-    if context.options().no_input || !std::io::stdin().is_terminal() || !output::is_watched() {
+    if context.options().no_input || !std::io::stdin().is_terminal() || !output::stderr_is_terminal() {
         return Ok(None);
     }
-    output::complain(&format!("{question} [y/N] "));
+
+    output::write_stderr(&format!("{question} [y/N] "));
     let mut answer = String::new();
     std::io::stdin()
         .read_line(&mut answer)
-        .map_err(|e| CliError::internal("could not read your answer", e))?;
+        .map_err(|error| CliError::internal("could not read your answer", error))?;
     Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {
     let mut bytes = Vec::new();
     // Reading one byte past the limit is enough to tell that the text is too long.
-    let most = limits::BLOB_BYTES as u64 + 1;
+    let max_bytes = limits::BLOB_BYTES as u64 + 1;
     source
-        .take(most)
+        .take(max_bytes)
         .read_to_end(&mut bytes)
-        .map_err(|e| CliError::invalid(format!("{field}: could not read {name}: {e}")))?;
+        .map_err(|error| CliError::invalid(format!("{field}: could not read {name}: {error}")))?;
+
     if bytes.len() > limits::BLOB_BYTES {
         return Err(CliError::invalid(format!(
             "{field}: {name} is larger than {} bytes of UTF-8",

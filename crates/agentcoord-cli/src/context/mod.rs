@@ -19,7 +19,7 @@ use agentcoord_caller::{Invocation, describe_fallback};
 use self::notes::Notes;
 use crate::error::CliError;
 use crate::flags::Options;
-use crate::output::{self, Form, Format, Meta, Stamp, logging};
+use crate::output::{self, Format, Meta, RenderOptions, Stamp, logging};
 use crate::process::Signals;
 
 /// A wait that's shorter than this isn't mentioned.
@@ -72,8 +72,8 @@ impl Context {
     }
 
     /// How to render the command's result.
-    pub(crate) fn form(&self) -> Form<'_> {
-        Form {
+    pub(crate) fn render_options(&self) -> RenderOptions<'_> {
+        RenderOptions {
             format: self.options.format,
             colour: self.options.colour,
             agent: self.settings().agent(),
@@ -93,7 +93,7 @@ impl Context {
         }
 
         for key in self.settings().unknown_keys() {
-            output::complain(&format!("warning: {key}\n"));
+            output::write_stderr(&format!("warning: {key}\n"));
         }
     }
 

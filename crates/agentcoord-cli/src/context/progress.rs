@@ -5,48 +5,54 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Context;
-use crate::output::{draw, is_watched};
+use crate::output::{draw, stderr_is_terminal};
 
-const SECOND: Duration = Duration::from_secs(1);
+const TICK_INTERVAL: Duration = Duration::from_secs(1);
 /// The bar's width, in columns.
-const WIDTH: u64 = 30;
+const BAR_WIDTH: u64 = 30;
 
 /// A progress bar. It draws nothing without a terminal or with `--quiet`.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    what: &'static str,
+    label: &'static str,
     total: u64,
-    shown: bool,
+    is_visible: bool,
 }
 
 impl Progress {
     /// Creates a bar for `total` items.
-    pub(crate) fn new(context: &Context, what: &'static str, total: u64) -> Self {
-        let shown = !context.options().quiet && is_watched();
+    pub(crate) fn new(context: &Context, label: &'static str, total: u64) -> Self {
+        let is_visible = !context.options().quiet && stderr_is_terminal();
         Self {
-            what,
+            label,
             total: total.max(1),
-            shown,
+            is_visible,
         }
     }
 
-    pub(crate) fn at(&self, done: u64) {
-        if self.shown {
-            let full = (done.min(self.total) * WIDTH / self.total) as usize;
-            let bar = "#".repeat(full) + &".".repeat(WIDTH as usize - full);
-            draw(&format!("\r{} {bar} {done}/{}", self.what, self.total));
+    pub(crate) fn set_position(&self, done: u64) {
+        if !self.is_visible {
+            return;
         }
+
+        let filled = (done.min(self.total) * BAR_WIDTH / self.total) as usize;
+        let bar = "#".repeat(filled) + &".".repeat(BAR_WIDTH as usize - filled);
+        draw(&format!("\r{} {bar} {done}/{}", self.label, self.total));
     }
 
     /// Awaits work of unknown length, showing the elapsed time.
-    pub(crate) async fn during<T>(context: &Context, what: &'static str, work: impl Future<Output = T>) -> T {
-        let (bar, began) = (Self::new(context, what, 0), Instant::now());
-        let mut seconds = tokio::time::interval_at(began + SECOND, SECOND);
+    pub(crate) async fn during<T>(context: &Context, label: &'static str, work: impl Future<Output = T>) -> T {
+        let bar = Self::new(context, label, 0);
+        let started = Instant::now();
+        let mut seconds = tokio::time::interval_at(started + TICK_INTERVAL, TICK_INTERVAL);
         tokio::pin!(work);
+
         loop {
             tokio::select! {
                 done = &mut work => return done,
-                now = seconds.tick() => if bar.shown { draw(&format!("\r{what} {} s", (now - began).as_secs())) },
+                now = seconds.tick() => if bar.is_visible {
+                    draw(&format!("\r{label} {} s", (now - started).as_secs()));
+                },
             }
         }
     }
@@ -55,7 +61,7 @@ impl Progress {
 impl Drop for Progress {
     /// Erases the bar, to make room for a message.
     fn drop(&mut self) {
-        if self.shown {
+        if self.is_visible {
             draw("\r\u{1b}[K");
         }
     }

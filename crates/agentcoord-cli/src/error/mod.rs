@@ -123,6 +123,7 @@ impl From<Error> for CliError {
 impl From<&Error> for CliError {
     fn from(error: &Error) -> Self {
         let (exit, code) = classify(error);
+
         let mut message = error.to_string();
         let mut source = error.source();
         while let Some(cause) = source {
@@ -133,13 +134,14 @@ impl From<&Error> for CliError {
             }
             source = cause.source();
         }
+
         let retryable = exit == Exit::Unavailable || matches!(error, Error::Held { .. });
         let failure = Self {
             retryable,
-            details: details(error),
+            details: extract_details(error),
             ..Self::new(exit, code, message)
         };
-        match listing(error) {
+        match find_list_command(error) {
             Some((label, command)) => failure.next(label, command),
             None if agentcoord::is_out_of_memory(error) => failure.next("see what you can do", "agentcoord doctor"),
             None => failure,
@@ -169,7 +171,7 @@ fn classify(error: &Error) -> (Exit, &'static str) {
 }
 
 /// Returns an error's machine-readable details.
-fn details(error: &Error) -> Value {
+fn extract_details(error: &Error) -> Value {
     match error {
         Error::NotFound { noun, id } => json!({"noun": noun, "id": id}),
         Error::Invalid { field, given, allowed } => json!({"field": field, "given": given, "allowed": allowed}),
@@ -205,7 +207,7 @@ fn details(error: &Error) -> Value {
 }
 
 /// For a "not found" error, returns the command that lists things of that kind.
-fn listing(error: &Error) -> Option<(&'static str, &'static str)> {
+fn find_list_command(error: &Error) -> Option<(&'static str, &'static str)> {
     let Error::NotFound { noun, .. } = error else {
         return None;
     };

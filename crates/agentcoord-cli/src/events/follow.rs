@@ -9,7 +9,7 @@ use super::formatter::EventFormatter;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{complain, write};
+use crate::output::{write, write_stderr};
 use crate::process::StopConditions;
 
 /// How long to wait between attempts while the backend is unavailable.
@@ -67,7 +67,7 @@ pub(crate) async fn retry_while_unavailable<T>(
         match attempt().await {
             Err(error) if error.exit == Exit::Unavailable => {
                 if should_warn {
-                    complain(&format!("warning: {}; waiting\n", error.message));
+                    write_stderr(&format!("warning: {}; waiting\n", error.message));
                     should_warn = false;
                 }
                 tokio::time::sleep(RETRY_DELAY).await;

@@ -261,7 +261,7 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
     let object =
         serde_json::to_string(&view).map_err(|cause| CliError::internal("could not write an event as JSON", cause))?;
 
-    Ok(json::visible(&object) + "\n")
+    Ok(json::escape_invisible(&object) + "\n")
 }
 
 fn is_internal_table(table: Table) -> bool {

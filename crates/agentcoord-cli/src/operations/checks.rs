@@ -117,7 +117,7 @@ async fn run_under_check_lock(
 
     with_locks(context, request, async |lock| {
         let options = RunOptions {
-            output: if output::is_watched() {
+            output: if output::stderr_is_terminal() {
                 OutputMode::Terminal
             } else {
                 OutputMode::Log
@@ -166,7 +166,7 @@ fn exit_for_failure(failure: Failure) -> Exit {
 impl Reporter for Context {
     fn report(&self, notice: &Notice) {
         if let Notice::FailureLogged(log) = notice {
-            output::complain(&format!("{}\n{notice}\n", last_lines(log).join("\n")));
+            output::write_stderr(&format!("{}\n{notice}\n", last_lines(log).join("\n")));
         } else {
             self.note(&notice.to_string());
         }

@@ -129,6 +129,6 @@ async fn identify_caller(context: &Context) -> Result<Option<String>, CliError> 
 fn print_reports(lines: &[String]) {
     for line in lines {
         let prefix = if line.starts_with(' ') { "" } else { "note: " };
-        output::complain(&format!("{prefix}{}\n", escape_line(line)));
+        output::write_stderr(&format!("{prefix}{}\n", escape_line(line)));
     }
 }

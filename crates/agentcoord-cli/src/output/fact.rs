@@ -25,11 +25,11 @@ impl Fact {
         id: impl Into<String>,
         data: [(&'static str, Value); N],
     ) -> Self {
-        Self::of_lines(vec![line.into()], data).with_ids(vec![id.into()])
+        Self::from_lines(vec![line.into()], data).with_ids(vec![id.into()])
     }
 
     /// Creates a result that has no IDs.
-    pub(crate) fn of_lines<const N: usize>(lines: Vec<String>, data: [(&'static str, Value); N]) -> Self {
+    pub(crate) fn from_lines<const N: usize>(lines: Vec<String>, data: [(&'static str, Value); N]) -> Self {
         Self {
             lines,
             last: None,
@@ -40,8 +40,8 @@ impl Fact {
     }
 
     /// Creates a result with one line per file. `name` is the JSON field that lists the files.
-    pub(crate) fn of_each(name: &'static str, files: Vec<String>, line: impl Fn(&String) -> String) -> Self {
-        Self::of_lines(files.iter().map(line).collect(), [(name, files.as_slice().into())]).with_ids(files)
+    pub(crate) fn from_files(name: &'static str, files: Vec<String>, line: impl Fn(&String) -> String) -> Self {
+        Self::from_lines(files.iter().map(line).collect(), [(name, files.as_slice().into())]).with_ids(files)
     }
 
     pub(crate) fn with_ids(self, ids: Vec<String>) -> Self {
@@ -62,7 +62,9 @@ impl Fact {
 
     /// Sets the line to show if there are no others.
     pub(crate) fn or_line(mut self, none: &str) -> Self {
-        self.lines.extend(self.lines.is_empty().then(|| none.to_owned()));
+        if self.lines.is_empty() {
+            self.lines.push(none.to_owned());
+        }
         self
     }
 }
@@ -75,8 +77,12 @@ impl Serialize for Fact {
 
 impl Render for Fact {
     fn table(&self, page: &mut Page) {
-        self.lines.iter().for_each(|line| page.line(line));
-        self.last.iter().for_each(|(tone, line)| page.toned(*tone, line));
+        for line in &self.lines {
+            page.line(line);
+        }
+        if let Some((tone, line)) = &self.last {
+            page.toned(*tone, line);
+        }
     }
 
     fn ids(&self) -> Vec<String> {

@@ -5,7 +5,7 @@ use tabled::builder::Builder;
 use tabled::settings::peaker::PriorityMax;
 use tabled::settings::{Padding, Style, Width};
 
-use super::fitting::{Column, GAP, Sort, fitted};
+use super::fitting::{COLUMN_GAP, Column, ColumnKind, fit_columns};
 use super::tone::{Line, Tone};
 
 /// The number of records that match a filter.
@@ -57,7 +57,7 @@ pub(crate) struct Grid {
     path: Option<&'static str>,
     rows: Vec<Row>,
     /// The line to show if the table has no rows.
-    pub(super) none: Option<String>,
+    pub(super) empty_message: Option<String>,
 }
 
 #[derive(Debug)]
@@ -73,7 +73,7 @@ pub(crate) struct Row {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Subject {
     /// The subcommand that shows its details.
-    pub(crate) opens: &'static str,
+    pub(crate) show_command: &'static str,
     /// The argument for that subcommand: an ID, a name or a path.
     pub(crate) id: String,
     /// Its state, which determines what a person can do with it.
@@ -81,9 +81,9 @@ pub(crate) struct Subject {
 }
 
 impl Row {
-    pub(crate) fn about(&mut self, opens: &'static str, id: &str, state: &'static str) {
+    pub(crate) fn about(&mut self, show_command: &'static str, id: &str, state: &'static str) {
         self.subject = Some(Subject {
-            opens,
+            show_command,
             id: id.to_owned(),
             state,
         });
@@ -98,7 +98,7 @@ impl Grid {
             prose: Vec::new(),
             path: None,
             rows: Vec::new(),
-            none: None,
+            empty_message: None,
         }
     }
 
@@ -116,9 +116,9 @@ impl Grid {
     }
 
     /// Sets the line to show if the table has no rows.
-    pub(crate) fn or_line(self, none: impl Into<String>) -> Self {
+    pub(crate) fn or_line(self, empty_message: impl Into<String>) -> Self {
         Self {
-            none: Some(none.into()),
+            empty_message: Some(empty_message.into()),
             ..self
         }
     }
@@ -150,8 +150,8 @@ impl Grid {
     }
 
     /// Returns the index and name of each column that has a value in the first `most` rows.
-    pub(crate) fn columns(&self, most: usize) -> Vec<(usize, &'static str)> {
-        let has_any = |i: usize| self.rows.iter().take(most).any(|row| !row.cells[i].is_empty());
+    pub(crate) fn columns(&self, max_rows: usize) -> Vec<(usize, &'static str)> {
+        let has_any = |i: usize| self.rows.iter().take(max_rows).any(|row| !row.cells[i].is_empty());
         self.header
             .iter()
             .copied()
@@ -161,34 +161,40 @@ impl Grid {
     }
 
     /// Returns the header and at most `most` rows as lines that fit into `width`. A table without rows has no lines.
-    pub(super) fn lines(&self, most: usize, width: usize) -> Vec<Line> {
+    pub(super) fn lines(&self, max_rows: usize, width: usize) -> Vec<Line> {
         let column = |(i, name): (usize, &str)| {
             Column::new(
-                self.sort(name),
+                self.column_kind(name),
                 name,
-                self.rows.iter().take(most).map(|row| &row.cells[i]),
+                self.rows.iter().take(max_rows).map(|row| &row.cells[i]),
             )
         };
-        let columns: Vec<Column> = self.columns(most).into_iter().map(column).collect();
+        let columns: Vec<Column> = self.columns(max_rows).into_iter().map(column).collect();
         if columns.is_empty() {
             return Vec::new();
         }
-        let mut table = Builder::from_iter(fitted(columns, width)).build();
-        table.with(Style::empty()).with(Padding::new(0, GAP, 0, 0));
+
+        let mut table = Builder::from_iter(fit_columns(columns, width)).build();
+        table.with(Style::empty()).with(Padding::new(0, COLUMN_GAP, 0, 0));
         // Word columns haven't been truncated yet, so a line can still be too long.
-        table.with(Width::truncate(width + GAP).suffix("…").priority(PriorityMax::right()));
+        table.with(
+            Width::truncate(width + COLUMN_GAP)
+                .suffix("…")
+                .priority(PriorityMax::right()),
+        );
+
         let tones = std::iter::once(Tone::Strong).chain(self.rows.iter().map(|row| row.tone));
         tones
             .zip(table.to_string().lines().map(|line| line.trim_end().to_owned()))
             .collect()
     }
 
-    fn sort(&self, name: &str) -> Sort {
+    fn column_kind(&self, name: &str) -> ColumnKind {
         match (self.prose.contains(&name), self.path == Some(name)) {
-            (true, true) => Sort::Aside,
-            (true, false) => Sort::Prose,
-            (false, true) => Sort::Path,
-            (false, false) => Sort::Word,
+            (true, true) => ColumnKind::ProsePath,
+            (true, false) => ColumnKind::Prose,
+            (false, true) => ColumnKind::Path,
+            (false, false) => ColumnKind::Word,
         }
     }
 }
@@ -216,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_gives_way_before_paths_and_paths_keep_their_end() {
+    fn prose_is_truncated_before_paths_and_paths_keep_their_end() {
         let last = |width| lines(width).pop().unwrap_or_default();
         assert_eq!(
             last(62),

@@ -45,7 +45,7 @@ pub(crate) fn envelope<T: Serialize>(data: &T, meta: &Meta) -> serde_json::Resul
 /// Escapes invisible characters in JSON, so that it can't control a terminal. The values don't change.
 ///
 /// JSON contains such characters only inside strings.
-pub(crate) fn visible(text: &str) -> String {
+pub(crate) fn escape_invisible(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if is_invisible(c) {
@@ -99,10 +99,11 @@ pub(crate) fn error(error: &CliError) -> String {
         details,
         next,
     };
+
     let line = serde_json::to_string(&ErrorLine {
         v: VERSION,
         ok: false,
         error: body,
     });
-    visible(&line.unwrap_or_else(|_| json!({"v": VERSION, "ok": false}).to_string())) + "\n"
+    escape_invisible(&line.unwrap_or_else(|_| json!({"v": VERSION, "ok": false}).to_string())) + "\n"
 }

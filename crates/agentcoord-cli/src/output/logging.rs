@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use tracing_subscriber::filter::LevelFilter;
 
-use super::{Complaints, complain};
+use super::{StderrWriter, write_stderr};
 
 static LAST_WARNING: Mutex<String> = Mutex::new(String::new());
 
@@ -26,7 +26,7 @@ pub(crate) fn start(verbosity: u8) {
     // This only fails if logging has already started.
     drop(match verbosity {
         0 => subscriber.with_level(false).with_writer(|| Warnings).try_init(),
-        _ => subscriber.with_writer(|| Complaints).try_init(),
+        _ => subscriber.with_writer(|| StderrWriter).try_init(),
     });
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn warn(text: &str) {
     let mut last = LAST_WARNING.lock().unwrap_or_else(PoisonError::into_inner);
 
     if *last != text {
-        complain(&format!("warning: {text}\n"));
+        write_stderr(&format!("warning: {text}\n"));
         text.clone_into(&mut last);
     }
 }

@@ -63,7 +63,7 @@ pub(crate) enum Format {
 
 /// The options that control how a result is rendered.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Form<'a> {
+pub(crate) struct RenderOptions<'a> {
     pub(crate) format: Format,
     pub(crate) colour: Colour,
     /// The agent that the caller named, for use in the commands that errors suggest.
@@ -173,57 +173,64 @@ impl IntoAnswer for Box<dyn Answer> {
 }
 
 /// Prints a result to stdout. Returns the exit code, and whether all of it was written.
-pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> (Exit, bool) {
+pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>) -> (Exit, bool) {
     if answer.silent() {
         return (answer.exit(), false);
     }
-    match rendered(answer, meta, form) {
-        Ok(text) => match (put(&text), answer.taken()) {
-            (Ok(()), _) => (answer.exit(), true),
-            // Readers such as `head` exit early, which is fine unless the caller would miss that it now holds a lock.
-            (Err(error), None) if error.kind() == ErrorKind::BrokenPipe => (answer.exit(), false),
-            (Err(error), taken) => (fail(&unwritten(&error, taken, form), form.format), false),
-        },
-        Err(cause) => (
-            fail(
-                &CliError::internal("could not write the output as JSON", cause),
-                form.format,
-            ),
-            false,
-        ),
+
+    let text = match render(answer, meta, options) {
+        Ok(text) => text,
+        Err(error) => return (fail(&error, options.format), false),
+    };
+
+    match (write_stdout(&text), answer.taken()) {
+        (Ok(()), _) => (answer.exit(), true),
+        // Readers such as `head` exit early, which is fine unless the caller would miss that it now holds a lock.
+        (Err(error), None) if error.kind() == ErrorKind::BrokenPipe => (answer.exit(), false),
+        (Err(error), taken) => (fail(&write_error(&error, taken, options), options.format), false),
     }
 }
 
-/// # Errors
-/// If the result can't be serialized.
-pub(crate) fn rendered(answer: &dyn Answer, meta: &Meta, form: Form<'_>) -> serde_json::Result<String> {
-    let list = |lines: Vec<String>| lines.into_iter().map(|line| line + "\n").collect::<String>();
-    match form.format {
+/// Renders a result in the requested format.
+pub(crate) fn render(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>) -> Result<String, CliError> {
+    let join_lines = |lines: Vec<String>| lines.into_iter().map(|line| line + "\n").collect::<String>();
+    let json_error = |cause| CliError::internal("could not write the output as JSON", cause);
+
+    match options.format {
         Format::Table => {
-            let mut page = Page::of_terminal(form.colour);
+            let mut page = Page::for_terminal(options.colour);
             answer.table(&mut page);
             Ok(page.finish())
         }
-        Format::Id => Ok(list(answer.ids().iter().map(|id| escape_line(id)).collect())),
+        Format::Id => Ok(join_lines(answer.ids().iter().map(|id| escape_line(id)).collect())),
         Format::Jsonl => {
-            let lines = answer.lines().unwrap_or_else(|| answer.json().map(|line| vec![line]))?;
-            Ok(list(lines.iter().map(|line| json::visible(line)).collect()))
+            let lines = answer
+                .lines()
+                .unwrap_or_else(|| answer.json().map(|line| vec![line]))
+                .map_err(json_error)?;
+            Ok(join_lines(
+                lines.iter().map(|line| json::escape_invisible(line)).collect(),
+            ))
         }
-        Format::Json => answer.envelope(meta).map(|text| json::visible(&text) + "\n"),
+        Format::Json => {
+            let envelope = answer.envelope(meta).map_err(json_error)?;
+            Ok(json::escape_invisible(&envelope) + "\n")
+        }
     }
 }
 
-fn put(text: &str) -> std::io::Result<()> {
+fn write_stdout(text: &str) -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush())
 }
 
 /// Builds the error for a result that couldn't be printed. It names any lock or claim that the result reports.
-fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> CliError {
+fn write_error(error: &std::io::Error, taken: Option<Taken>, options: RenderOptions<'_>) -> CliError {
     let Some(Taken { fact, undo }) = taken else {
         return CliError::internal("stdout", error);
     };
-    let agent = form
+
+    let agent = options
         .agent
         .map(|name| format!("--as {} ", shell_quote(name)))
         .unwrap_or_default();
@@ -234,7 +241,7 @@ fn unwritten(error: &std::io::Error, taken: Option<Taken>, form: Form<'_>) -> Cl
 /// Writes text to stdout, and breaks with an exit code if nothing more can be written. A closed pipe counts as success,
 /// and any other error is printed.
 pub(crate) fn write(text: &str) -> ControlFlow<Exit> {
-    match put(text) {
+    match write_stdout(text) {
         Ok(()) => ControlFlow::Continue(()),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => ControlFlow::Break(Exit::Done),
         Err(error) => ControlFlow::Break(fail(&CliError::internal("stdout", error), Format::Table)),
@@ -251,27 +258,27 @@ pub(crate) fn stdout() -> impl Write {
     std::io::stdout().lock()
 }
 
-pub(crate) fn is_screen() -> bool {
+pub(crate) fn stdout_is_terminal() -> bool {
     std::io::stdout().is_terminal()
 }
 
 /// Writes text to stderr, ignoring errors. Control characters other than newlines and tabs are escaped, so untrusted
 /// text is safe.
-pub(crate) fn complain(foreign: &str) {
-    draw(&escape_block(foreign));
+pub(crate) fn write_stderr(text: &str) {
+    draw(&escape_block(text));
 }
 
 /// Writes text to stderr without escaping it, so that it can move the cursor. Never pass untrusted text.
-pub(crate) fn draw(own: &str) {
-    drop(std::io::stderr().lock().write_all(own.as_bytes()));
+pub(crate) fn draw(text: &str) {
+    drop(std::io::stderr().lock().write_all(text.as_bytes()));
 }
 
-/// A writer for log lines, based on [`complain`].
-pub(crate) struct Complaints;
+/// A writer for log lines, based on [`write_stderr`].
+pub(crate) struct StderrWriter;
 
-impl Write for Complaints {
+impl Write for StderrWriter {
     fn write(&mut self, line: &[u8]) -> std::io::Result<usize> {
-        complain(&String::from_utf8_lossy(line));
+        write_stderr(&String::from_utf8_lossy(line));
         Ok(line.len())
     }
 
@@ -290,8 +297,8 @@ pub(crate) enum Stream {
 impl Stream {
     pub(crate) fn is_terminal(self) -> bool {
         match self {
-            Self::Stdout => is_screen(),
-            Self::Stderr => is_watched(),
+            Self::Stdout => stdout_is_terminal(),
+            Self::Stderr => stderr_is_terminal(),
         }
     }
 
@@ -312,15 +319,15 @@ impl Stream {
     }
 }
 
-pub(crate) fn is_watched() -> bool {
+pub(crate) fn stderr_is_terminal() -> bool {
     std::io::stderr().is_terminal()
 }
 
 /// Writes an error to stderr, and returns the exit code.
 pub(crate) fn fail(error: &CliError, format: Format) -> Exit {
     match format {
-        Format::Json | Format::Jsonl => complain(&json::error(error)),
-        Format::Table | Format::Id => complain(&text::error(error)),
+        Format::Json | Format::Jsonl => write_stderr(&json::error(error)),
+        Format::Table | Format::Id => write_stderr(&text::error(error)),
     }
     error.exit
 }

@@ -13,13 +13,13 @@ use super::text;
 use super::tone::{Colour, Line, Tone};
 
 /// The width to assume if the terminal's is unknown.
-const WIDTH: usize = 120;
+const DEFAULT_WIDTH: usize = 120;
 /// The width to use without a terminal. Nothing is truncated, because the reader may be a script or an agent.
-const WHOLE: usize = 1 << 16;
+const UNLIMITED_WIDTH: usize = 1 << 16;
 /// The height to assume if the terminal's is unknown.
-const HEIGHT: usize = 40;
+const DEFAULT_HEIGHT: usize = 40;
 /// Field names that only make sense on the command line, and what `top` and the dashboard show instead, if anything.
-const NAMES: [(&str, Option<&str>); 4] = [
+const FIELD_ALIASES: [(&str, Option<&str>); 4] = [
     ("digest", None),
     ("token", None),
     ("session", None),
@@ -49,7 +49,7 @@ pub(crate) struct Page {
     height: Option<usize>,
     colour: bool,
     /// Maps a command to the key or link that does the same thing. This is `None` on the command line.
-    way: Option<fn(&str) -> String>,
+    translate_command: Option<fn(&str) -> String>,
     /// The state of the page's subject, if it has just one. This determines what a person can do with it.
     state: Option<&'static str>,
 }
@@ -62,37 +62,42 @@ impl Page {
             width: width.max(20),
             height,
             colour: false,
-            way: None,
+            translate_command: None,
             state: None,
         }
     }
 
-    /// Replaces suggested commands with keys or links. `way` returns a command's replacement, which may be empty.
-    pub(crate) fn with_ways(self, way: fn(&str) -> String) -> Self {
-        Self { way: Some(way), ..self }
+    /// Replaces suggested commands with keys or links. A command's replacement may be empty.
+    pub(crate) fn with_command_hints(self, translate_command: fn(&str) -> String) -> Self {
+        Self {
+            translate_command: Some(translate_command),
+            ..self
+        }
     }
 
     /// Creates a page for stdout. `COLUMNS` and `LINES` override the size of the terminal.
-    pub(crate) fn of_terminal(colour: Colour) -> Self {
+    pub(crate) fn for_terminal(colour: Colour) -> Self {
         let is_terminal = std::io::stdout().is_terminal();
         let size = terminal_size_of(std::io::stdout());
+
         let number = |name: &str| {
             Environment::process()
                 .variable(name)
-                .and_then(|v| v.parse::<usize>().ok())
+                .and_then(|value| value.parse::<usize>().ok())
                 .filter(|n| *n > 0)
         };
-        let dumb = Environment::process()
+        let is_dumb = Environment::process()
             .variable("TERM")
             .is_some_and(|term| term == "dumb");
         // A terminal that doesn't know its size reports 0.
         let width = number("COLUMNS").or(size.map(|(Width(columns), _)| columns.into()).filter(|n| *n > 0));
-        let width = width.unwrap_or(if is_terminal { WIDTH } else { WHOLE });
+        let width = width.unwrap_or(if is_terminal { DEFAULT_WIDTH } else { UNLIMITED_WIDTH });
         let height = number("LINES").or(size.map(|(_, Height(rows))| rows.into()).filter(|n| *n > 0));
+
         let colour = match colour {
             Colour::Always => true,
             Colour::Never => false,
-            Colour::Auto => is_terminal && !dumb,
+            Colour::Auto => is_terminal && !is_dumb,
         };
         Self {
             colour,
@@ -107,20 +112,24 @@ impl Page {
 
     /// Returns how many rows a full-screen view can use. Without a screen, this assumes a default height.
     pub(crate) fn screen(&self) -> usize {
-        self.height.unwrap_or(HEIGHT).saturating_sub(3).max(10)
+        self.height.unwrap_or(DEFAULT_HEIGHT).saturating_sub(3).max(10)
     }
 
     /// Adds a line. If it labels the text that follows, as in `payload, NAME`, the label is renamed like a field.
     pub(crate) fn line(&mut self, line: impl Into<String>) {
         let line = line.into();
         let (name, part) = line.split_at(line.find(',').unwrap_or(line.len()));
-        let line = self.word(name).map_or(line.clone(), |word| format!("{word}{part}"));
+        let line = self
+            .display_name(name)
+            .map_or(line.clone(), |word| format!("{word}{part}"));
         self.toned(Tone::Plain, line);
     }
 
     /// Returns the name to display for a field, or `None` if this reader doesn't need the field.
-    fn word<'a>(&self, name: &'a str) -> Option<&'a str> {
-        let known = NAMES.iter().find(|(known, _)| self.way.is_some() && *known == name);
+    fn display_name<'a>(&self, name: &'a str) -> Option<&'a str> {
+        let known = FIELD_ALIASES
+            .iter()
+            .find(|(known, _)| self.translate_command.is_some() && *known == name);
         known.map_or(Some(name), |(_, word)| *word)
     }
 
@@ -128,7 +137,7 @@ impl Page {
     pub(crate) fn toned(&mut self, tone: Tone, line: impl Into<String>) {
         let line = line.into();
         if tone == Tone::Faint && line.starts_with("agentcoord ") {
-            self.advise("", &line);
+            self.suggest_command("", &line);
         } else {
             self.parts.push(Part::Line(tone, line));
         }
@@ -136,16 +145,18 @@ impl Page {
 
     /// Adds a hint about what to do. In a terminal, its label says which rows it's for.
     pub(crate) fn hint(&mut self, label: &str, hint: &str) {
-        match self.way {
+        match self.translate_command {
             Some(_) => self.toned(Tone::Faint, hint),
             None => self.toned(Tone::Faint, format!("{label}: {hint}")),
         }
     }
 
     /// Adds a statement followed by a suggested command, or by its equivalent in this interface.
-    fn advise(&mut self, fact: &str, command: &str) {
-        let way = self.way.map_or_else(|| command.to_owned(), |way| way(command));
-        let words: Vec<&str> = [fact, &way].into_iter().filter(|words| !words.is_empty()).collect();
+    fn suggest_command(&mut self, fact: &str, command: &str) {
+        let action = self
+            .translate_command
+            .map_or_else(|| command.to_owned(), |translate| translate(command));
+        let words: Vec<&str> = [fact, &action].into_iter().filter(|words| !words.is_empty()).collect();
         if !words.is_empty() {
             self.parts.push(Part::Line(Tone::Faint, words.join("   ")));
         }
@@ -179,7 +190,7 @@ impl Page {
 
     /// Adds names and values, one pair per line. Fields without a value are left out.
     pub(crate) fn fields<'a>(&mut self, fields: impl IntoIterator<Item = (&'a str, Option<String>)>) {
-        let known = |(name, value): (&str, Option<String>)| Some((self.word(name)?.to_owned(), value?));
+        let known = |(name, value): (&str, Option<String>)| Some((self.display_name(name)?.to_owned(), value?));
         let fields = fields.into_iter().filter_map(known).collect();
         self.parts.push(Part::Fields(fields));
     }
@@ -187,43 +198,46 @@ impl Page {
     /// Adds one page of a list. If there are more rows, it also says how many are shown and how to see the rest, using
     /// `command`.
     pub(crate) fn list(&mut self, grid: Grid, total: Total, command: &str, cursor: Option<&str>) {
-        let (loaded, shown) = (grid.len(), self.rows().min(grid.len()));
+        let loaded = grid.len();
+        let shown = self.rows().min(loaded);
         self.table(grid, shown);
+
         if total.is(shown) {
             return;
         }
+
         // Rows that are already loaded don't need another request, just more room.
         let next = match cursor {
             _ if shown < loaded => format!("{command} | less"),
             Some(cursor) => format!("next page: --cursor {cursor}"),
             None => format!("{command} --limit {}", total.number()),
         };
-        self.advise(&format!("{shown} of {total}"), &next);
+        self.suggest_command(&format!("{shown} of {total}"), &next);
     }
 
     /// Adds a table with at most `most` rows, followed by the number of hidden rows and the command that shows them.
-    pub(crate) fn grid(&mut self, grid: Grid, most: usize, more: &str) {
-        let hidden = grid.len().saturating_sub(most);
-        self.table(grid, most);
+    pub(crate) fn grid(&mut self, grid: Grid, max_rows: usize, more: &str) {
+        let hidden = grid.len().saturating_sub(max_rows);
+        self.table(grid, max_rows);
         if hidden > 0 {
-            self.advise(&format!("{hidden} more"), more);
+            self.suggest_command(&format!("{hidden} more"), more);
         }
     }
 
     /// Adds a table with at most `most` rows, followed by how many more there are.
-    pub(crate) fn excerpt(&mut self, grid: Grid, most: usize) {
-        let hidden = grid.len().saturating_sub(most);
-        self.table(grid, most);
+    pub(crate) fn excerpt(&mut self, grid: Grid, max_rows: usize) {
+        let hidden = grid.len().saturating_sub(max_rows);
+        self.table(grid, max_rows);
         if hidden > 0 {
             self.toned(Tone::Faint, format!("and {hidden} more"));
         }
     }
 
-    fn table(&mut self, grid: Grid, most: usize) {
-        if let Some(none) = grid.none.as_ref().filter(|_| grid.rows().is_empty()) {
-            self.line(none);
+    fn table(&mut self, grid: Grid, max_rows: usize) {
+        if let Some(empty_message) = grid.empty_message.as_ref().filter(|_| grid.rows().is_empty()) {
+            self.line(empty_message);
         }
-        self.parts.push(Part::Table(grid, most));
+        self.parts.push(Part::Table(grid, max_rows));
     }
 
     /// Sets the state of the page's subject.
@@ -290,9 +304,9 @@ impl Part {
                 .collect(),
             Self::Diff(indent, diff) => escape_block(diff)
                 .lines()
-                .map(|line| (Tone::of_diff(line), indented(*indent, line)))
+                .map(|line| (Tone::for_diff_line(line), indented(*indent, line)))
                 .collect(),
-            Self::Table(grid, most) => grid.lines(*most, width),
+            Self::Table(grid, max_rows) => grid.lines(*max_rows, width),
         }
     }
 }

@@ -55,6 +55,11 @@ pub(crate) fn describe_activity(activity: Activity<'_>) -> String {
     }
 }
 
+/// Joins words with commas. Returns `None` if there are none, so that the field is left out.
+pub(crate) fn join_nonempty(words: &[String]) -> Option<String> {
+    (!words.is_empty()).then(|| words.join(", "))
+}
+
 /// Returns the first word, followed by how many more there are, as in `a.rs +2`.
 pub(crate) fn brief(words: &[impl AsRef<str>]) -> String {
     brief_list(words, 1)
@@ -75,6 +80,7 @@ pub(crate) fn error(error: &CliError) -> String {
     for note in &error.notes {
         out.push_str(&format!("  {}\n", escape_line(note)));
     }
+
     let width = error.next.iter().map(|n| n.purpose.chars().count()).max().unwrap_or(0);
     for next in &error.next {
         out.push_str(&format!(

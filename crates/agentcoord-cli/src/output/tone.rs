@@ -33,7 +33,7 @@ impl Tone {
         })
     }
 
-    pub(crate) fn of_diff(line: &str) -> Self {
+    pub(crate) fn for_diff_line(line: &str) -> Self {
         match line.as_bytes().first() {
             _ if ["+++", "---", "diff ", "index "]
                 .iter()

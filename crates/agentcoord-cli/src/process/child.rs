@@ -65,7 +65,7 @@ pub(crate) async fn supervise_with_pid(
         }
         Err(error) => {
             let program = command.as_std().get_program().to_string_lossy();
-            output::complain(&format!("error: could not start {}: {error}\n", escape_line(&program)));
+            output::write_stderr(&format!("error: could not start {}: {error}\n", escape_line(&program)));
             start_failure_exit(&error)
         }
     }

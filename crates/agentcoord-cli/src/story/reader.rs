@@ -92,7 +92,8 @@ impl Story {
     }
 
     async fn read_new_events(&mut self, context: &Context, store: &Store) -> Result<(), CliError> {
-        let (last, subject) = (store.state().await?.csn, self.subject.clone());
+        let last = store.state().await?.csn;
+        let subject = self.subject.clone();
         let mut formatter = EventFormatter::new(context);
 
         while !self.is_over

@@ -46,7 +46,8 @@ pub(super) fn describe_change(
     let Some(before) = before else {
         return routine(actor, "added it").filter(|_| event.verb == "task/create");
     };
-    let (was, is) = (TaskState::of(before), TaskState::of(task));
+    let was = TaskState::of(before);
+    let is = TaskState::of(task);
 
     match is {
         TaskState::Active if event.verb == "task/assign" => routine(

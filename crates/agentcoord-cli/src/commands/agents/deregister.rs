@@ -21,10 +21,8 @@ pub(crate) struct Args {
 /// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has already ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
-    context
-        .connection()
-        .await?
-        .run(&caller.actor, Deregister { reason: args.reason })
-        .await?;
+    let body = Deregister { reason: args.reason };
+    context.connection().await?.run(&caller.actor, body).await?;
+
     AgentDetail::find(context, &caller.agent).await
 }

@@ -4,7 +4,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
-use super::view::{AgentView, fields};
+use super::view::{AgentView, print_details};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::blocked::find_block;
@@ -20,8 +20,10 @@ pub(crate) struct AgentDetail {
 
 impl Render for AgentDetail {
     fn table(&self, page: &mut Page) {
-        fields(&self.agent, page);
-        self.story.iter().for_each(|story| story.print(page));
+        print_details(&self.agent, page);
+        if let Some(story) = &self.story {
+            story.print(page);
+        }
     }
 
     fn ids(&self) -> Vec<String> {
@@ -45,8 +47,11 @@ impl AgentDetail {
 
     /// Adds what the agent has done in its latest session.
     pub(super) async fn with_story(mut self, context: &Context) -> Result<Self, CliError> {
-        let (name, since) = (self.agent.name.clone(), self.agent.started_at.0);
-        self.story = StoryView::read(context, Subject::Agent { name, since }).await?;
+        let subject = Subject::Agent {
+            name: self.agent.name.clone(),
+            since: self.agent.started_at.0,
+        };
+        self.story = StoryView::read(context, subject).await?;
         Ok(self)
     }
 }

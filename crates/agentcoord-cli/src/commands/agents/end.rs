@@ -11,10 +11,10 @@ use crate::context::Context;
 use crate::error::CliError;
 
 /// How long a process gets to exit after SIGTERM before it's killed.
-const PATIENCE: Duration = Duration::from_secs(5);
+const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Returns whether the agent's process is running on this machine.
-pub(super) fn runs(agent: &Agent) -> bool {
+pub(super) fn is_running(agent: &Agent) -> bool {
     agent
         .process
         .as_ref()
@@ -26,25 +26,26 @@ pub(super) fn runs(agent: &Agent) -> bool {
 ///
 /// # Errors
 /// Fails if the blocking task that waits for the process to exit can't complete.
-pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], kill: bool) -> Result<(), CliError> {
-    let Some(process) = agent.process.as_ref().filter(|_| runs(agent)) else {
-        match &agent.process {
-            Some(_) if kill && agent.host != agentcoord::machine_name() => {
-                context.note(&format!("the agent's process is on {}; stop it there", agent.host));
-            }
-            None if kill => {
-                context.note("the agent has no known process, so nothing was killed");
-            }
-            _ => {}
+pub(super) async fn stop_or_report(
+    context: &Context,
+    agent: &Agent,
+    agents: &[Agent],
+    kill: bool,
+) -> Result<(), CliError> {
+    let Some(process) = agent.process.as_ref().filter(|_| is_running(agent)) else {
+        if kill {
+            explain_nothing_killed(context, agent);
         }
         return Ok(());
     };
+
     let others: Vec<&str> = agents
         .iter()
         .filter(|other| other.key != agent.key && other.process.as_ref() == Some(process))
         .map(|other| other.name.as_str())
         .collect();
-    let (pid, name) = (process.pid, &agent.name);
+
+    let pid = process.pid;
     if !others.is_empty() {
         context.note(&format!(
             "left process {pid} running, because it also runs {}",
@@ -52,10 +53,10 @@ pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], 
         ));
     } else if kill {
         let process = process.clone();
-        let ended = tokio::task::spawn_blocking(move || end(&process)).await;
+        let ended = tokio::task::spawn_blocking(move || kill_tree(&process)).await;
         ended.map_err(|cause| CliError::internal("could not stop the process", cause))?;
     } else {
-        let name = shell_quote(name);
+        let name = shell_quote(&agent.name);
         context.note(&format!(
             "the agent's process {pid} is still running; to stop it: agentcoord agents evict {name} --kill -m WHY"
         ));
@@ -63,39 +64,51 @@ pub(super) async fn process(context: &Context, agent: &Agent, agents: &[Agent], 
     Ok(())
 }
 
-/// Asks a process to exit, then kills it and any of its descendants that are still running after [`PATIENCE`].
-fn end(process: &ProcessIdentity) {
-    let mut family = vec![process.clone()];
-    // List the descendants before sending the signal, because they're reparented when the process exits.
-    extend(&mut family, |_| {});
-    send(process, Signal::TERM);
-    // They all share one deadline. With a deadline each, a large process tree would take minutes.
-    let until = Instant::now() + PATIENCE;
-    family.retain(|one| !process::ends_within(one, until.saturating_duration_since(Instant::now())));
-    // A stopped process can't spawn children, so nothing escapes.
-    extend(&mut family, |one| send(one, Signal::STOP));
-    family.iter().for_each(|one| send(one, Signal::KILL));
+fn explain_nothing_killed(context: &Context, agent: &Agent) {
+    if agent.process.is_none() {
+        context.note("the agent has no known process, so nothing was killed");
+    } else if agent.host != agentcoord::machine_name() {
+        context.note(&format!("the agent's process is on {}; stop it there", agent.host));
+    }
 }
 
-/// Adds all descendants of the processes in `family`. Calls `before` on each process before listing its children.
-fn extend(family: &mut Vec<ProcessIdentity>, before: impl Fn(&ProcessIdentity)) {
-    let mut at = 0;
-    while let Some(parent) = family.get(at) {
-        before(parent);
-        let children = process::all().into_iter().filter(|one| one.parent == parent.pid);
-        let children: Vec<_> = children.filter_map(|one| process::of(one.pid)).collect();
-        family.extend(
-            children
-                .into_iter()
-                .filter(|child| !family.contains(child))
-                .collect::<Vec<_>>(),
-        );
-        at += 1;
+/// Asks a process to exit, then kills it and any of its descendants that are still running after [`KILL_GRACE_PERIOD`].
+fn kill_tree(root: &ProcessIdentity) {
+    // List the descendants before sending the signal, because they're reparented when the process exits.
+    let mut tree = vec![root.clone()];
+    add_descendants(&mut tree, |_| {});
+    send_signal(root, Signal::TERM);
+
+    // They all share one deadline. With a deadline each, a large process tree would take minutes.
+    let deadline = Instant::now() + KILL_GRACE_PERIOD;
+    tree.retain(|member| !process::ends_within(member, deadline.saturating_duration_since(Instant::now())));
+
+    // A stopped process can't spawn children, so nothing escapes.
+    add_descendants(&mut tree, |member| send_signal(member, Signal::STOP));
+    for member in &tree {
+        send_signal(member, Signal::KILL);
+    }
+}
+
+/// Adds all descendants of the processes in `tree`. Calls `visit` on each process before listing its children.
+fn add_descendants(tree: &mut Vec<ProcessIdentity>, visit: impl Fn(&ProcessIdentity)) {
+    let mut index = 0;
+    while let Some(parent) = tree.get(index) {
+        visit(parent);
+
+        let children: Vec<_> = process::all()
+            .into_iter()
+            .filter(|entry| entry.parent == parent.pid)
+            .filter_map(|entry| process::of(entry.pid))
+            .filter(|child| !tree.contains(child))
+            .collect();
+        tree.extend(children);
+        index += 1;
     }
 }
 
 /// Sends a signal to a process, unless it has exited.
-fn send(process: &ProcessIdentity, signal: Signal) {
+fn send_signal(process: &ProcessIdentity, signal: Signal) {
     // The identity includes the process's start time, because the PID alone may have been reused by now.
     if process::is_alive(process) == Liveness::Alive {
         signals::send(process.pid, signal);

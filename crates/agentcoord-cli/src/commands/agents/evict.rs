@@ -34,17 +34,20 @@ pub(crate) struct Args {
 /// already left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents evict")?;
+
     let agents = context.store().await?.agents().list(false).await?;
     let agent = context.store().await?.agents().find(&args.agent).await?;
+
     // The process may have outlived its session.
-    if args.kill && agent.state == AgentState::Gone && end::runs(&agent) {
-        end::process(context, &agent, &agents, true).await?;
+    if args.kill && agent.state == AgentState::Gone && end::is_running(&agent) {
+        end::stop_or_report(context, &agent, &agents, true).await?;
         return AgentDetail::find(context, &agent.key).await;
     }
+
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
-    let about = format!("agent {} ({})", agent.name, agent.key);
+    let subject = format!("agent {} ({})", agent.name, agent.key);
     // The audit entry is part of the request, so an eviction can't go unrecorded.
-    let audit = Entry::new(format!("human:{by}"), "eviction", about, &args.reason).encode()?;
+    let audit = Entry::new(format!("human:{by}"), "eviction", subject, &args.reason).encode()?;
     let body = EvictAgent {
         session: None,
         agent: Some(agent.key.clone()),
@@ -52,6 +55,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
         audit,
     };
     context.connection().await?.run(&Actor::Human(by), body).await?;
-    end::process(context, &agent, &agents, args.kill).await?;
+
+    end::stop_or_report(context, &agent, &agents, args.kill).await?;
     AgentDetail::find(context, &agent.key).await
 }

@@ -18,25 +18,21 @@ pub(crate) struct Args;
 /// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has ended.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
+
     // Unlike a background thread's heartbeat, one that's sent by a command counts as progress.
-    let beat = context
-        .connection()
-        .await?
-        .run(&caller.actor, Heartbeat { progress: true })
-        .await?;
-    let (name, ttl_s) = (caller.name, beat.ttl / 1_000);
+    let body = Heartbeat { progress: true };
+    let reply = context.connection().await?.run(&caller.actor, body).await?;
+
+    let ttl_s = reply.ttl / 1_000;
     let line = format!(
-        "{name}'s session will stay open for {} without another heartbeat",
+        "{}'s session will stay open for {} without another heartbeat",
+        caller.name,
         duration::format_short(ttl_s * 1_000)
     );
-    let agent = caller.agent;
-    Ok(Fact::new(
-        line,
-        &agent,
-        [
-            ("agent", agent.as_str().into()),
-            ("name", name.into()),
-            ("ttl_s", ttl_s.into()),
-        ],
-    ))
+    let data = [
+        ("agent", caller.agent.as_str().into()),
+        ("name", caller.name.into()),
+        ("ttl_s", ttl_s.into()),
+    ];
+    Ok(Fact::new(line, caller.agent, data))
 }

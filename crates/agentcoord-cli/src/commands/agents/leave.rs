@@ -30,15 +30,14 @@ pub(crate) struct Args {
 /// left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     require_person(context.settings(), "agents leave")?;
+
     let agent = context.store().await?.agents().find(&args.agent).await?.key;
     let body = LeaveAgent {
         agent: agent.clone(),
         time: duration::millis(args.time),
     };
-    context
-        .connection()
-        .await?
-        .run(&Actor::Human(login_name(context.environment())), body)
-        .await?;
+    let actor = Actor::Human(login_name(context.environment()));
+    context.connection().await?.run(&actor, body).await?;
+
     AgentDetail::find(context, &agent).await
 }

@@ -3,7 +3,7 @@
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde::Serialize;
 
-use super::view::{AgentView, grid};
+use super::view::{AgentView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::agents::{AgentScope, is_merge_queue, list_agents};
@@ -29,7 +29,11 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let none = "no agents; `agentcoord init` sets up coding agents, and `agentcoord run` starts others";
-        page.grid(grid(&self.items).or_line(none), page.rows(), "agentcoord agents | less");
+        page.grid(
+            build_grid(&self.items).or_line(none),
+            page.rows(),
+            "agentcoord agents | less",
+        );
     }
 
     items!(|agent| agent.id.clone());

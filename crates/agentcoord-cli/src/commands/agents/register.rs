@@ -37,64 +37,61 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for an invalid name, or `REFUSED` if the agent is already live with a different role or capabilities.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
-    let named = args
-        .name
-        .clone()
-        .or_else(|| context.settings().agent().map(ToOwned::to_owned));
-    let name = named.unwrap_or_else(|| {
-        context
-            .invocation()
-            .conversation()
-            .unwrap_or_else(Conversation::random)
-            .name
-    });
-    let here = context
-        .invocation()
-        .find_named_agent(&name, IfUnknown::Register)
-        .await?;
-    let here = here.filter(|here| here.is_live);
-    if let Some(here) = here.as_ref().filter(|here| args.asks_for_another(here)) {
-        return Err(unchangeable(here));
+    let invocation = context.invocation();
+    let name = match args.name.as_deref().or(context.settings().agent()) {
+        Some(name) => name.to_owned(),
+        None => invocation.conversation().unwrap_or_else(Conversation::random).name,
+    };
+
+    let existing = invocation.find_named_agent(&name, IfUnknown::Register).await?;
+    let existing = existing.filter(|existing| existing.is_live);
+    if let Some(existing) = &existing
+        && args.conflicts_with(existing)
+    {
+        return Err(already_registered_error(existing));
     }
-    let mut body = context
-        .invocation()
-        .new_registration(&name, args.role.as_deref().unwrap_or("agent"));
-    if let Some(here) = here {
+
+    let mut body = invocation.new_registration(&name, args.role.as_deref().unwrap_or("agent"));
+    if let Some(existing) = existing {
         // The name and key together identify an agent, so reusing them resumes its session instead of registering a
         // second agent.
-        (body.name, body.key) = (here.name, here.host_key);
+        body.name = existing.name;
+        body.key = existing.host_key;
     }
     body.capabilities = args.capabilities;
     body.working_on = args.working_on;
-    body.process = args.watch_pid.map(watched).transpose()?;
-    let caller = context
-        .invocation()
-        .register(context.invocation().to_request(body))
-        .await?;
+    body.process = args.watch_pid.map(find_running_process).transpose()?;
+
+    let caller = invocation.register(invocation.to_request(body)).await?;
     AgentDetail::find(context, &caller.agent).await
 }
 
 impl Args {
-    fn asks_for_another(&self, here: &Identity) -> bool {
-        let words = |list: &[String]| list.iter().cloned().collect::<BTreeSet<_>>();
-        let has_another_role = self.role.as_ref().is_some_and(|role| *role != here.role);
-        has_another_role || !self.capabilities.is_empty() && words(&self.capabilities) != words(&here.capabilities)
+    fn conflicts_with(&self, existing: &Identity) -> bool {
+        let to_set = |list: &[String]| list.iter().cloned().collect::<BTreeSet<_>>();
+
+        let changes_role = self.role.as_ref().is_some_and(|role| *role != existing.role);
+        let changes_capabilities =
+            !self.capabilities.is_empty() && to_set(&self.capabilities) != to_set(&existing.capabilities);
+        changes_role || changes_capabilities
     }
 }
 
 /// Builds the error for an attempt to change the role or capabilities, which are fixed until the session ends.
-fn unchangeable(here: &Identity) -> CliError {
-    let can = if here.capabilities.is_empty() {
+fn already_registered_error(existing: &Identity) -> CliError {
+    let capabilities = if existing.capabilities.is_empty() {
         "none".to_owned()
     } else {
-        here.capabilities.join(", ")
+        existing.capabilities.join(", ")
     };
-    let Identity { key, name, role, .. } = here;
+    let Identity { key, name, role, .. } = existing;
     let message = format!(
-        "{name} is already registered with role {role}, capabilities {can}; to change them, end its session first"
+        "{name} is already registered with role {role}, capabilities {capabilities}; to change them, end its session \
+         first"
     );
+
     CliError::new(Exit::Refused, "REFUSED", message)
-        .details(json!({"agent": key, "role": role, "capabilities": here.capabilities}))
+        .details(json!({"agent": key, "role": role, "capabilities": existing.capabilities}))
         .next(
             "end the session and release its locks and claims",
             format!("agentcoord --as {key} agents deregister"),
@@ -103,7 +100,7 @@ fn unchangeable(here: &Identity) -> CliError {
 
 /// Returns the identity of a running process. One that has exited is refused, because it would end the session
 /// immediately.
-fn watched(pid: u32) -> Result<ProcessIdentity, CliError> {
+fn find_running_process(pid: u32) -> Result<ProcessIdentity, CliError> {
     let found = process::of(pid).filter(|found| process::is_alive(found) == Liveness::Alive);
     Ok(found.ok_or_else(|| Error::invalid("watch-pid", pid.to_string(), "the ID of a running process"))?)
 }

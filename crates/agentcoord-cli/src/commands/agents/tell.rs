@@ -25,27 +25,34 @@ pub(crate) struct Args {
 /// `NOT_FOUND` for an unknown agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
-    let line = text
-        .lines()
-        .find(|line| !line.trim().is_empty())
-        .unwrap_or_default()
-        .trim();
-    // The limit is in bytes, and slicing in the middle of a character would panic.
-    let end = line
-        .char_indices()
-        .map(|(at, c)| at + c.len_utf8())
-        .take_while(|end| *end <= limits::TITLE_BYTES)
-        .last();
-    let title = line[..end.unwrap_or(0)].to_owned();
-    let mut body = OpenThread::new(title, Some(text));
     let name = args.agent.strip_prefix('@').unwrap_or(&args.agent);
+
+    let mut body = OpenThread::new(extract_title(&text), Some(text));
     body.to = vec![format!("agent:{name}")];
     // A coding agent reads an urgent message before its turn ends.
     body.priority = ThreadPriority::High;
-    let posted = send_post(context, body.seal()).await?.into();
+    let posted = send_post(context, body.seal()).await?;
+
     let agent = context.store().await?.agents().find(name).await?;
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
     }
-    Ok(posted)
+    Ok(posted.into())
+}
+
+/// Returns as much of a message's first non-blank line as fits in a title.
+fn extract_title(text: &str) -> String {
+    let line = text
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty())
+        .unwrap_or_default();
+
+    // The limit is in bytes, and slicing in the middle of a character would panic.
+    let end = line
+        .char_indices()
+        .map(|(index, c)| index + c.len_utf8())
+        .take_while(|end| *end <= limits::TITLE_BYTES)
+        .last();
+    line[..end.unwrap_or(0)].to_owned()
 }

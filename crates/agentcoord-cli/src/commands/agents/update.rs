@@ -31,6 +31,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND` if the agent is unknown, or `STALE` if its session has ended.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
+
     let body = UpdateAgent {
         status: args.status,
         working_on: args.working_on,
@@ -38,5 +39,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
         heard: None,
     };
     context.connection().await?.run(&caller.actor, body).await?;
+
     AgentDetail::find(context, &caller.agent).await
 }

@@ -11,7 +11,7 @@ use agentcoord_history::is_internal_lock;
 use serde::Serialize;
 
 use crate::operations::blocked::Block;
-use crate::output::text::{brief, describe_activity};
+use crate::output::text::{brief, describe_activity, join_nonempty};
 use crate::output::{Grid, Page, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -62,28 +62,32 @@ impl AgentView {
     /// Builds the view of an agent, which counts as stuck after `stuck_after` without progress.
     pub(crate) fn new(agent: Agent, stuck_after: Duration) -> Self {
         let agent = agent.stuck_after(duration::millis(stuck_after));
+
         // An agent that's waiting for a person can't make progress until they respond.
-        let asks = WaitingFor::from_agent(&agent).map(|asks| match asks {
-            WaitingFor::Answer(what) => format!("you: {what}"),
+        let prompt = WaitingFor::from_agent(&agent).map(|waiting| match waiting {
+            WaitingFor::Answer(subject) => format!("you: {subject}"),
             WaitingFor::NextPrompt => "you".to_owned(),
         });
-        let waits_for = asks.or_else(|| describe_slot_wait(&agent));
+        let waits_for = prompt.or_else(|| describe_slot_wait(&agent));
+        let state = if waits_for.is_some() {
+            AgentState::Waiting
+        } else {
+            agent.state
+        };
+
         let place = AgentLocation::from_agent(&agent);
         let shown_status = Activity::from_agent(&agent)
             .map(describe_activity)
             .or_else(|| agent.status.clone());
         let (ended_at, ended_because) = agent.ended.map(|(at, why)| (Stamp(at), why)).unzip();
+
         Self {
             id: agent.key,
             name: agent.name,
             role: agent.role,
             status: agent.status,
             shown_status,
-            state: if waits_for.is_some() {
-                AgentState::Waiting
-            } else {
-                agent.state
-            },
+            state,
             working_on: agent.working_on,
             doing: agent.doing,
             session: agent.session.to_string(),
@@ -124,15 +128,18 @@ impl AgentView {
             .filter(|_| self.state != AgentState::Silent && !is_asking)
     }
 
-    /// Returns the rank, label and tone that people see. In JSON, being blocked is a field rather than a state.
-    fn look(&self) -> (u8, &'static str, Tone) {
+    /// Returns the state that people see. In JSON, being blocked is a field rather than a state.
+    fn state_style(&self) -> StateStyle {
         match self.shown_block() {
-            Some(_) => (look(AgentState::Waiting).0, "blocked", Tone::Warn),
-            None => look(self.state),
+            Some(_) => StateStyle {
+                label: "blocked",
+                ..StateStyle::new(AgentState::Waiting)
+            },
+            None => StateStyle::new(self.state),
         }
     }
 
-    fn waits_for(&self) -> Option<String> {
+    fn describe_wait(&self) -> Option<String> {
         match self.shown_block() {
             Some(block) => Some(format!("{}: {}", block.by, brief(&block.paths))),
             None => self.waiting_for.clone(),
@@ -140,17 +147,17 @@ impl AgentView {
     }
 
     /// Describes what the agent is doing: the command it's running and for how long, and what it's working on.
-    fn does(&self) -> String {
+    fn describe_work(&self) -> String {
         let is_running = self.state == AgentState::Busy && matches!(self.activity(), Some(Activity::Running(_)));
         let command = self.shown_status.as_ref().filter(|_| is_running);
-        let runs = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
+        let running = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
             ms if ms < 60_000 => command.clone(),
             ms => format!("{command} for {}", duration::format_short(ms)),
         });
 
-        match (runs, &self.doing) {
-            (Some(runs), Some(doing)) => format!("{runs}: {doing}"),
-            (Some(runs), None) => runs,
+        match (running, &self.doing) {
+            (Some(running), Some(doing)) => format!("{running}: {doing}"),
+            (Some(running), None) => running,
             (None, doing) => doing
                 .as_ref()
                 .or(self.shown_status.as_ref())
@@ -171,22 +178,32 @@ fn describe_slot_wait(agent: &Agent) -> Option<String> {
     }
 }
 
-/// Returns a state's rank (most urgent first), label and tone.
-fn look(state: AgentState) -> (u8, &'static str, Tone) {
-    match state {
-        AgentState::Silent => (0, "silent", Tone::Bad),
-        AgentState::Stuck => (1, "stuck", Tone::Bad),
-        AgentState::Waiting => (2, "waiting", Tone::Warn),
-        AgentState::Active => (3, "active", Tone::Plain),
-        AgentState::Busy => (4, "busy", Tone::Plain),
-        AgentState::Idle => (5, "idle", Tone::Plain),
-        AgentState::Gone => (6, "gone", Tone::Faint),
+/// How an agent's state is shown to people.
+struct StateStyle {
+    /// The position in a list, with the most urgent state first.
+    rank: u8,
+    label: &'static str,
+    tone: Tone,
+}
+
+impl StateStyle {
+    fn new(state: AgentState) -> Self {
+        let (rank, label, tone) = match state {
+            AgentState::Silent => (0, "silent", Tone::Bad),
+            AgentState::Stuck => (1, "stuck", Tone::Bad),
+            AgentState::Waiting => (2, "waiting", Tone::Warn),
+            AgentState::Active => (3, "active", Tone::Plain),
+            AgentState::Busy => (4, "busy", Tone::Plain),
+            AgentState::Idle => (5, "idle", Tone::Plain),
+            AgentState::Gone => (6, "gone", Tone::Faint),
+        };
+        Self { rank, label, tone }
     }
 }
 
 /// Sorts agents so that the ones that need attention come first: hung, then waiting, then working.
-pub(crate) fn by_urgency(mut agents: Vec<AgentView>) -> Vec<AgentView> {
-    agents.sort_by_key(|agent| agent.look().0);
+pub(crate) fn sort_by_urgency(mut agents: Vec<AgentView>) -> Vec<AgentView> {
+    agents.sort_by_key(|agent| agent.state_style().rank);
     agents
 }
 
@@ -194,86 +211,85 @@ pub(crate) fn by_urgency(mut agents: Vec<AgentView>) -> Vec<AgentView> {
 const DEFAULT_ROLE: &str = "agent";
 
 /// Returns the number of agents in each state, as in `3: 1 waiting, 2 active`.
-pub(crate) fn totals(agents: &[AgentView]) -> String {
-    let mut numbers = BTreeMap::new();
-    for (place, word, _) in agents.iter().map(AgentView::look) {
-        *numbers.entry((place, word)).or_insert(0) += 1;
+pub(crate) fn summarize_states(agents: &[AgentView]) -> String {
+    if agents.is_empty() {
+        return "none".to_owned();
     }
-    let states: Vec<String> = numbers.iter().map(|((_, word), n)| format!("{n} {word}")).collect();
-    if states.is_empty() {
-        "none".to_owned()
-    } else {
-        format!("{}: {}", agents.len(), states.join(", "))
+
+    let mut counts = BTreeMap::new();
+    for style in agents.iter().map(AgentView::state_style) {
+        *counts.entry((style.rank, style.label)).or_insert(0) += 1;
     }
+
+    let states: Vec<String> = counts
+        .iter()
+        .map(|((_, label), count)| format!("{count} {label}"))
+        .collect();
+    format!("{}: {}", agents.len(), states.join(", "))
 }
 
-pub(crate) fn grid(agents: &[AgentView]) -> Grid {
+pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
     let header = ["NAME", "ROLE", "STATE", "DOING", "WAITS FOR", "FILES", "WHERE", "SEEN"];
     let mut grid = Grid::new(header)
         .prose(["DOING", "WAITS FOR", "FILES", "WHERE"])
         .path("FILES");
+
     // If all agents share one checkout, the location adds nothing.
     let mut directories = agents.iter().filter_map(|agent| agent.directory.as_ref());
     let first = directories.next();
     let is_one_place = directories.all(|other| Some(other) == first);
+
     for agent in agents {
-        let (_, state, tone) = agent.look();
+        let style = agent.state_style();
+        let role = if agent.role == DEFAULT_ROLE { "" } else { &agent.role };
+        let files: Vec<_> = agent.locks.iter().filter(|path| !is_internal_lock(path)).collect();
         let cells = [
             agent.name.clone(),
-            if agent.role == DEFAULT_ROLE {
-                String::new()
-            } else {
-                agent.role.clone()
-            },
-            state.to_owned(),
-            agent.does(),
-            agent.waits_for().unwrap_or_default(),
-            brief(&Vec::from_iter(
-                agent.locks.iter().filter(|path| !is_internal_lock(path)),
-            )),
+            role.to_owned(),
+            style.label.to_owned(),
+            agent.describe_work(),
+            agent.describe_wait().unwrap_or_default(),
+            brief(&files),
             agent.place.clone().filter(|_| !is_one_place).unwrap_or_default(),
             ago(agent.last_heartbeat),
         ];
+
         // Being blocked doesn't change what a person can do with an agent.
-        grid.row(tone, cells)
-            .about("agents show", &agent.name, look(agent.state).1);
+        grid.row(style.tone, cells)
+            .about("agents show", &agent.name, StateStyle::new(agent.state).label);
     }
     grid
 }
 
-pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
-    let (_, state, _) = agent.look();
-    page.set_state(look(agent.state).1);
-    let capabilities = (!agent.capabilities.is_empty()).then(|| agent.capabilities.join(", "));
+pub(super) fn print_details(agent: &AgentView, page: &mut Page) {
+    // These two are often the same, because `doing` falls back to `working_on`.
+    let working_on = agent.working_on.clone().filter(|_| agent.working_on != agent.doing);
+    // The seconds were rounded down, but a job in its last second is still running.
+    let busy_for = agent
+        .busy_for_s
+        .map(|seconds| duration::format_short(seconds.saturating_add(1) * 1_000));
+    let blocked_by = agent
+        .blocked
+        .as_ref()
+        .map(|block| format!("{}, on {}", block.by, block.paths.join(", ")));
+    let ended = agent
+        .ended_at
+        .map(|at| format!("{}: {}", ago(at), agent.ended_because.as_deref().unwrap_or_default()));
+
+    page.set_state(StateStyle::new(agent.state).label);
     page.fields([
         ("name", Some(agent.name.clone())),
         ("id", Some(agent.id.clone())),
         ("role", Some(agent.role.clone())),
-        ("state", Some(state.to_owned())),
+        ("state", Some(agent.state_style().label.to_owned())),
         ("status", agent.shown_status.clone()),
         ("doing", agent.doing.clone()),
-        // These two are often the same, because `doing` falls back to `working_on`.
-        (
-            "working on",
-            agent.working_on.clone().filter(|_| agent.working_on != agent.doing),
-        ),
-        // The seconds were rounded down, but a job in its last second is still running.
-        (
-            "busy for",
-            agent
-                .busy_for_s
-                .map(|seconds| duration::format_short(seconds.saturating_add(1) * 1_000)),
-        ),
+        ("working on", working_on),
+        ("busy for", busy_for),
         ("waits for", agent.waiting_for.clone()),
-        (
-            "blocked by",
-            agent
-                .blocked
-                .as_ref()
-                .map(|block| format!("{}, on {}", block.by, block.paths.join(", "))),
-        ),
-        ("can", capabilities),
-        ("locks", (!agent.locks.is_empty()).then(|| agent.locks.join(", "))),
+        ("blocked by", blocked_by),
+        ("can", join_nonempty(&agent.capabilities)),
+        ("locks", join_nonempty(&agent.locks)),
         ("tasks", Some(agent.tasks.to_string())),
         ("heartbeat", Some(ago(agent.last_heartbeat))),
         ("progress", Some(ago(agent.last_progress))),
@@ -284,12 +300,7 @@ pub(crate) fn fields(agent: &AgentView, page: &mut Page) {
         ("terminal", agent.terminal.clone()),
         ("pid", agent.pid.map(|pid| pid.to_string())),
         ("session", Some(agent.session.clone())),
-        (
-            "ended",
-            agent
-                .ended_at
-                .map(|at| format!("{}: {}", ago(at), agent.ended_because.as_deref().unwrap_or_default())),
-        ),
+        ("ended", ended),
     ]);
 }
 

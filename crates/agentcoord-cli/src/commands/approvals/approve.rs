@@ -2,7 +2,7 @@
 
 use agentcoord::core::approval::Verdict;
 
-use super::vote::{self, View, Voting};
+use super::vote::{self, View, VoteArgs};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -11,7 +11,7 @@ use crate::error::CliError;
 #[command(after_help = vote::PEOPLE_ONLY)]
 pub(crate) struct Args {
     #[command(flatten)]
-    voting: Voting,
+    voting: VoteArgs,
     /// Add a note to your vote
     #[arg(short = 'm', long = "note", value_name = "NOTE")]
     note: Option<String>,
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// Approves the actions.
 ///
 /// # Errors
-/// See [`vote::cast`].
+/// See [`vote::cast_votes`].
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    vote::cast(context, Verdict::Approve, args.voting, args.note).await
+    vote::cast_votes(context, Verdict::Approve, args.voting, args.note).await
 }

@@ -22,10 +22,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     let key = find_approval(context, &args.id).await?.approval.key;
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    context
-        .connection()
-        .await?
-        .run(&actor, CancelApproval { approval: key.clone() })
-        .await?;
+
+    let body = CancelApproval { approval: key.clone() };
+    context.connection().await?.run(&actor, body).await?;
+
     view_approval(context, &key).await
 }

@@ -12,19 +12,19 @@ use crate::error::CliError;
 #[group(skip)]
 pub(crate) struct Args {
     /// Only list approvals in this state
-    #[arg(long, value_name = "STATE", value_parser = status, default_value = "pending")]
+    #[arg(long, value_name = "STATE", value_parser = parse_status, default_value = "pending")]
     status: ApprovalStatus,
     /// List approvals in any state
     #[arg(long, conflicts_with = "status")]
     all: bool,
     #[command(flatten)]
-    whose: AgentFilter,
+    filter: AgentFilter,
     /// Show at most this many approvals
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,
 }
 
-fn status(word: &str) -> Result<ApprovalStatus, String> {
+fn parse_status(word: &str) -> Result<ApprovalStatus, String> {
     ApprovalStatus::ALL
         .into_iter()
         .find(|status| status.word() == word)
@@ -40,6 +40,6 @@ fn status(word: &str) -> Result<ApprovalStatus, String> {
 /// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<ApprovalList, CliError> {
     let status = if args.all { None } else { Some(args.status) };
-    let requester = args.whose.agent(context).await?.map(|name| format!("agent:{name}"));
+    let requester = args.filter.agent(context).await?.map(|name| format!("agent:{name}"));
     ApprovalList::read(context, status, requester.as_deref(), args.limit).await
 }

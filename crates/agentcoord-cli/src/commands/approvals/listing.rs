@@ -4,7 +4,7 @@ use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::{ApprovalView, grid};
+use super::view::{ApprovalView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Total, items};
@@ -16,18 +16,18 @@ pub(crate) struct ApprovalList {
     #[serde(flatten)]
     total: Total,
     #[serde(skip)]
-    waiting: bool,
+    is_pending_only: bool,
 }
 
 impl Render for ApprovalList {
     fn table(&self, page: &mut Page) {
-        let none = if self.waiting {
+        let none = if self.is_pending_only {
             "no pending approvals"
         } else {
             "no approvals"
         };
         page.list(
-            grid(&self.items).or_line(none),
+            build_grid(&self.items).or_line(none),
             self.total,
             "agentcoord approvals",
             None,
@@ -51,7 +51,9 @@ impl ApprovalList {
             ApprovalStatus::Pending => (0, approval.requested_at),
             _ => (1, u64::MAX - approval.requested_at),
         });
-        let (connection, total) = (context.connection().await?, Total::exactly(approvals.len()));
+
+        let connection = context.connection().await?;
+        let total = Total::exactly(approvals.len());
         let items = approvals
             .into_iter()
             .take(limit)
@@ -59,7 +61,7 @@ impl ApprovalList {
         Ok(Self {
             items: items.collect::<Result<_, _>>()?,
             total,
-            waiting: status == Some(ApprovalStatus::Pending),
+            is_pending_only: status == Some(ApprovalStatus::Pending),
         })
     }
 }

@@ -23,7 +23,7 @@ pub(super) async fn find_approval(context: &Context, typed_id: &str) -> Result<A
 /// Reads an approval for display, without consuming it.
 pub(super) async fn view_approval(context: &Context, typed_id: &str) -> Result<OneApproval, CliError> {
     let detail = find_approval(context, typed_id).await?;
-    OneApproval::look(context.connection().await?, detail)
+    OneApproval::for_display(context.connection().await?, detail)
 }
 
 /// Waits for the verdict, and consumes the approval if it's granted. Fails with `VOTES_NOT_VERIFIED` if the signatures
@@ -36,14 +36,9 @@ pub(super) async fn wait_for_verdict(
 ) -> Result<OneApproval, CliError> {
     let connection = context.connection().await?;
     let deadline = max_wait.map(|wait| Instant::now() + wait);
-    let verdict = context
-        .interruptible(
-            "a person's decision",
-            max_wait,
-            connection.verdict(actor, asked, deadline),
-        )
-        .await?;
+    let verdict = connection.verdict(actor, asked, deadline);
+    let verdict = context.interruptible("a person's decision", max_wait, verdict).await?;
 
     let detail = find_approval(context, &verdict.key).await?;
-    OneApproval::verdict(connection, detail, verdict.consumed)
+    OneApproval::for_verdict(connection, detail, verdict.consumed)
 }

@@ -2,7 +2,7 @@
 
 use agentcoord::core::approval::Verdict;
 
-use super::vote::{self, View, Voting};
+use super::vote::{self, View, VoteArgs};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -11,7 +11,7 @@ use crate::error::CliError;
 #[command(after_help = vote::PEOPLE_ONLY)]
 pub(crate) struct Args {
     #[command(flatten)]
-    voting: Voting,
+    voting: VoteArgs,
     /// Why you're rejecting the action (you can also put this after the ID, without -m)
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
@@ -20,11 +20,12 @@ pub(crate) struct Args {
 /// Rejects the actions.
 ///
 /// # Errors
-/// The same as [`vote::cast`], plus `INVALID` if no reason is given.
+/// The same as [`vote::cast_votes`], plus `INVALID` if no reason is given.
 pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliError> {
-    let Some(reason) = args.reason.or_else(|| args.voting.words_after_ids()) else {
-        let command = format!("agentcoord reject {} -m \"REASON\"", args.voting.ids());
+    let Some(reason) = args.reason.or_else(|| args.voting.take_trailing_text()) else {
+        let command = format!("agentcoord reject {} -m \"REASON\"", args.voting.typed_ids());
         return Err(CliError::invalid("a rejection needs a reason").next("give a reason", command));
     };
-    vote::cast(context, Verdict::Reject, args.voting, Some(reason)).await
+
+    vote::cast_votes(context, Verdict::Reject, args.voting, Some(reason)).await
 }

@@ -67,6 +67,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     body.eligible = args.eligible;
     body.expires_in = duration::millis(args.ttl);
     body.key = args.key;
+
     // Set this before connecting, so that the first connection waits for an unavailable backend for up to `--wait`.
     context.allow_backend_wait(args.wait);
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;

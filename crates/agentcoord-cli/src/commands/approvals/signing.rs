@@ -14,13 +14,13 @@ use tempfile::NamedTempFile;
 
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Stamp, is_watched};
+use crate::output::{Stamp, stderr_is_terminal};
 
 /// The key files to try by default, in the same order as `ssh`.
-const USUAL: &[&str] = &["id_ed25519", "id_ed25519_sk", "id_ecdsa", "id_ecdsa_sk", "id_rsa"];
+const DEFAULT_KEY_FILES: &[&str] = &["id_ed25519", "id_ed25519_sk", "id_ecdsa", "id_ecdsa_sk", "id_rsa"];
 
 /// A key that can sign.
-pub(super) struct Key {
+pub(super) struct SigningKey {
     path: PathBuf,
     /// The public key line, if it's readable.
     line: Option<String>,
@@ -28,57 +28,60 @@ pub(super) struct Key {
     _public: Option<NamedTempFile>,
 }
 
-impl Key {
+impl SigningKey {
     /// Returns the signing key and the name of the voter it signs for.
     ///
     /// The key comes from `--key`, then the `signing_key` setting, then the first key in the SSH agent or the default
-    /// key files that belongs to an approver. The voter is `wanted`, unless that's just the login name and the key is
+    /// key files that belongs to an approver. The name is `voter`, unless that's just the login name and the key is
     /// listed under a different name.
     ///
     /// # Errors
     /// `NO_KEY` if no key was specified and none is suitable, or `INVALID` if the key file doesn't exist.
     pub(super) fn find(
         settings: &Settings,
-        named: Option<&Path>,
+        key_path: Option<&Path>,
         roll: Option<&Roll>,
-        wanted: &str,
+        voter: &str,
         is_explicit: bool,
     ) -> Result<(Self, String), CliError> {
-        let named = match named {
+        let key_path = match key_path {
             Some(path) => Some(settings.cwd.join(path)),
             None => settings.path(SIGNING_KEY),
         };
+
         let now = Stamp::now().0;
-        let listed = |key: &Self| roll?.voter(key.line.as_deref()?, &[wanted], now);
-        if let Some(path) = named {
-            let key = Self::file(path)?;
+        let listed_name = |key: &Self| roll?.voter(key.line.as_deref()?, &[voter], now);
+
+        if let Some(path) = key_path {
+            let key = Self::from_file(path)?;
             // Keep an explicit name even if the key is listed under a different one. In that case, the vote is refused.
-            let name = listed(&key)
+            let name = listed_name(&key)
                 .filter(|_| !is_explicit)
-                .unwrap_or_else(|| wanted.to_owned());
+                .unwrap_or_else(|| voter.to_owned());
             return Ok((key, name));
         }
 
-        let mut keys = Self::of_agent().into_iter().chain(Self::usual());
+        let mut keys = Self::list_agent_keys().into_iter().chain(Self::list_default_files());
+
         // The requester requires signatures, but this machine has no approver list to pick a key from, so use the first
         // one.
         if roll.is_none() {
-            return keys
-                .next()
-                .map(|key| (key, wanted.to_owned()))
-                .ok_or_else(|| no_key("you have no SSH key"));
+            let key = keys.next().ok_or_else(|| no_key_error("you have no SSH key"))?;
+            return Ok((key, voter.to_owned()));
         }
+
         for key in keys {
-            if let Some(name) = listed(&key).filter(|name| !is_explicit || name == wanted) {
+            if let Some(name) = listed_name(&key).filter(|name| !is_explicit || name == voter) {
                 return Ok((key, name));
             }
         }
-        let whose = if is_explicit {
-            format!("the approver {wanted}")
+
+        let owner = if is_explicit {
+            format!("the approver {voter}")
         } else {
             "an approver".to_owned()
         };
-        Err(no_key(&format!("none of your SSH keys belongs to {whose}")))
+        Err(no_key_error(&format!("none of your SSH keys belongs to {owner}")))
     }
 
     /// Signs `text`.
@@ -86,52 +89,63 @@ impl Key {
     /// # Errors
     /// `NOT_SIGNED`, with the error message from `ssh-keygen`.
     pub(super) fn sign(&self, text: &str) -> Result<String, CliError> {
+        let failed = |reason: String| {
+            let message = format!("could not sign with {}: {reason}", self.path.display());
+            CliError::new(Exit::Failed, "NOT_SIGNED", message)
+        };
+
         // On a terminal, `ssh-keygen` may ask the user to touch a security key. Otherwise, its stderr goes in the
         // error.
-        let watched = is_watched();
-        let failed = |why: String| {
-            let message = format!("could not sign with {}: {why}", self.path.display());
-            CliError::new(Exit::Failed, "NOT_SIGNED", message)
+        let stderr = if stderr_is_terminal() {
+            Stdio::inherit()
+        } else {
+            Stdio::piped()
         };
         let mut child = Command::new("ssh-keygen")
             .args(["-q", "-Y", "sign", "-n", SIGNATURE_NAMESPACE, "-f"])
             .arg(&self.path)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(if watched { Stdio::inherit() } else { Stdio::piped() })
+            .stderr(stderr)
             .spawn()
-            .map_err(|e| {
+            .map_err(|error| {
                 failed(format!(
-                    "could not start ssh-keygen ({e}); it comes with the OpenSSH client"
+                    "could not start ssh-keygen ({error}); it comes with the OpenSSH client"
                 ))
             })?;
+
         if let Some(mut stdin) = child.stdin.take() {
             // `ssh-keygen` may exit before it has read everything, in which case its own message explains why.
             drop(stdin.write_all(text.as_bytes()));
         }
-        let output = child.wait_with_output().map_err(|e| failed(e.to_string()))?;
+
+        let output = child.wait_with_output().map_err(|error| failed(error.to_string()))?;
         let signature = String::from_utf8_lossy(&output.stdout).into_owned();
         if output.status.success() && !signature.is_empty() {
             return Ok(signature);
         }
-        let said = String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; ");
-        Err(failed(if said.is_empty() {
+
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; ");
+        let reason = if stderr.is_empty() {
             output.status.to_string()
         } else {
-            said
-        }))
+            stderr
+        };
+        Err(failed(reason))
     }
 
     /// Loads a private or public key file. Given a public key, `ssh-keygen` looks for the private key in the SSH agent
     /// or next to the file.
-    fn file(key: PathBuf) -> Result<Self, CliError> {
+    fn from_file(key: PathBuf) -> Result<Self, CliError> {
         if !key.is_file() {
             return Err(CliError::invalid(format!("key file not found: {}", key.display())));
         }
+
         // `read_named` refuses pipes and devices, where a read could block forever.
-        let line = agentcoord::read_named("signing_key", &public_of(&key))
+        let line = agentcoord::read_named("signing_key", &public_key_path(&key))
             .ok()
             .and_then(|b| String::from_utf8(b).ok());
+
         Ok(Self {
             path: key,
             line,
@@ -139,33 +153,36 @@ impl Key {
         })
     }
 
-    fn usual() -> impl Iterator<Item = Self> {
+    fn list_default_files() -> impl Iterator<Item = Self> {
         let home = Environment::process().variable(HOME).map(PathBuf::from);
         let paths = home
             .into_iter()
-            .flat_map(|home| USUAL.iter().map(move |name| home.join(".ssh").join(name)));
-        paths.filter_map(|key| Self::file(key).ok())
+            .flat_map(|home| DEFAULT_KEY_FILES.iter().map(move |name| home.join(".ssh").join(name)));
+        paths.filter_map(|key| Self::from_file(key).ok())
     }
 
     /// Returns the keys in the SSH agent.
-    fn of_agent() -> Vec<Self> {
+    fn list_agent_keys() -> Vec<Self> {
         if Environment::process().variable("SSH_AUTH_SOCK").is_none() {
             return Vec::new();
         }
+
         let listed = Command::new("ssh-add").arg("-L").stderr(Stdio::null()).output();
         let Some(output) = listed.ok().filter(|output| output.status.success()) else {
             return Vec::new();
         };
+
         String::from_utf8_lossy(&output.stdout)
             .lines()
-            .filter_map(Self::in_agent)
+            .filter_map(Self::from_agent_line)
             .collect()
     }
 
-    fn in_agent(line: &str) -> Option<Self> {
+    fn from_agent_line(line: &str) -> Option<Self> {
         // To sign with a key in the SSH agent, `ssh-keygen` needs the public key in a file.
         let mut file = NamedTempFile::with_suffix(".pub").ok()?;
         writeln!(file, "{line}").ok()?;
+
         Some(Self {
             path: file.path().to_owned(),
             line: Some(line.to_owned()),
@@ -174,16 +191,17 @@ impl Key {
     }
 }
 
-fn public_of(key: &Path) -> PathBuf {
-    if key.extension().is_some_and(|e| e == "pub") {
+fn public_key_path(key: &Path) -> PathBuf {
+    if key.extension().is_some_and(|extension| extension == "pub") {
         return key.to_owned();
     }
+
     let mut name = key.as_os_str().to_owned();
     name.push(".pub");
     name.into()
 }
 
-fn no_key(message: &str) -> CliError {
+fn no_key_error(message: &str) -> CliError {
     CliError::new(Exit::Refused, "NO_KEY", message)
         .next("use a key file", "agentcoord approve ID --key FILE")
         .next(

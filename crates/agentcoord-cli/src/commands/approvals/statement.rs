@@ -18,11 +18,11 @@ pub(crate) struct Args {
     /// Approval ID or unique prefix
     id: String,
     /// The decision to sign
-    #[arg(value_name = "VERDICT", value_parser = verdict, default_value = "approve")]
+    #[arg(value_name = "VERDICT", value_parser = parse_verdict, default_value = "approve")]
     verdict: Verdict,
 }
 
-fn verdict(word: &str) -> Result<Verdict, String> {
+fn parse_verdict(word: &str) -> Result<Verdict, String> {
     match word {
         "approve" => Ok(Verdict::Approve),
         "reject" => Ok(Verdict::Reject),
@@ -37,12 +37,11 @@ fn verdict(word: &str) -> Result<Verdict, String> {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let approval = find_approval(context, &args.id).await?.approval;
     let statement = approver::statement(context.connection().await?.namespace(), &approval, args.verdict);
+
     let lines = statement.lines().map(str::to_owned).collect();
-    Ok(Fact::of_lines(
-        lines,
-        [
-            ("statement", statement.into()),
-            ("namespace", SIGNATURE_NAMESPACE.into()),
-        ],
-    ))
+    let data = [
+        ("statement", statement.into()),
+        ("namespace", SIGNATURE_NAMESPACE.into()),
+    ];
+    Ok(Fact::from_lines(lines, data))
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::text::{shorten_digest, shorten_principal};
+use crate::output::text::{join_nonempty, shorten_digest, shorten_principal};
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -33,7 +33,7 @@ pub(crate) struct ApprovalView {
     note: Option<String>,
     consumed: bool,
     #[serde(flatten)]
-    long: Option<Long>,
+    details: Option<ActionDetails>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -48,7 +48,7 @@ struct VoteView {
 
 /// Fields that lists leave out.
 #[derive(Clone, Debug, Serialize)]
-struct Long {
+struct ActionDetails {
     payload: Option<JsonText>,
     diff: Option<String>,
     /// True if the stored action doesn't match the digest.
@@ -61,6 +61,7 @@ impl VoteView {
         // An invalid signature must not look like a valid one.
         let signed = vote.signature.is_some() && doubt.is_none();
         let refused = doubt.map(|doubt| doubt.to_string());
+
         Self {
             by: vote.by,
             verdict: vote.verdict,
@@ -82,6 +83,7 @@ impl ApprovalView {
         let mut doubts = connection.doubts(&approval)?.into_iter().flatten();
         let deciding = approval.deciding_vote().cloned();
         let Approval { key, record: approval } = approval;
+
         Ok(Self {
             id: key,
             action_type: approval.action_type,
@@ -103,7 +105,7 @@ impl ApprovalView {
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),
             consumed: approval.consumed_at.is_some(),
-            long: None,
+            details: None,
         })
     }
 
@@ -111,21 +113,22 @@ impl ApprovalView {
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn whole(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
+    pub(super) fn with_action(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
-        let long = Long {
+        let details = ActionDetails {
             payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
             diff: detail.diff,
             changed,
         };
+
         Ok(Self {
-            long: Some(long),
+            details: Some(details),
             ..Self::new(connection, detail.approval)?
         })
     }
 
     /// Returns the number of valid approving votes and the quorum, as in `1 of 2`.
-    fn tally(&self) -> String {
+    fn format_tally(&self) -> String {
         let yes = self
             .votes
             .iter()
@@ -135,13 +138,13 @@ impl ApprovalView {
     }
 
     /// Returns the state, and whether the approval was used.
-    fn standing(&self) -> String {
+    fn describe_status(&self) -> String {
         let used = if self.consumed { ", used" } else { "" };
         format!("{}{used}", self.status.word())
     }
 
     /// Prints the exact action that people are voting on.
-    pub(super) fn action(&self, page: &mut Page) {
+    pub(super) fn print_action(&self, page: &mut Page) {
         page.set_state(self.status.word());
         page.fields([
             ("id", Some(self.id.clone())),
@@ -153,33 +156,35 @@ impl ApprovalView {
             ),
             ("digest", Some(shorten_digest(&self.digest).to_owned())),
         ]);
-        let Some(long) = &self.long else { return };
-        if long.changed {
+
+        let Some(details) = &self.details else { return };
+        if details.changed {
             page.toned(
                 Tone::Bad,
                 "changed: the stored action does not match its digest; do not approve it",
             );
         }
-        if let Some(payload) = &long.payload {
-            show_payload(page, payload);
+        if let Some(payload) = &details.payload {
+            print_payload(page, payload);
         }
-        if let Some(diff) = &long.diff {
+        if let Some(diff) = &details.diff {
             page.gap();
             page.line("diff");
             page.diff(diff, 2);
         }
     }
 
-    pub(super) fn state(&self, page: &mut Page) {
+    pub(super) fn print_votes(&self, page: &mut Page) {
         let pending = self.status == ApprovalStatus::Pending;
-        let eligible = (!self.eligible.is_empty()).then(|| self.eligible.join(", "));
+        let eligible = join_nonempty(&self.eligible);
         page.fields([
-            ("status", Some(self.standing())),
-            ("votes", Some(self.tally())),
+            ("status", Some(self.describe_status())),
+            ("votes", Some(self.format_tally())),
             ("may vote", eligible),
             ("expires", pending.then(|| self.expires_at.ahead())),
             ("decided", self.decided_at.map(ago)),
         ]);
+
         for vote in &self.votes {
             let verdict = match vote.verdict {
                 Verdict::Approve => "yes",
@@ -187,6 +192,7 @@ impl ApprovalView {
             };
             let note = vote.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
             let signed = if vote.signed { ", signed" } else { "" };
+
             page.line(format!("  {verdict} from {}, {}{signed}{note}", vote.by, ago(vote.at)));
             if let Some(refused) = &vote.refused {
                 page.toned(Tone::Bad, format!("    does not count: {refused}"));
@@ -206,7 +212,7 @@ impl ApprovalView {
 }
 
 /// Prints a payload. An object's multiline strings are repeated below it, so that they can be read line by line.
-fn show_payload(page: &mut Page, payload: &JsonText) {
+fn print_payload(page: &mut Page, payload: &JsonText) {
     page.gap();
     page.line("payload");
     match payload.to_text() {
@@ -227,25 +233,39 @@ fn show_payload(page: &mut Page, payload: &JsonText) {
 
 /// Builds a table of approvals. It leaves out what most of them have in common: that they're pending, were requested by
 /// an agent, and need only one vote.
-pub(super) fn grid(items: &[ApprovalView]) -> Grid {
+pub(super) fn build_grid(items: &[ApprovalView]) -> Grid {
     let header = ["ID", "STATUS", "ACTION", "WHAT", "ASKED BY", "AGE", "VOTES", "EXPIRES"];
     let mut grid = Grid::new(header).prose(["WHAT"]);
-    for one in items {
-        let pending = one.status == ApprovalStatus::Pending;
+
+    for approval in items {
+        let pending = approval.status == ApprovalStatus::Pending;
         let cells = [
-            one.id.clone(),
+            approval.id.clone(),
             // Empty columns are hidden.
-            if pending { String::new() } else { one.standing() },
-            one.action_type.clone(),
-            one.description.clone(),
-            shorten_principal(&one.requested_by).to_owned(),
-            ago(one.requested_at),
-            if one.quorum > 1 { one.tally() } else { String::new() },
-            if pending { one.expires_at.ahead() } else { String::new() },
+            if pending {
+                String::new()
+            } else {
+                approval.describe_status()
+            },
+            approval.action_type.clone(),
+            approval.description.clone(),
+            shorten_principal(&approval.requested_by).to_owned(),
+            ago(approval.requested_at),
+            if approval.quorum > 1 {
+                approval.format_tally()
+            } else {
+                String::new()
+            },
+            if pending {
+                approval.expires_at.ahead()
+            } else {
+                String::new()
+            },
         ];
+
         let tone = if pending { Tone::Warn } else { Tone::Plain };
         grid.row(tone, cells)
-            .about("approvals show", &one.id, one.status.word());
+            .about("approvals show", &approval.id, approval.status.word());
     }
     grid
 }
@@ -254,10 +274,11 @@ pub(super) fn grid(items: &[ApprovalView]) -> Grid {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
     /// To display it. The exit code only indicates that the command worked.
-    Look,
-    /// To report the verdict, which determines the exit code. The flag is false if an earlier call consumed the
-    /// approval.
-    Verdict(bool),
+    Display,
+    /// To report the verdict, which determines the exit code.
+    Verdict,
+    /// To report that an earlier call has consumed the approval.
+    AlreadyUsed,
 }
 
 #[derive(Debug, Serialize)]
@@ -272,37 +293,45 @@ impl OneApproval {
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn look(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
+    pub(super) fn for_display(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         Ok(Self {
-            approval: ApprovalView::whole(connection, detail)?,
-            purpose: Purpose::Look,
+            approval: ApprovalView::with_action(connection, detail)?,
+            purpose: Purpose::Display,
         })
     }
 
-    /// Returns the outcome of a wait. `taken_up` is true if this call consumed the approval.
+    /// Returns the outcome of a wait. `was_consumed` is true if this call consumed the approval.
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn verdict(connection: &Connection, detail: ApprovalDetail, taken_up: bool) -> Result<Self, CliError> {
+    pub(super) fn for_verdict(
+        connection: &Connection,
+        detail: ApprovalDetail,
+        was_consumed: bool,
+    ) -> Result<Self, CliError> {
         // Only a granted approval can be used up. A rejection is reported to every call.
-        let first = taken_up || detail.approval.status != ApprovalStatus::Approved;
-        let approval = ApprovalView::whole(connection, detail)?;
-        Ok(Self {
-            approval,
-            purpose: Purpose::Verdict(first),
-        })
+        let is_used_up = !was_consumed && detail.approval.status == ApprovalStatus::Approved;
+        let purpose = if is_used_up {
+            Purpose::AlreadyUsed
+        } else {
+            Purpose::Verdict
+        };
+
+        let approval = ApprovalView::with_action(connection, detail)?;
+        Ok(Self { approval, purpose })
     }
 }
 
 impl Render for OneApproval {
     fn table(&self, page: &mut Page) {
         let approval = &self.approval;
-        if self.purpose == Purpose::Look {
-            approval.action(page);
+        if self.purpose == Purpose::Display {
+            approval.print_action(page);
             page.gap();
-            approval.state(page);
+            approval.print_votes(page);
             return;
         }
+
         let by = approval
             .decided_by
             .as_ref()
@@ -314,7 +343,8 @@ impl Render for OneApproval {
             .map(|note| format!(": {note}"))
             .unwrap_or_default();
         page.line(format!("{}  {}{by}{note}", approval.id, approval.status.word()));
-        if self.purpose == Purpose::Verdict(false) {
+
+        if self.purpose == Purpose::AlreadyUsed {
             page.line("this approval has already been used; each approval covers one action");
         }
         if approval.status == ApprovalStatus::Pending {
@@ -332,10 +362,10 @@ impl Render for OneApproval {
 
     fn exit(&self) -> Exit {
         match self.purpose {
-            Purpose::Look => Exit::Done,
-            Purpose::Verdict(true) => self.approval.exit(),
+            Purpose::Display => Exit::Done,
+            Purpose::Verdict => self.approval.exit(),
             // `approvals wait ID && deploy` must deploy only once, no matter how often it's run.
-            Purpose::Verdict(false) => Exit::Refused,
+            Purpose::AlreadyUsed => Exit::Refused,
         }
     }
 }

@@ -10,7 +10,7 @@ use agentcoord_caller::{person_name, require_person};
 use serde::Serialize;
 
 use super::lookup::find_approval;
-use super::signing::Key;
+use super::signing::SigningKey;
 use super::view::ApprovalView;
 use crate::context::{Context, input};
 use crate::error::CliError;
@@ -23,7 +23,7 @@ pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is r
 
 /// The approvals, the voter, and the signature.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Voting {
+pub(crate) struct VoteArgs {
     /// Approval IDs or unique prefixes
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
@@ -41,15 +41,15 @@ pub(crate) struct Voting {
     signature: Option<String>,
 }
 
-impl Voting {
+impl VoteArgs {
     /// Returns the IDs as they were typed.
-    pub(crate) fn ids(&self) -> String {
+    pub(crate) fn typed_ids(&self) -> String {
         self.ids.join(" ")
     }
 
     /// Removes and returns the text that follows the IDs. The first argument is always an ID, and the text starts at
     /// the next one that isn't. A word with no digits, such as `bad`, counts as text even if it's valid hex.
-    pub(crate) fn words_after_ids(&mut self) -> Option<String> {
+    pub(crate) fn take_trailing_text(&mut self) -> Option<String> {
         let is_id = |word: &String| IdPrefix::parse("id", word).is_ok() && word.contains(|c: char| c.is_ascii_digit());
         let first = self.ids.iter().skip(1).position(|word| !is_id(word))?;
         Some(self.ids.split_off(first + 1).join(" "))
@@ -65,9 +65,9 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         for approval in &self.items {
             page.gap();
-            approval.action(page);
+            approval.print_action(page);
             page.gap();
-            approval.state(page);
+            approval.print_votes(page);
         }
     }
 
@@ -79,41 +79,42 @@ impl Render for View {
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, `WRONG_STATE` if an approval is already decided, `NO_KEY` if no key belongs to an
 /// approver, or `REFUSED` for the voter's own request or a vote that wouldn't count.
-pub(crate) async fn cast(
+pub(crate) async fn cast_votes(
     context: &Context,
     verdict: Verdict,
-    voting: Voting,
+    voting: VoteArgs,
     note: Option<String>,
 ) -> Result<View, CliError> {
     let verb = match verdict {
         Verdict::Approve => "approve",
         Verdict::Reject => "reject",
     };
-    let checked = context.settings().value(APPROVERS).is_some();
+
     // A signature made elsewhere identifies a person, but only if it's verified.
-    if voting.signature.is_none() || !checked {
+    let has_approvers = context.settings().value(APPROVERS).is_some();
+    if voting.signature.is_none() || !has_approvers {
         require_person(context.settings(), verb)?;
     }
     let name = person_name(voting.by.as_deref(), context.environment())?;
+
     // Look up all the approvals first, so that no votes are cast if one ID is mistyped. Each vote carries the digest we
     // read here, and is refused if the ID refers to a different action by then.
-    let seen = look_up(context, &voting).await?;
-    // This option takes a file name, but `text_or_file` only reads a file if the value starts with `@`.
-    let file = voting
+    let approvals = find_pending_approvals(context, &voting).await?;
+
+    let given_signature = voting
         .signature
-        .as_ref()
-        .map(|file| if file == "-" { file.clone() } else { format!("@{file}") });
-    let made = file
-        .map(|file| input::text_or_file(context, "signature", file))
+        .as_deref()
+        .map(|file| read_signature(context, file))
         .transpose()?;
-    let (key, name) = if made.is_some() {
+    let (key, name) = if given_signature.is_some() {
         (None, name)
     } else {
-        signer(context, &voting, name, &seen).await?
+        choose_signer(context, &voting, name, &approvals).await?
     };
+
     let connection = context.connection().await?;
-    let mut items: Vec<ApprovalView> = Vec::new();
-    for detail in seen {
+    let mut items = Vec::new();
+    for detail in approvals {
         let approval = &detail.approval;
         let statement = agentcoord::approver::statement(connection.namespace(), approval, verdict);
         let vote = async {
@@ -121,48 +122,60 @@ pub(crate) async fn cast(
             let ballot = Ballot {
                 verdict,
                 note: note.clone(),
-                signature: signed.or_else(|| made.clone()),
+                signature: signed.or_else(|| given_signature.clone()),
             };
             Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };
-        if let Err(error) = vote.await {
-            // The earlier votes have been counted, and repeating them would be refused.
-            let done: Vec<&str> = items.iter().map(|approval| approval.id.as_str()).collect();
-            if done.is_empty() {
-                return Err(error);
-            }
-            let message = format!(
-                "{} (your votes on these were counted: {})",
-                error.message,
-                done.join(", ")
-            );
-            return Err(CliError { message, ..error });
-        }
-        items.push(ApprovalView::whole(
-            connection,
-            find_approval(context, &approval.key).await?,
-        )?);
+        vote.await.map_err(|error| mention_counted_votes(error, &items))?;
+
+        let updated = find_approval(context, &approval.key).await?;
+        items.push(ApprovalView::with_action(connection, updated)?);
     }
     Ok(View { items })
 }
 
+/// Reads the file that `--signature` names, or stdin for `-`.
+fn read_signature(context: &Context, file: &str) -> Result<String, CliError> {
+    // `text_or_file` only reads a file if the value starts with `@`.
+    let source = if file == "-" {
+        file.to_owned()
+    } else {
+        format!("@{file}")
+    };
+    input::text_or_file(context, "signature", source)
+}
+
+/// Adds the votes that were cast before an error to its message, because repeating them would be refused.
+fn mention_counted_votes(error: CliError, counted: &[ApprovalView]) -> CliError {
+    if counted.is_empty() {
+        return error;
+    }
+
+    let ids: Vec<&str> = counted.iter().map(|approval| approval.id.as_str()).collect();
+    let message = format!(
+        "{} (your votes on these were counted: {})",
+        error.message,
+        ids.join(", ")
+    );
+    CliError { message, ..error }
+}
+
 /// Returns the approvals to vote on, without duplicates.
-async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetail>, CliError> {
-    let mut seen: Vec<ApprovalDetail> = Vec::new();
+async fn find_pending_approvals(context: &Context, voting: &VoteArgs) -> Result<Vec<ApprovalDetail>, CliError> {
+    let mut approvals: Vec<ApprovalDetail> = Vec::new();
     for id in &voting.ids {
         let detail = find_approval(context, id).await?;
         let approval = &detail.approval;
         if approval.status != ApprovalStatus::Pending {
-            let (id, actual) = (approval.key.clone(), approval.status.word().to_owned());
-            let expected = ApprovalStatus::Pending.word().to_owned();
-            return Err(Error::WrongState {
+            let error = Error::WrongState {
                 noun: Noun::Approval,
-                id,
-                actual,
-                expected,
-            }
-            .into());
+                id: approval.key.clone(),
+                actual: approval.status.word().to_owned(),
+                expected: ApprovalStatus::Pending.word().to_owned(),
+            };
+            return Err(error.into());
         }
+
         let expected = voting.digest.as_deref().unwrap_or_default();
         // The second condition catches a stored action that was changed after the request. Without it, the person would
         // be voting on something other than what they read.
@@ -177,33 +190,36 @@ async fn look_up(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetai
             }
             .into());
         }
-        if seen.iter().all(|other| other.approval.key != approval.key) {
-            seen.push(detail);
+
+        if approvals.iter().all(|other| other.approval.key != approval.key) {
+            approvals.push(detail);
         }
     }
-    if seen.len() > 1 && (voting.signature.is_some() || voting.digest.is_some()) {
+
+    if approvals.len() > 1 && (voting.signature.is_some() || voting.digest.is_some()) {
         return Err(CliError::invalid(
             "--signature and --digest apply to one approval; vote on one at a time",
         ));
     }
-    Ok(seen)
+    Ok(approvals)
 }
 
 /// Returns the key to sign the votes with, if they need signing, and the voter's name.
-async fn signer(
+async fn choose_signer(
     context: &Context,
-    voting: &Voting,
+    voting: &VoteArgs,
     name: String,
-    seen: &[ApprovalDetail],
-) -> Result<(Option<Key>, String), CliError> {
+    approvals: &[ApprovalDetail],
+) -> Result<(Option<SigningKey>, String), CliError> {
     let approvers = context.connection().await?.config().approvers.as_ref();
     // The requester may have approvers that this machine doesn't know about, in which case only signed votes count.
-    let is_demanded = seen.iter().any(|detail| detail.approval.signed == Some(true));
-    if approvers.is_none() && voting.key.is_none() && !is_demanded {
+    let requires_signature = approvals.iter().any(|detail| detail.approval.signed == Some(true));
+    if approvers.is_none() && voting.key.is_none() && !requires_signature {
         return Ok((None, name));
     }
+
     let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
-    let (key, name) = Key::find(
+    let (key, name) = SigningKey::find(
         context.settings(),
         voting.key.as_deref(),
         roll.as_ref(),

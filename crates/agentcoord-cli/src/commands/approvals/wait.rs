@@ -31,9 +31,10 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     let approval = find_approval(context, &args.id).await?.approval;
-    let speaker = context.invocation().principal(IfUnknown::Register).await?;
+    let principal = context.invocation().principal(IfUnknown::Register).await?;
+
     // Waiting consumes an approval, so only the requester may wait.
-    if speaker.name != approval.requested_by {
+    if principal.name != approval.requested_by {
         let message = format!(
             "only the requester ({}) can wait for this approval, because it can only be used once",
             approval.requested_by
@@ -44,5 +45,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
             format!("agentcoord approvals show {}", approval.key),
         ));
     }
-    wait_for_verdict(context, &speaker.actor, &Asked::known_as(approval.key), args.wait).await
+
+    wait_for_verdict(context, &principal.actor, &Asked::known_as(approval.key), args.wait).await
 }

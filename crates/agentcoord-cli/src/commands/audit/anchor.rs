@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use agentcoord::audit;
 use agentcoord::core::audit::chain::Head;
 
-use super::anchors::{self, NOTES};
+use super::anchors::{self, NOTES_REF};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Fact, Tone};
@@ -28,11 +28,13 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let anchor = audit::anchor(context.long_lived_connection().await?).await?;
     let line = anchor.to_string();
+
     let place = match &args.file {
         Some(file) if file.as_os_str() == "-" => None,
-        Some(file) => Some(anchors::append(&context.settings().cwd.join(file), &line)?),
-        None => Some(anchors::note(&context.settings().root, &line)?),
+        Some(file) => Some(anchors::append_to_file(&context.settings().cwd.join(file), &line)?),
+        None => Some(anchors::append_to_note(&context.settings().root, &line)?),
     };
+
     let Head { seq, hash } = anchor.head;
     let data = [
         ("seq", seq.into()),
@@ -41,10 +43,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("place", place.into()),
     ];
     let answer = Fact::new(&line, &line, data);
-    let push = format!("to store it on the remote too   git push origin {NOTES}");
-    Ok(if args.git {
-        answer.with_last(Tone::Faint, push)
-    } else {
-        answer
-    })
+
+    if !args.git {
+        return Ok(answer);
+    }
+    let hint = format!("to store it on the remote too   git push origin {NOTES_REF}");
+    Ok(answer.with_last(Tone::Faint, hint))
 }

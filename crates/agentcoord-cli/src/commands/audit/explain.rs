@@ -21,6 +21,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
     require_person(context.settings(), "audit explain")?;
     let person = person_name(None, context.environment())?;
+
     let entry = audit::explain(context.long_lived_connection().await?, &person, &args.reason).await?;
     Ok(OneEntry {
         entry: EntryView::read(&entry)?,

@@ -17,7 +17,7 @@ use crate::output::text::count;
 use crate::output::{self, Answer, Fact, IntoAnswer};
 
 /// How many entries to read at a time.
-const PAGE: u64 = 2_000;
+const PAGE_SIZE: u64 = 2_000;
 
 /// Where to write the log.
 #[derive(Debug, clap::Args)]
@@ -44,6 +44,7 @@ impl<'a> Line<'a> {
             let error = CliError::new(Exit::CheckFailed, "CORRUPT", message);
             return Err(error.next("find the cause", "agentcoord audit verify"));
         };
+
         let hash = place.seal.map(|hash| hash.to_string());
         Ok(Self {
             seq: place.seq,
@@ -55,7 +56,7 @@ impl<'a> Line<'a> {
 
     fn write(&self, out: &mut impl Write) -> io::Result<()> {
         // JSON escapes don't change the value, so the hashes can still be recomputed.
-        out.write_all(output::json::visible(&serde_json::to_string(self)?).as_bytes())?;
+        out.write_all(output::json::escape_invisible(&serde_json::to_string(self)?).as_bytes())?;
         out.write_all(b"\n")
     }
 }
@@ -68,41 +69,42 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let connection = context.long_lived_connection().await?;
     // Seal the whole log first, because an entry has no hash until it's sealed.
     let entries = audit::seal(connection, u64::MAX).await?.entries;
+
     let to_stdout = args.file.as_os_str() == "-";
     let path = context.settings().cwd.join(&args.file);
-    let cannot = |e: io::Error| CliError::invalid(format!("could not write {}: {e}", args.file.display()));
+    let write_error = |error: io::Error| CliError::invalid(format!("could not write {}: {error}", args.file.display()));
     let sink: Box<dyn Write> = if to_stdout {
         Box::new(output::stdout())
     } else {
-        Box::new(File::create(&path).map_err(cannot)?)
+        Box::new(File::create(&path).map_err(write_error)?)
     };
     let mut out = BufWriter::new(sink);
+
     let progress = Progress::new(context, "export", entries);
     let store = connection.store().await?;
-    'log: for first in (1..=entries).step_by(PAGE as usize) {
-        let last = entries.min(first + PAGE - 1);
+    'log: for first in (1..=entries).step_by(PAGE_SIZE as usize) {
+        let last = entries.min(first + PAGE_SIZE - 1);
         for place in store.inspect(first, last).await? {
             match Line::from_place(&place)?.write(&mut out) {
-                Err(e) if e.kind() == ErrorKind::BrokenPipe => break 'log,
-                written => written.map_err(cannot)?,
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => break 'log,
+                written => written.map_err(write_error)?,
             }
         }
-        progress.at(last);
+        progress.set_position(last);
     }
+
     match out.flush() {
-        Err(e) if e.kind() != ErrorKind::BrokenPipe => return Err(cannot(e)),
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(write_error(error)),
         // A closed pipe isn't a failure.
         _ => drop(progress),
     }
+
     if to_stdout {
         return Ok(Exit::Done.into_answer());
     }
+
     let file = args.file.display().to_string();
     let line = format!("{}   {file}", count(entries, "entry"));
-    Ok(Fact::new(
-        line,
-        &file,
-        [("entries", entries.into()), ("file", file.as_str().into())],
-    )
-    .into_answer())
+    let data = [("entries", entries.into()), ("file", file.as_str().into())];
+    Ok(Fact::new(line, &file, data).into_answer())
 }

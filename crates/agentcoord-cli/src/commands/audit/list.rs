@@ -11,16 +11,16 @@ use crate::error::CliError;
 use crate::number;
 use crate::output::{Grid, Page, Render, Stamp, Tone, items};
 
-/// How many entries to read at a time. Pages grow up to `LARGEST_PAGE`, because each read is a round trip to Redis.
-const PAGE: u64 = 200;
-const LARGEST_PAGE: u64 = 12_800;
+/// How many entries to read at a time. Pages grow up to `MAX_PAGE_SIZE`, because each read is a round trip to Redis.
+const MIN_PAGE_SIZE: u64 = 200;
+const MAX_PAGE_SIZE: u64 = 12_800;
 
 /// Which entries to list.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     /// How far back to go: a time (2026-01-31T12:00:00Z) or a duration (2h)
-    #[arg(long, value_name = "DURATION|TIME", value_parser = moment::past, allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION|TIME", value_parser = moment::parse_past, allow_hyphen_values = true)]
     since: Option<Stamp>,
     /// Only show entries by this agent or person
     #[arg(long, value_name = "NAME")]
@@ -37,22 +37,31 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Builds a coarse filter for the backend, which passes at least every entry that `fits` accepts.
-    fn sought(&self) -> Sought {
+    /// Builds a coarse filter for the backend, which passes at least every entry that `matches` accepts.
+    fn label_filter(&self) -> Sought {
         let since = self.since.map(Stamp::rfc3339);
         Sought::new(since.as_deref(), self.agent.as_deref(), self.decision_type.as_deref())
     }
 
-    fn fits(&self, entry: &EntryView) -> bool {
+    fn matches(&self, entry: &EntryView) -> bool {
         let name = entry
             .agent
             .split_once(':')
             .map_or(entry.agent.as_str(), |(_, name)| name);
-        let agent = self.agent.as_ref().is_none_or(|a| *a == entry.agent || a == name);
-        let kind = self.decision_type.as_ref().is_none_or(|t| *t == entry.decision_type);
+
+        let agent_matches = self
+            .agent
+            .as_ref()
+            .is_none_or(|agent| *agent == entry.agent || agent == name);
+        let type_matches = self
+            .decision_type
+            .as_ref()
+            .is_none_or(|kind| *kind == entry.decision_type);
         // Writers' clocks can differ, so check every entry's time instead of stopping at the first one that's too old.
-        let time = self.since.is_none_or(|since| entry.at().is_none_or(|at| at >= since));
-        agent && kind && time
+        let time_matches = self
+            .since
+            .is_none_or(|since| entry.timestamp().is_none_or(|at| at >= since));
+        agent_matches && type_matches && time_matches
     }
 }
 
@@ -71,15 +80,16 @@ impl Render for View {
         for entry in &self.items {
             let cells = [
                 entry.seq.to_string(),
-                entry.when(),
+                entry.format_age(),
                 entry.agent.clone(),
-                entry.kind().to_owned(),
+                entry.display_type().to_owned(),
                 entry.context.clone(),
                 entry.reason.clone(),
             ];
             grid.row(Tone::Plain, cells);
         }
         page.grid(grid, usize::MAX, "");
+
         if self.sealed < self.entries {
             page.toned(
                 Tone::Warn,
@@ -100,42 +110,50 @@ impl Render for View {
 /// `CORRUPT` if an entry can't be read.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let store = context.store().await?;
-    let extent = view::share(context).await?;
-    let head = extent.entries;
+    let extent = view::seal_batch(context).await?;
+
     // The entries up to `end` haven't been searched yet.
-    let mut end = args.cursor.map_or(head, |c| c.saturating_sub(1).min(head));
+    let head = extent.entries;
+    let mut end = args.cursor.map_or(head, |cursor| cursor.saturating_sub(1).min(head));
     let limit = usize::from(args.limit);
-    let mut newest_first = Vec::new();
+
     // Entries that don't contain this text can be skipped without parsing them.
     let name = json!(args.agent.as_deref().unwrap_or_default()).to_string();
     let name = name.trim_matches('"');
-    let sought = args.sought();
-    let mut size = PAGE;
+    let filter = args.label_filter();
+
+    let mut newest_first = Vec::new();
+    let mut page_size = MIN_PAGE_SIZE;
     while end > 0 && newest_first.len() < limit {
-        let start = end.saturating_sub(size);
-        size = LARGEST_PAGE.min(size * 2);
-        let page = store.search_audit(start + 1, end, &sought).await?;
+        let start = end.saturating_sub(page_size);
+        page_size = MAX_PAGE_SIZE.min(page_size * 2);
+        let page = store.search_audit(start + 1, end, &filter).await?;
         end = start;
+
         for stored in page.iter().rev().filter(|stored| stored.entry.contains(name)) {
             let entry = EntryView::read(stored)?;
-            if args.fits(&entry) {
-                let seq = entry.seq;
-                newest_first.push(entry);
-                if newest_first.len() == limit {
-                    // The next page starts just before this entry, even though older ones have already been fetched.
-                    end = seq - 1;
-                    break;
-                }
+            if !args.matches(&entry) {
+                continue;
+            }
+
+            let seq = entry.seq;
+            newest_first.push(entry);
+            if newest_first.len() == limit {
+                // The next page starts just before this entry, even though older ones have already been fetched.
+                end = seq - 1;
+                break;
             }
         }
+
         if newest_first.len() < limit {
-            end = store.last_sought(end, &sought).await?;
+            end = store.last_sought(end, &filter).await?;
             // The next match is close by. A large page would read labels from stretches that have no matches.
             if end < start {
-                size = PAGE;
+                page_size = MIN_PAGE_SIZE;
             }
         }
     }
+
     let cursor = (end > 0).then(|| (end + 1).to_string());
     newest_first.reverse();
     Ok(View {
@@ -153,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_entry_that_fits_is_left_out_by_its_label() {
+    fn label_filter_passes_every_matching_entry() {
         let kinds = ["design", "amber", ""];
         let mut entries = Vec::new();
         for time in [
@@ -164,7 +182,8 @@ mod tests {
         ] {
             for agent in ["agent:amber", "human:a:amber", "amber", "system", ""] {
                 entries.extend(kinds.map(|kind| {
-                    let (id, text) = ("0".repeat(32), "so");
+                    let id = "0".repeat(32);
+                    let text = "so";
                     let entry = json!({
                         "id": id, "time": time, "agent": agent, "decision_type": kind, "context": text, "reason": text,
                     });
@@ -177,6 +196,7 @@ mod tests {
                 }));
             }
         }
+
         let mut found = 0;
         for since in [None, Some("2026-01-31T12:00:59.5Z"), Some("2026-01-31T12:01:00Z")] {
             for agent in [
@@ -188,7 +208,7 @@ mod tests {
                 Some(""),
             ] {
                 for kind in kinds.map(Some).into_iter().chain([None]) {
-                    let since = since.map(|since| moment::exact(since).expect("a time"));
+                    let since = since.map(|since| moment::parse_rfc3339(since).expect("a time"));
                     let [agent, decision_type] = [agent, kind].map(|name| name.map(str::to_owned));
                     let args = Args {
                         since,
@@ -197,8 +217,8 @@ mod tests {
                         limit: 1,
                         cursor: None,
                     };
-                    for (label, entry) in entries.iter().filter(|(_, entry)| args.fits(entry)) {
-                        assert!(args.sought().may_be(label), "{args:?} {entry:?}");
+                    for (label, entry) in entries.iter().filter(|(_, entry)| args.matches(entry)) {
+                        assert!(args.label_filter().may_be(label), "{args:?} {entry:?}");
                         found += 1;
                     }
                 }

@@ -26,24 +26,26 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` if a field is empty.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
-    let speaker = context.invocation().principal(IfUnknown::Register).await?;
-    let entry = Entry::new(speaker.name, args.decision_type, args.context, args.reason).encode()?;
-    let append = context
-        .connection()
-        .await?
-        .run(&speaker.actor, AppendAudit { entry: entry.clone() });
+    let principal = context.invocation().principal(IfUnknown::Register).await?;
+    let entry = Entry::new(principal.name, args.decision_type, args.context, args.reason).encode()?;
+
+    let body = AppendAudit { entry: entry.clone() };
+    let append = context.connection().await?.run(&principal.actor, body);
+
     // Send both requests together, so that sealing doesn't cost an extra round trip.
-    let (appended, extent) = tokio::join!(biased; append, view::share(context));
+    let (appended, extent) = tokio::join!(biased; append, view::seal_batch(context));
     let appended = appended?;
     if extent?.entries < appended.seq {
         // Sealing read the log before the new entry arrived.
-        view::share(context).await?;
+        view::seal_batch(context).await?;
     }
+
+    let stored = AuditEntry {
+        seq: appended.seq,
+        at: Stamp::now().0,
+        entry,
+    };
     Ok(OneEntry {
-        entry: EntryView::read(&AuditEntry {
-            seq: appended.seq,
-            at: Stamp::now().0,
-            entry,
-        })?,
+        entry: EntryView::read(&stored)?,
     })
 }

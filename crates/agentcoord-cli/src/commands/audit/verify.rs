@@ -28,14 +28,14 @@ pub(crate) struct View {
     sealed: u64,
     kept: Option<u64>,
     anchored: Option<u64>,
-    first_bad: Option<Bad>,
+    first_bad: Option<BadEntry>,
     #[serde(skip_serializing_if = "Option::is_none")]
     missing: Option<Missing>,
     head: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
-struct Bad {
+struct BadEntry {
     seq: u64,
     what: &'static str,
     why: String,
@@ -43,11 +43,12 @@ struct Bad {
 
 impl From<Report> for View {
     fn from(report: Report) -> Self {
-        let bad = |Finding { seq, what, why }| Bad {
+        let to_bad_entry = |Finding { seq, what, why }| BadEntry {
             seq,
             what: what.word(),
             why,
         };
+
         Self {
             entries: report.extent.entries,
             sealed: report.extent.sealed,
@@ -55,24 +56,25 @@ impl From<Report> for View {
             anchored: report.anchored.map(|head| head.seq),
             missing: report.missing(),
             // Withhold the hash of a damaged log, because anchoring it would vouch for the damage.
-            head: (report.finding.is_none()).then(|| report.head.hash.to_string()),
-            first_bad: report.finding.map(bad),
+            head: report.finding.is_none().then(|| report.head.hash.to_string()),
+            first_bad: report.finding.map(to_bad_entry),
         }
     }
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let upto = |seq: Option<u64>| seq.map_or_else(|| "none".to_owned(), |seq| format!("up to entry {seq}"));
+        let describe_extent =
+            |seq: Option<u64>| seq.map_or_else(|| "none".to_owned(), |seq| format!("up to entry {seq}"));
+        let sealed = (self.sealed > 0).then_some(self.sealed);
+
         page.line(format!("entries     {}", self.entries));
-        page.line(format!(
-            "sealed      {}",
-            upto((self.sealed > 0).then_some(self.sealed))
-        ));
-        page.line(format!("checkpoint  {}", upto(self.kept)));
-        page.line(format!("anchor      {}", upto(self.anchored)));
+        page.line(format!("sealed      {}", describe_extent(sealed)));
+        page.line(format!("checkpoint  {}", describe_extent(self.kept)));
+        page.line(format!("anchor      {}", describe_extent(self.anchored)));
+
         match (&self.first_bad, self.missing) {
-            (Some(Bad { why, .. }), Some(missing)) => {
+            (Some(BadEntry { why, .. }), Some(missing)) => {
                 let what = if missing.first > self.entries {
                     "missing"
                 } else {
@@ -85,7 +87,7 @@ impl Render for View {
                 );
                 page.line("            If you know the reason   agentcoord audit explain REASON");
             }
-            (Some(Bad { seq, what, why }), None) => {
+            (Some(BadEntry { seq, what, why }), None) => {
                 page.toned(Tone::Bad, format!("bad         starting at entry {seq}: {what}"));
                 page.line(format!("            {why}"));
             }
@@ -112,15 +114,17 @@ impl Render for View {
 /// `INVALID` if the anchors can't be read.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let connection = context.long_lived_connection().await?;
-    let (settings, namespace) = (context.settings(), connection.namespace());
+    let namespace = connection.namespace();
+
     // Anchors in git notes are always checked, because whoever is verifying may not know that they exist.
-    let mut witnesses = anchors::of_notes(context, namespace)?;
+    let mut witnesses = anchors::read_from_notes(context, namespace)?;
     for file in &args.anchor {
-        witnesses.extend(anchors::of_file(&settings.cwd.join(file), namespace)?);
+        witnesses.extend(anchors::read_from_file(&context.settings().cwd.join(file), namespace)?);
     }
+
     let entries = connection.store().await?.extent().await?.entries;
     let progress = Progress::new(context, "verify", entries);
-    let report = audit::verify(connection, witnesses, |done| progress.at(done)).await?;
+    let report = audit::verify(connection, witnesses, |done| progress.set_position(done)).await?;
     drop(progress);
     Ok(report.into())
 }

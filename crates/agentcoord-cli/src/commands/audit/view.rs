@@ -38,6 +38,7 @@ impl EntryView {
                 ..error
             }
         };
+
         let Entry {
             id,
             time,
@@ -60,7 +61,7 @@ impl EntryView {
     }
 
     /// Returns the type to display. For a vote, that's its verdict.
-    pub(super) fn kind(&self) -> &str {
+    pub(super) fn display_type(&self) -> &str {
         match self.details.as_ref().and_then(|details| details["verdict"].as_str()) {
             Some("approve") => "approved",
             Some("reject") => "rejected",
@@ -69,25 +70,25 @@ impl EntryView {
     }
 
     /// Returns the time that the writer recorded, or `None` if it can't be parsed.
-    pub(super) fn at(&self) -> Option<Stamp> {
-        moment::exact(&self.time).ok()
+    pub(super) fn timestamp(&self) -> Option<Stamp> {
+        moment::parse_rfc3339(&self.time).ok()
     }
 
-    pub(super) fn when(&self) -> String {
-        self.at().map_or_else(|| self.time.clone(), ago)
+    pub(super) fn format_age(&self) -> String {
+        self.timestamp().map_or_else(|| self.time.clone(), ago)
     }
 }
 
 /// The maximum number of entries that one command seals.
-const SHARE: u64 = 1_024;
+const MAX_SEAL_BATCH: u64 = 1_024;
 
 /// Seals part of the log. The leader or the next command seals the rest.
 ///
 /// # Errors
 /// If the backend is unavailable.
-pub(super) async fn share(context: &Context) -> Result<Extent, CliError> {
+pub(super) async fn seal_batch(context: &Context) -> Result<Extent, CliError> {
     let connection = context.connection().await?;
-    match audit::seal(connection, SHARE).await {
+    match audit::seal(connection, MAX_SEAL_BATCH).await {
         Ok(extent) => Ok(extent),
         // A damaged log can still be read and appended to. `audit verify` reports the damage.
         Err(Error::Corrupt { .. }) => Ok(connection.store().await?.extent().await?),

@@ -22,16 +22,18 @@ pub(super) fn parse(typed: &str) -> Result<String, String> {
 ///
 /// # Errors
 /// Fails if the backend can't be read.
-pub(super) async fn tell_of_unknown(context: &Context, text: &str) -> Result<(), CliError> {
+pub(super) async fn warn_about_unknown_mentions(context: &Context, text: &str) -> Result<(), CliError> {
     let mut mentions = address::mentions(text);
     if mentions.is_empty() {
         return Ok(());
     }
+
     let agents = context.store().await?.agents().list(true).await?;
     mentions.retain(|word| {
         let (kind, name) = address::split(word);
         kind != Some("human") && !agents.iter().any(|agent| agent.name == name || agent.role == name)
     });
+
     for word in mentions {
         context.note(&format!("@{word} won't be notified: no agent or role has this name"));
     }

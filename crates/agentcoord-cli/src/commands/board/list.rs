@@ -5,7 +5,7 @@ use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::store::Backend;
 use serde::Serialize;
 
-use super::view::{ThreadView, grid};
+use super::view::{ThreadView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::number;
@@ -16,7 +16,7 @@ use crate::output::{Page, Render, Total, items};
 #[group(skip)]
 pub(crate) struct Args {
     /// Only list threads in this state (repeatable) [default: active and waiting]
-    #[arg(long = "status", value_name = "STATE", value_parser = status)]
+    #[arg(long = "status", value_name = "STATE", value_parser = parse_status)]
     statuses: Vec<ThreadStatus>,
     /// Only list threads with this tag
     #[arg(long, value_name = "TAG")]
@@ -35,12 +35,12 @@ pub(crate) struct Args {
     cursor: Option<String>,
 }
 
-pub(super) fn status(word: &str) -> Result<ThreadStatus, String> {
+pub(super) fn parse_status(word: &str) -> Result<ThreadStatus, String> {
     ThreadStatus::parse(word).map_err(|_| "expected active, waiting or resolved".to_owned())
 }
 
 /// We stop counting matching threads at this number.
-const COUNTED: usize = 1_000;
+const MAX_COUNTED_THREADS: usize = 1_000;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
@@ -53,7 +53,7 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         page.list(
-            grid(&self.items).or_line("no threads"),
+            build_grid(&self.items).or_line("no threads"),
             self.total,
             "agentcoord board",
             self.cursor.as_deref(),
@@ -78,28 +78,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         limit: args.limit.into(),
         cursor: args.cursor,
     };
+
     let store = context.store().await?;
-    let (items, cursor) = read(&store, filter.clone()).await?;
-    let total = match (&filter.cursor, &cursor) {
-        (None, None) => Total::exactly(items.len()),
-        // A cursor doesn't record how many threads came before it, so count from the beginning.
-        _ => {
-            let (found, rest) = read(
-                &store,
-                ThreadFilter {
-                    cursor: None,
-                    limit: COUNTED,
-                    ..filter
-                },
-            )
-            .await?;
-            if rest.is_none() {
-                Total::exactly(found.len())
-            } else {
-                Total::at_least(found.len())
-            }
-        }
+    let (items, cursor) = read_threads(&store, filter.clone()).await?;
+    let is_complete = filter.cursor.is_none() && cursor.is_none();
+    let total = if is_complete {
+        Total::exactly(items.len())
+    } else {
+        count_threads(&store, filter).await?
     };
+
     Ok(View {
         items: items.into_iter().map(ThreadView::from).collect(),
         cursor,
@@ -107,14 +95,30 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     })
 }
 
+/// Counts matching threads from the beginning, because a cursor doesn't record how many came before it.
+async fn count_threads(store: &Store, filter: ThreadFilter) -> Result<Total, CliError> {
+    let filter = ThreadFilter {
+        cursor: None,
+        limit: MAX_COUNTED_THREADS,
+        ..filter
+    };
+    let (threads, cursor) = read_threads(store, filter).await?;
+
+    match cursor {
+        None => Ok(Total::exactly(threads.len())),
+        Some(_) => Ok(Total::at_least(threads.len())),
+    }
+}
+
 /// Returns matching threads, and the cursor to continue from.
-async fn read(store: &Store, mut filter: ThreadFilter) -> Result<(Vec<Thread>, Option<String>), CliError> {
+async fn read_threads(store: &Store, mut filter: ThreadFilter) -> Result<(Vec<Thread>, Option<String>), CliError> {
     let mut items = Vec::new();
     loop {
         // The backend scans a limited number of threads per page, so a short page isn't necessarily the last.
         let page = store.board().list(&filter).await?;
         filter.limit -= page.items.len();
         items.extend(page.items);
+
         filter.cursor = page.cursor;
         if filter.cursor.is_none() || filter.limit == 0 {
             return Ok((items, filter.cursor));

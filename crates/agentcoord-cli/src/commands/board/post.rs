@@ -19,7 +19,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "@WHO", value_parser = addressee::parse)]
     to: Vec<String>,
     /// Set the priority: high, normal or low
-    #[arg(long, value_name = "WORD", default_value = "normal", value_parser = priority)]
+    #[arg(long, value_name = "WORD", default_value = "normal", value_parser = parse_priority)]
     priority: ThreadPriority,
     /// Add a tag (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
@@ -32,7 +32,7 @@ pub(crate) struct Args {
     key: Option<String>,
 }
 
-pub(super) fn priority(word: &str) -> Result<ThreadPriority, String> {
+pub(super) fn parse_priority(word: &str) -> Result<ThreadPriority, String> {
     ThreadPriority::parse(word).map_err(|_| "expected high, normal or low".to_owned())
 }
 
@@ -41,17 +41,22 @@ pub(super) fn priority(word: &str) -> Result<ThreadPriority, String> {
 /// # Errors
 /// `INVALID` for bad input, or `NOT_FOUND` for an unknown recipient.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
-    let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
-    // Recipients need a message to receive, so fall back to the title.
-    let text = text.or_else(|| (!args.to.is_empty()).then(|| args.title.clone()));
+    let text = match args.message {
+        Some(typed) => Some(input::text("message", typed)?),
+        // Recipients need a message to receive, so fall back to the title.
+        None if !args.to.is_empty() => Some(args.title.clone()),
+        None => None,
+    };
     if let Some(text) = &text {
-        addressee::tell_of_unknown(context, text).await?;
+        addressee::warn_about_unknown_mentions(context, text).await?;
     }
+
     let mut body = OpenThread::new(args.title, text);
     body.priority = args.priority;
     body.tags = args.tags;
     body.link = args.link;
     body.to = args.to;
     body.key = args.key;
+
     send_post(context, body.seal()).await.map(PostedView::from)
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentcoord::core::board::Mail;
 use agentcoord::duration;
-use agentcoord::escape::mention_author;
 use agentcoord_caller::{IfUnknown, Principal};
 use serde::Serialize;
 use tokio::time::Instant;
@@ -14,7 +13,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::number;
-use crate::output::{Page, Receipt, Render, Tone, ago, items};
+use crate::output::{Page, Receipt, Render, Tone, items};
 
 /// Arguments for `board read`.
 #[derive(Debug, clap::Args)]
@@ -63,21 +62,13 @@ impl Render for View {
         if self.items.is_empty() {
             page.line("no new messages");
         }
+
         for mail in &self.items {
             page.gap();
-            let message = &mail.message;
             page.line(format!("{}  {}", mail.thread, mail.title));
-            page.toned(
-                Tone::Faint,
-                format!(
-                    "#{} {}, {}",
-                    message.number,
-                    mention_author(&message.author),
-                    ago(message.posted_at)
-                ),
-            );
-            page.block(&message.content, 2);
+            mail.message.print(page);
         }
+
         if self.more {
             page.gap();
             page.toned(Tone::Faint, "more   agentcoord board read");
@@ -106,20 +97,18 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or_default());
     let Principal { actor, name: reader } = context.invocation().principal(IfUnknown::Register).await?;
+
     let connection = context.connection().await?;
     let deadline = Some(Instant::now() + args.wait.unwrap_or_default());
-    let inbox = context
-        .interruptible(
-            "a message",
-            args.wait,
-            connection.inbox(&reader, args.limit.into(), deadline),
-        )
-        .await?;
+    let inbox = connection.inbox(&reader, args.limit.into(), deadline);
+    let inbox = context.interruptible("a message", args.wait, inbox).await?;
+
     // The receipt is only sent after the output is written, so messages lost to a closed pipe stay unread.
     let receipt = (!args.peek && !inbox.items.is_empty()).then_some(Receipt {
         actor,
         up_to: inbox.up_to,
     });
+
     let items = inbox.items.into_iter().map(MailView::from).collect();
     Ok(View {
         items,

@@ -34,7 +34,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     let text = input::text("message", args.message)?;
     // Resolve short prefixes here, because the backend needs at least eight digits.
     let thread = find_thread(context, &args.id).await?;
-    addressee::tell_of_unknown(context, &text).await?;
+    addressee::warn_about_unknown_mentions(context, &text).await?;
+
     let status = args.resolve.then_some(ThreadStatus::Resolved);
     let body = PostMessage {
         to: args.to,

@@ -11,7 +11,7 @@ use crate::number;
 use crate::output::{Grid, Page, Render, Tone, items};
 
 /// The maximum number of pages that one call reads. The next call can continue from there.
-const PAGES: usize = 10;
+const MAX_PAGES: usize = 10;
 
 /// What to look for.
 #[derive(Debug, clap::Args)]
@@ -84,9 +84,11 @@ impl Render for View {
         } else {
             "nothing found"
         };
+
         let mut grid = Grid::new(["ID", "TITLE", "WHERE", "TEXT"])
             .prose(["TEXT"])
             .or_line(none);
+
         for hit in &self.items {
             let place = match (&hit.number, &hit.author) {
                 (Some(number), Some(author)) => format!("#{number} {author}"),
@@ -102,6 +104,7 @@ impl Render for View {
                 [hit.thread.id.clone(), hit.thread.title.clone(), place, text],
             );
         }
+
         page.grid(grid, page.rows(), "agentcoord board search ... | less");
         if let Some(cursor) = &self.cursor {
             page.toned(Tone::Faint, format!("more   --cursor {cursor}"));
@@ -122,9 +125,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         limit: args.limit.into(),
         cursor: args.cursor,
     };
+
     let mut items = Vec::new();
     // The backend scans a limited number of messages per page, and a rare match may be several pages in.
-    for _ in 0..PAGES {
+    for _ in 0..MAX_PAGES {
         let page = store.board().search(&search).await?;
         search.limit -= page.items.len();
         items.extend(page.items.into_iter().map(HitView::from));
@@ -133,6 +137,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             break;
         }
     }
+
     Ok(View {
         items,
         cursor: search.cursor,

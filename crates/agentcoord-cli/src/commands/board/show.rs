@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneThread, CliError> {
     let thread = find_thread(context, &args.id).await?;
-    let most = usize::try_from(thread.count).unwrap_or(usize::MAX);
-    let messages = context.store().await?.messages(&thread, 0, most).await?;
-    Ok(OneThread::full(thread, messages))
+    let limit = usize::try_from(thread.count).unwrap_or(usize::MAX);
+    let messages = context.store().await?.messages(&thread, 0, limit).await?;
+    Ok(OneThread::with_messages(thread, messages))
 }

@@ -24,11 +24,12 @@ pub(crate) struct Args {
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
     let thread = find_thread(context, &args.id).await?;
+
     let Some(text) = text else {
-        return send_post(context, UpdateThread::to(thread.key, status))
-            .await
-            .map(PostedView::from);
+        let body = UpdateThread::to(thread.key, status);
+        return send_post(context, body).await.map(PostedView::from);
     };
+
     let body = PostMessage {
         status: Some(status),
         ..PostMessage::new(thread.key, text)

@@ -16,10 +16,10 @@ pub(crate) struct Args {
     /// Thread ID or unique prefix
     id: String,
     /// Set the state: active, waiting or resolved
-    #[arg(long, value_name = "STATE", value_parser = list::status)]
+    #[arg(long, value_name = "STATE", value_parser = list::parse_status)]
     status: Option<ThreadStatus>,
     /// Set the priority: high, normal or low
-    #[arg(long, value_name = "WORD", value_parser = post::priority)]
+    #[arg(long, value_name = "WORD", value_parser = post::parse_priority)]
     priority: Option<ThreadPriority>,
     /// Replace the thread's tags (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
@@ -32,6 +32,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let thread = find_thread(context, &args.id).await?;
+
     let tags = (!args.tags.is_empty()).then_some(args.tags);
     let body = UpdateThread {
         thread: thread.key,

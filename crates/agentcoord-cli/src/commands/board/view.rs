@@ -5,6 +5,7 @@ use agentcoord::escape::mention_author;
 use serde::Serialize;
 
 use crate::operations::board::SentPost;
+use crate::output::text::join_nonempty;
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -27,11 +28,22 @@ pub(crate) struct ThreadView {
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct MessageView {
     id: String,
-    pub(super) number: u64,
-    pub(super) author: String,
+    number: u64,
+    author: String,
     to: Vec<String>,
-    pub(super) content: String,
-    pub(super) posted_at: Stamp,
+    content: String,
+    posted_at: Stamp,
+}
+
+impl MessageView {
+    pub(super) fn print(&self, page: &mut Page) {
+        let author = mention_author(&self.author);
+        page.toned(
+            Tone::Faint,
+            format!("#{} {author}, {}", self.number, ago(self.posted_at)),
+        );
+        page.block(&self.content, 2);
+    }
 }
 
 impl From<Thread> for ThreadView {
@@ -65,35 +77,36 @@ impl From<Message> for MessageView {
     }
 }
 
-pub(super) fn grid(items: &[ThreadView]) -> Grid {
+pub(super) fn build_grid(items: &[ThreadView]) -> Grid {
     let mut grid = Grid::new([
         "ID", "PRIO", "TITLE", "BY", "AGE", "MESSAGES", "STATUS", "TAGS", "ABOUT",
     ]);
+
     for thread in items {
         let tone = match (thread.status, thread.priority) {
             (ThreadStatus::Resolved, _) => Tone::Faint,
             (_, ThreadPriority::High) => Tone::Warn,
             _ => Tone::Plain,
         };
-        let normal = thread.priority == ThreadPriority::Normal;
-        let active = thread.status == ThreadStatus::Active;
+
+        // Empty columns are hidden, so the default priority and state take up no space.
+        let priority = match thread.priority {
+            ThreadPriority::Normal => "",
+            priority => priority.word(),
+        };
+        let status = match thread.status {
+            ThreadStatus::Active => "",
+            status => status.word(),
+        };
+
         let cells = [
             thread.id.clone(),
-            // Empty columns are hidden, so the default priority and state take up no space.
-            if normal {
-                String::new()
-            } else {
-                thread.priority.word().to_owned()
-            },
+            priority.to_owned(),
             thread.title.clone(),
             thread.posted_by.clone(),
             ago(thread.posted_at),
             thread.count.to_string(),
-            if active {
-                String::new()
-            } else {
-                thread.status.word().to_owned()
-            },
+            status.to_owned(),
             thread.tags.join(", "),
             thread.link.clone().unwrap_or_default(),
         ];
@@ -109,7 +122,7 @@ pub(crate) struct OneThread {
 }
 
 impl OneThread {
-    pub(super) fn full(thread: Thread, messages: Vec<Message>) -> Self {
+    pub(super) fn with_messages(thread: Thread, messages: Vec<Message>) -> Self {
         let messages = messages.into_iter().map(MessageView::from).collect();
         Self {
             thread: ThreadView {
@@ -129,7 +142,7 @@ impl Render for OneThread {
             ("title", Some(thread.title.clone())),
             ("status", Some(thread.status.word().to_owned())),
             ("priority", Some(thread.priority.word().to_owned())),
-            ("tags", (!thread.tags.is_empty()).then(|| thread.tags.join(", "))),
+            ("tags", join_nonempty(&thread.tags)),
             ("about", thread.link.clone()),
             (
                 "posted",
@@ -137,18 +150,10 @@ impl Render for OneThread {
             ),
             ("resolved", thread.resolved_at.map(ago)),
         ]);
+
         for message in thread.messages.iter().flatten() {
             page.gap();
-            page.toned(
-                Tone::Faint,
-                format!(
-                    "#{} {}, {}",
-                    message.number,
-                    mention_author(&message.author),
-                    ago(message.posted_at)
-                ),
-            );
-            page.block(&message.content, 2);
+            message.print(page);
         }
     }
 
@@ -190,8 +195,10 @@ impl Render for PostedView {
         if self.duplicate {
             page.toned(Tone::Faint, "already posted with this key");
         }
+
         // `team` reads the answers to its questions without a session.
-        if !self.away.is_empty() && !self.thread.tags.iter().any(|tag| tag == agentcoord_team::QUESTION_TAG) {
+        let is_team_question = self.thread.tags.iter().any(|tag| tag == agentcoord_team::QUESTION_TAG);
+        if !self.away.is_empty() && !is_team_question {
             let who = self.away.join(", ");
             page.toned(
                 Tone::Warn,

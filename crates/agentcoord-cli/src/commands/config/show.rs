@@ -39,16 +39,14 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let mut grid = Grid::new(["KEY", "VALUE", "FROM"]).path("FROM");
         for item in &self.items {
-            let value = item.value.as_deref().unwrap_or("-");
-            let value = if item.key == BACKEND.name {
-                display_name(value)
-            } else {
-                value
+            let mut value = item.value.as_deref().unwrap_or("-");
+            if item.key == BACKEND.name {
+                value = display_name(value);
             }
-            .to_owned();
+
             let (tone, value) = match &item.warning {
                 Some(warning) => (Tone::Warn, format!("({warning})")),
-                None if item.counts => (Tone::Plain, value),
+                None if item.counts => (Tone::Plain, value.to_owned()),
                 None => (Tone::Plain, format!("{value} (not approved yet)")),
             };
             grid.row(tone, [item.key.clone(), value, item.origin.clone()]);
@@ -75,6 +73,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         counts: setting.is_approved,
         warning: None,
     });
+
     let unknown = context.settings().unknown_keys().iter().map(|unknown| Item {
         warning: Some(format!("unknown key, ignored; {}", unknown.advice())),
         origin: unknown.file.display().to_string(),
@@ -82,6 +81,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         value: None,
         counts: false,
     });
+
     Ok(View {
         items: items.chain(unknown).collect(),
     })

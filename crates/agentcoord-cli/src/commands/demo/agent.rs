@@ -48,7 +48,8 @@ async fn edit(task: Arc<Task>, Args { dir, name, crash }: Args) -> Result<(), Fa
         .intent(task.title())
         .wait(Duration::MAX)
         .await?;
-    let (path, new) = (dir.join(&edit.file), dir.join(format!("{}.new", edit.file)));
+    let path = dir.join(&edit.file);
+    let new = dir.join(format!("{}.new", edit.file));
     let text = std::fs::read_to_string(&path)?;
     // Without the lock, a line that another agent writes from here on would be lost.
     tokio::time::sleep(WORK).await;

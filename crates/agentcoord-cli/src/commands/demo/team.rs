@@ -125,7 +125,9 @@ impl<'a> Team<'a> {
             let exited = loop {
                 match tokio::time::timeout(PROGRESS_INTERVAL, agent.wait()).await {
                     Ok(exited) => break exited,
-                    Err(_) => progress.at(self.planner.store().await?.now().await?.0.completed.unsigned_abs()),
+                    Err(_) => {
+                        progress.set_position(self.planner.store().await?.now().await?.0.completed.unsigned_abs())
+                    }
                 }
             };
             exited.map_err(failed)?;

@@ -13,10 +13,10 @@ use crate::error::CliError;
 use crate::output::{Page, Render};
 
 /// The text for an agent's instruction file.
-const AGENTS: &str = include_str!("agents.md");
+const AGENT_GUIDE: &str = include_str!("agents.md");
 
 /// The line that points from each command's help to the global options.
-const GLOBAL: &str = "Global options: agentcoord --help";
+const GLOBAL_OPTIONS_HINT: &str = "Global options: agentcoord --help";
 
 /// What to explain.
 #[derive(Debug, clap::Args)]
@@ -41,58 +41,55 @@ impl Render for View {
 /// # Errors
 /// `INVALID` if there's no such command.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    if args.topic == ["agents"] {
-        return Ok(View {
-            text: AGENTS.to_owned(),
-        });
+    let text = match &args.topic[..] {
+        [topic] if topic == "agents" => AGENT_GUIDE.to_owned(),
+        [topic] if topic == "settings" => settings::render_markdown(),
+        [topic] if topic == "reference" => reference::render_markdown((context.command_line)()),
+        words => render_command_help((context.command_line)(), words)?,
+    };
+    Ok(View { text })
+}
+
+/// Renders the long help for the subcommand of `root` that `words` name.
+fn render_command_help(root: Command, words: &[String]) -> Result<String, CliError> {
+    let mut command = prepare_for_help(root);
+    for word in words {
+        let subcommand = command.find_subcommand(word).cloned();
+        command = subcommand.ok_or_else(|| unknown_command_error(&command, word))?;
     }
-    if args.topic == ["settings"] {
-        return Ok(View {
-            text: settings::markdown(),
-        });
+    Ok(command.render_long_help().to_string())
+}
+
+fn unknown_command_error(parent: &Command, word: &str) -> CliError {
+    let error = CliError::invalid(format!("unknown command `{}`", word.escape_debug()));
+
+    match suggest::closest(word, parent.get_subcommands().map(Command::get_name)) {
+        Some(closest) => error.next("did you mean", format!("agentcoord help {closest}")),
+        None => error.next("list the commands", "agentcoord --help"),
     }
-    if args.topic == ["reference"] {
-        return Ok(View {
-            text: reference::markdown((context.command_line)()),
-        });
-    }
-    let mut command = texts((context.command_line)());
-    for word in &args.topic {
-        let Some(found) = command.find_subcommand(word).cloned() else {
-            let error = CliError::invalid(format!("unknown command `{}`", word.escape_debug()));
-            let near = suggest::closest(word, command.get_subcommands().map(Command::get_name));
-            return Err(match near {
-                Some(near) => error.next("did you mean", format!("agentcoord help {near}")),
-                None => error.next("list the commands", "agentcoord --help"),
-            });
-        };
-        command = found;
-    }
-    Ok(View {
-        text: command.render_long_help().to_string(),
-    })
 }
 
 /// Prepares the clap definition for rendering help, so that only `agentcoord --help` lists the global options.
-pub(crate) fn texts(root: Command) -> Command {
+pub(crate) fn prepare_for_help(root: Command) -> Command {
     let hidden: Vec<Arg> = root
         .get_arguments()
         .filter(|arg| arg.is_global_set())
         .map(|arg| arg.clone().hide(true))
         .collect();
-    let mut root = overview::apply(root, GLOBAL)
+    let mut root = overview::set_overview(root, GLOBAL_OPTIONS_HINT)
         // `build` would give each command a visible copy of the global options, but it skips any that already exist.
         .mut_subcommands(|command| command.args(&hidden));
+
     // Commands don't have their subcommands and help text until they're built.
     root.build();
-    root.mut_subcommands(referring)
+    root.mut_subcommands(add_global_options_hint)
 }
 
 /// Adds the pointer to the global options to the help for a command and its subcommands.
-fn referring(command: Command) -> Command {
+fn add_global_options_hint(command: Command) -> Command {
     let text = match command.get_after_help() {
-        Some(text) => format!("{text}\n\n{GLOBAL}"),
-        None => GLOBAL.to_owned(),
+        Some(text) => format!("{text}\n\n{GLOBAL_OPTIONS_HINT}"),
+        None => GLOBAL_OPTIONS_HINT.to_owned(),
     };
-    command.after_help(text).mut_subcommands(referring)
+    command.after_help(text).mut_subcommands(add_global_options_hint)
 }

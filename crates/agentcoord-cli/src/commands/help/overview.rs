@@ -32,7 +32,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
 ];
 
-const START: &str = "New here? Run `agentcoord demo`, then `agentcoord init` in your repository.";
+const GETTING_STARTED: &str = "New here? Run `agentcoord demo`, then `agentcoord init` in your repository.";
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -49,14 +49,14 @@ const EXAMPLES: &str = r#"Examples:
   agentcoord help agents >> AGENTS.md"#;
 
 /// Replaces clap's flat list of commands. `-h` shows `pointer` in place of the global options.
-pub(super) fn apply(root: Command, pointer: &str) -> Command {
+pub(super) fn set_overview(root: Command, pointer: &str) -> Command {
     let commands = list_commands(&root);
     let options = list_global_options(&root);
 
     root.help_template("{about}\n\n{usage-heading} {usage}{after-help}")
-        .after_help(format!("{START}\n\n{commands}{pointer}\n\n{EXAMPLES}"))
+        .after_help(format!("{GETTING_STARTED}\n\n{commands}{pointer}\n\n{EXAMPLES}"))
         .after_long_help(format!(
-            "{START}\n\n{commands}Global options:\n{options}\n{EXIT_CODES}\n\n{EXAMPLES}"
+            "{GETTING_STARTED}\n\n{commands}Global options:\n{options}\n{EXIT_CODES}\n\n{EXAMPLES}"
         ))
 }
 

@@ -226,6 +226,6 @@ fn show_new_output(log: &Path, shown_bytes: &mut u64) {
     // An outcome from an older version has no log.
     if read.is_ok_and(|bytes| bytes > 0) {
         *shown_bytes += new.len() as u64;
-        output::complain(&String::from_utf8_lossy(&new));
+        output::write_stderr(&String::from_utf8_lossy(&new));
     }
 }

@@ -102,7 +102,7 @@ impl Landing {
     }
 
     /// Describes it in a few words.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn summarize(&self) -> String {
         let agent = self
             .agent
             .as_ref()

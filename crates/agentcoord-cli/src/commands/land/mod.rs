@@ -170,9 +170,9 @@ fn tell_worker_why(context: &Context, view: &View) {
 
 /// Writes the first line of a report to stderr.
 fn complain_with_summary(view: &View) {
-    let mut page = Page::of_terminal(Colour::Never);
+    let mut page = Page::for_terminal(Colour::Never);
     view.table(&mut page);
     if let Some(line) = page.finish().lines().next() {
-        output::complain(&format!("{line}\n"));
+        output::write_stderr(&format!("{line}\n"));
     }
 }

@@ -14,7 +14,7 @@ use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
 use crate::commands::tasks::view::OneTask;
-use crate::commands::tasks::view::claim::{MaybeTask, went_on};
+use crate::commands::tasks::view::claim::{MaybeTask, print_done_and_next};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::{count, task_label};
@@ -368,7 +368,8 @@ impl View {
             }
         };
         for ConflictedFile { path, kind, .. } in files {
-            let (name, quoted) = (escape_line(path), shell_quote(path));
+            let name = escape_line(path);
+            let quoted = shell_quote(path);
             match kind {
                 Some(ConflictKind::Deleted) => {
                     page.line(format!(
@@ -436,7 +437,7 @@ impl Render for View {
                     None => {}
                 }
                 self.show_auto_merged(page);
-                went_on(done.as_ref(), next.as_ref(), page);
+                print_done_and_next(done.as_ref(), next.as_ref(), page);
             }
             Status::Queued {
                 task,
@@ -457,7 +458,7 @@ impl Render for View {
                 if !is_bound {
                     page.line("Start your next task on a branch of its own: agentcoord switch TASK");
                 }
-                went_on(None, next.as_ref(), page);
+                print_done_and_next(None, next.as_ref(), page);
             }
             Status::Nothing => {
                 page.line(format!("nothing to land: everything on {branch} is already in {onto}"));

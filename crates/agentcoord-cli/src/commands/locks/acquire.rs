@@ -66,14 +66,13 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        self.grant.table(
-            if self.grant.reacquired {
-                "already yours:"
-            } else {
-                "locked"
-            },
-            page,
-        );
+        let verb = if self.grant.reacquired {
+            "already yours:"
+        } else {
+            "locked"
+        };
+        self.grant.print(verb, page);
+
         if let Some(since) = self.since.filter(|_| self.grant.reacquired) {
             let why = self
                 .intent
@@ -88,6 +87,7 @@ impl Render for View {
                 ),
             );
         }
+
         for commit in &self.commits {
             page.toned(Tone::Warn, format!("changed while you waited: {commit}"));
         }
@@ -122,19 +122,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     } else {
         LockMode::Exclusive
     };
-    let (ttl, wait) = (Some(duration::millis(args.ttl)), Some(duration::millis(args.wait)));
     let mut body = AcquireLock {
         mode,
         intent: args.intent.clone(),
-        ttl,
-        wait,
+        ttl: Some(duration::millis(args.ttl)),
+        wait: Some(duration::millis(args.wait)),
         ..AcquireLock::new(paths)
     };
     agentcoord::core::op::Verb::validate(&body)?;
+
     context.allow_backend_wait(args.wait);
     let owner = context.invocation().lock_owner(IfUnknown::Register).await?;
     body.lane = owner.owner.lane.clone();
-    let (began, paths) = (Instant::now(), body.paths.clone());
+
+    let started = Instant::now();
+    let paths = body.paths.clone();
     let PartialAcquire { outcome, skipped } = send_request(context, &owner, body, &args).await?;
     let granted = match check_outcome(context, &owner.owner.session, outcome).await? {
         Ok(granted) => granted,
@@ -143,14 +145,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             return Err(explain_refusal(&refusal, &args));
         }
     };
+
     let grant = GrantView::new(context, granted);
     // If a locked file doesn't exist, its path may have a typo.
     if grant.locks.iter().any(|lock| lock.is_new || lock.path.starts_with('@')) {
         warn_about_typos(context, &args.paths).await?;
     }
+
     let conflicts = view_conflicts(context, skipped).await;
     if !grant.reacquired {
-        let commits = describe_commits_during_wait(context, &paths, began.elapsed());
+        let commits = describe_commits_during_wait(context, &paths, started.elapsed());
         return Ok(View {
             grant,
             since: None,
@@ -159,10 +163,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             conflicts,
         });
     }
+
     // Another shell may be using the same agent name, so report when and why the files were locked.
     let held = context.store().await?.locks().of_session(&owner.owner.session).await?;
     let lock = held.into_iter().find(|lock| lock.number == grant.number);
-    let (since, intent) = lock.map_or((None, None), |lock| (Some(Stamp(lock.since)), lock.record.intent));
+    let since = lock.as_ref().map(|lock| Stamp(lock.since));
+    let intent = lock.and_then(|lock| lock.record.intent);
     Ok(View {
         grant,
         since,

@@ -10,7 +10,7 @@ use crate::error::CliError;
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
-    whose: AgentFilter,
+    filter: AgentFilter,
     /// Show at most this many locks
     #[arg(long, value_name = "N", default_value = "50")]
     limit: usize,
@@ -21,5 +21,5 @@ pub(crate) struct Args {
 /// # Errors
 /// Fails if the backend is unreachable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<LockList, CliError> {
-    LockList::read(context, args.whose.agent(context).await?.as_deref(), args.limit).await
+    LockList::read(context, args.filter.agent(context).await?.as_deref(), args.limit).await
 }

@@ -23,7 +23,7 @@ pub(crate) struct LockList {
 impl Render for LockList {
     fn table(&self, page: &mut Page) {
         page.list(
-            grid(&self.items).or_line("nothing is locked"),
+            build_grid(&self.items).or_line("nothing is locked"),
             self.total,
             "agentcoord locks",
             None,
@@ -33,14 +33,15 @@ impl Render for LockList {
     items!(|lock| lock.path.clone());
 }
 
-fn grid(items: &[LockView]) -> Grid {
+fn build_grid(items: &[LockView]) -> Grid {
     let mut grid = Grid::new([
         "PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "TASK", "INTENT",
     ])
     .prose(["TASK", "INTENT"])
     .path("PATH");
+
     for lock in items {
-        let names: Vec<&str> = lock.waiters.iter().map(|w| w.agent.name.as_str()).collect();
+        let names: Vec<&str> = lock.waiters.iter().map(|waiter| waiter.agent.name.as_str()).collect();
         let cells = [
             lock.path.clone(),
             lock.holder.as_ref().map_or("-", |who| &who.name).to_owned(),
@@ -52,7 +53,7 @@ fn grid(items: &[LockView]) -> Grid {
             lock.intent.clone().unwrap_or_default(),
         ];
         let tone = if names.is_empty() { Tone::Plain } else { Tone::Warn };
-        grid.row(tone, cells).about("locks show", &lock.path, lock.standing());
+        grid.row(tone, cells).about("locks show", &lock.path, lock.state());
     }
     grid
 }
@@ -63,16 +64,18 @@ impl LockList {
         let store = context.store().await?;
         let connection = context.connection().await?;
         let committed = committed_locks(context).await?;
+
         let (paths, agents) = loop {
-            let read = tokio::try_join!(biased; store.locks().list(), store.agents().list(false))?;
+            let (paths, agents) = tokio::try_join!(biased; store.locks().list(), store.agents().list(false))?;
 
             // Clean up first, or the list would show committed files and crashed holders. If the cleanup fails, for
             // example on a full disk, the list is still worth showing.
-            let has_released = committed.release_listed(&read.0).await.unwrap_or(false);
-            if !has_released && !connection.evict_ended(&read.1).await {
-                break read;
+            let has_released = committed.release_listed(&paths).await.unwrap_or(false);
+            if !has_released && !connection.evict_ended(&agents).await {
+                break (paths, agents);
             }
         };
+
         let locks = paths.iter().flat_map(|(_, state)| &state.holders);
         let worktrees = Worktrees::find(context.settings(), &agents, locks);
         let roles = collect_roles(agents);
@@ -80,7 +83,8 @@ impl LockList {
             .into_iter()
             .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
             .collect();
-        items.retain(|lock| agent.is_none_or(|name| lock.concerns(name)));
+
+        items.retain(|lock| agent.is_none_or(|name| lock.involves(name)));
         let total = Total::exactly(items.len());
         items.truncate(limit);
         add_task_titles(&store, &mut items).await?;

@@ -14,7 +14,7 @@ use crate::output::Fact;
 #[command(after_help = "Shorthand: `agentcoord unlock PATH`.")]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: LockSelector,
+    selector: LockSelector,
 }
 
 /// Releases the files.
@@ -30,13 +30,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         };
         connection.run(&selected.actor, body).await
     };
-    let outcomes = args.which.each(context, "released", release).await?;
+    let outcomes = args.selector.for_each_lock(context, "released", release).await?;
+
     let released: BTreeSet<_> = outcomes
         .iter()
         .flat_map(|released| &released.paths)
         .map(ToString::to_string)
         .collect();
-    let answer = Fact::of_each("released", released.into_iter().collect(), |path| {
+    let answer = Fact::from_files("released", released.into_iter().collect(), |path| {
         format!("released {path}")
     });
     Ok(answer.or_line("nothing to release"))

@@ -16,7 +16,7 @@ use crate::output::{Page, Render, items};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    which: LockSelector,
+    selector: LockSelector,
     /// How long the locks should last, starting now
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
@@ -34,7 +34,7 @@ impl Render for View {
             page.line("nothing to renew");
         }
         for grant in &self.items {
-            grant.table("renewed", page);
+            grant.print("renewed", page);
         }
     }
 
@@ -54,7 +54,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         };
         connection.run(&selected.actor, body).await
     };
-    let grants = args.which.each(context, "renewed", renew).await?;
+    let grants = args.selector.for_each_lock(context, "renewed", renew).await?;
+
     Ok(View {
         items: grants.into_iter().map(|grant| GrantView::new(context, grant)).collect(),
     })

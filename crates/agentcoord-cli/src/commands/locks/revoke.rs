@@ -79,6 +79,7 @@ impl Render for View {
 /// `HUMANS_ONLY` in an agent's shell, or `NOT_FOUND` if the path isn't locked.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
+
     let machine = Context::silent(context.settings().for_machine(), Options::default());
     // Build slots are locks in the machine's workspace.
     let context = if args.path.starts_with(SLOT_PREFIX) {
@@ -86,6 +87,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     } else {
         context
     };
+
     let path = context.locked_path(&args.path).await?;
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     // The audit entry is part of the request, so a revocation can't go unrecorded.
@@ -100,6 +102,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         reason: args.reason,
         audit: entry.encode()?,
     };
+
     let revoked = context.connection().await?.run(&Actor::Human(by), body).await?;
     Ok(View {
         revoked: revoked.grants.into_iter().map(Item::from).collect(),

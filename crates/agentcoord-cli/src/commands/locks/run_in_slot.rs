@@ -108,7 +108,7 @@ async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &Queu
     let Some(token) = token else { return pending().await };
     queue.wait_for_loss(token).await;
 
-    output::complain(&format!(
+    output::write_stderr(&format!(
         "warning: the command has lost its {SLOT_PREFIX}{} slot, so another command may be using it\n",
         queued.slot_name
     ));

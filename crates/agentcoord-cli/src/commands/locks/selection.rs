@@ -42,76 +42,82 @@ impl LockSelector {
     /// # Errors
     /// `STALE`, listing each path that isn't held, its holder, and the paths that were processed. Other errors from
     /// `act` are passed through.
-    pub(super) async fn each<T>(
+    pub(super) async fn for_each_lock<T>(
         &self,
         context: &Context,
-        done: &str,
+        past_tense: &str,
         act: impl AsyncFn(&SelectedLock) -> agentcoord::Result<T>,
     ) -> Result<Vec<T>, CliError> {
-        let (locks, mut missing) = self.locks(context).await?;
-        let (mut outcomes, mut treated) = (Vec::new(), Vec::new());
+        let (locks, mut missing) = self.resolve(context).await?;
+
+        let mut outcomes = Vec::new();
+        let mut processed = Vec::new();
         for selected in locks {
             match act(&selected).await {
                 Ok(outcome) => {
                     outcomes.push(outcome);
-                    treated.extend(selected.paths);
+                    processed.extend(selected.paths);
                 }
                 // The lock has expired or been released since we looked it up. With `--all`, that isn't an error.
                 Err(Error::Stale { noun: Noun::Lock, .. }) if self.id.is_none() => {
-                    missing.extend(selected.paths.into_iter().filter(|_| !self.all));
+                    if !self.all {
+                        missing.extend(selected.paths);
+                    }
                 }
                 Err(error) => return Err(error.into()),
             }
         }
-        if missing.is_empty() {
-            Ok(outcomes)
-        } else {
-            Err(not_held(context, &missing, done, &treated).await?)
+
+        if !missing.is_empty() {
+            return Err(not_held_error(context, &missing, past_tense, &processed).await?);
         }
+        Ok(outcomes)
     }
 
     /// Returns the selected locks, and the paths that the caller doesn't hold. A path selects the nearest owner's lock:
     /// the caller's own, or failing that, an ancestor's.
-    async fn locks(&self, context: &Context) -> Result<(Vec<SelectedLock>, Vec<LockPath>), CliError> {
+    async fn resolve(&self, context: &Context) -> Result<(Vec<SelectedLock>, Vec<LockPath>), CliError> {
         let owner = context.invocation().lock_owner(IfUnknown::Fail).await?;
         if let Some(id) = self.id {
-            return Ok((
-                vec![SelectedLock {
-                    actor: owner.actor(),
-                    number: Token(id),
-                    paths: Vec::new(),
-                }],
-                Vec::new(),
-            ));
+            let lock = SelectedLock {
+                actor: owner.actor(),
+                number: Token(id),
+                paths: Vec::new(),
+            };
+            return Ok((vec![lock], Vec::new()));
         }
-        let (path_of_owner, held) = owner.usable_locks(&context.store().await?).await?;
+
+        let (owner_path, held) = owner.usable_locks(&context.store().await?).await?;
         let selected = |lock: &Lock, paths| SelectedLock {
             actor: Actor::Session(lock.session.clone()),
             number: lock.number,
             paths,
         };
         if self.all {
-            let own = held.iter().filter(|lock| lock.owner == path_of_owner);
+            let own = held.iter().filter(|lock| lock.owner == owner_path);
             return Ok((own.map(|lock| selected(lock, lock.paths.clone())).collect(), Vec::new()));
         }
+
         let spelling = Spelling::of(&context.settings().root);
-        let (mut locks, mut missing) = (BTreeMap::<Token, SelectedLock>::new(), Vec::new());
+        let mut locks = BTreeMap::<Token, SelectedLock>::new();
+        let mut missing = Vec::new();
         for word in &self.paths {
             let typed = context.lock_path(word)?;
-            let named = |held: &&LockPath| spelling.is_same(without_slash(held), without_slash(&typed));
-            let Some(nearest) = held.iter().find(|lock| lock.paths.iter().any(|held| named(&held))) else {
+            let is_typed_path = |held: &&LockPath| spelling.is_same(without_slash(held), without_slash(&typed));
+            let Some(nearest) = held
+                .iter()
+                .find(|lock| lock.paths.iter().any(|held| is_typed_path(&held)))
+            else {
                 missing.push(typed);
                 continue;
             };
+
             // An owner can hold a path through several locks, and the file isn't free until they're all released.
             for lock in held.iter().filter(|lock| lock.owner == nearest.owner) {
-                for path in lock.paths.iter().filter(named) {
-                    let paths = &mut locks
-                        .entry(lock.number)
-                        .or_insert_with(|| selected(lock, Vec::new()))
-                        .paths;
-                    if !paths.contains(path) {
-                        paths.push(path.clone());
+                for path in lock.paths.iter().filter(is_typed_path) {
+                    let entry = locks.entry(lock.number).or_insert_with(|| selected(lock, Vec::new()));
+                    if !entry.paths.contains(path) {
+                        entry.paths.push(path.clone());
                     }
                 }
             }
@@ -126,33 +132,29 @@ fn without_slash(path: &LockPath) -> &str {
 }
 
 /// Builds the error for paths that the caller doesn't hold. It also lists the paths that were processed.
-async fn not_held(
+async fn not_held_error(
     context: &Context,
     missing: &[LockPath],
-    done: &str,
-    treated: &[LockPath],
+    past_tense: &str,
+    processed: &[LockPath],
 ) -> Result<CliError, CliError> {
     let store = context.store().await?;
-    let (mut sentences, mut paths) = (Vec::new(), Vec::new());
+
+    let mut sentences = Vec::new();
+    let mut paths = Vec::new();
     for path in missing {
-        let holder = store
-            .locks()
-            .at(path)
-            .await?
-            .holders
-            .into_iter()
-            .next()
-            .map(|lock| lock.record.name);
+        let state = store.locks().at(path).await?;
+        let holder = state.holders.into_iter().next().map(|lock| lock.record.name);
         sentences.push(match &holder {
             Some(name) => format!("{path} is locked by {name}, not by you"),
             None => format!("{path} is not locked"),
         });
         paths.push(json!({"path": path, "holder": holder}));
     }
-    let error = CliError::new(Exit::Stale, "STALE", sentences.join("; "));
-    let notes = treated.iter().map(|path| format!("{done} {path}")).collect();
-    let error = error
-        .details(json!({"noun": "lock", "not_held": paths, done: treated}))
-        .notes(notes);
-    Ok(error.next("list your locks", "agentcoord locks --mine"))
+
+    let notes = processed.iter().map(|path| format!("{past_tense} {path}")).collect();
+    Ok(CliError::new(Exit::Stale, "STALE", sentences.join("; "))
+        .details(json!({"noun": "lock", "not_held": paths, past_tense: processed}))
+        .notes(notes)
+        .next("list your locks", "agentcoord locks --mine"))
 }

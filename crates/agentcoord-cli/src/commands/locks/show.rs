@@ -34,14 +34,12 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         if self.items.is_empty() {
             let paths: Vec<&str> = self.paths.iter().map(LockPath::as_str).collect();
-            page.line(format!(
-                "{} {} free",
-                paths.join(", "),
-                if paths.len() == 1 { "is" } else { "are" }
-            ));
+            let verb = if paths.len() == 1 { "is" } else { "are" };
+            page.line(format!("{} {verb} free", paths.join(", ")));
         }
+
         for lock in &self.items {
-            page.set_state(lock.standing());
+            page.set_state(lock.state());
             page.fields([
                 ("path", Some(lock.path.clone())),
                 (
@@ -56,6 +54,7 @@ impl Render for View {
                 ("taken", lock.since.map(ago)),
                 ("ends", lock.deadline.map(|at| at.ahead())),
             ]);
+
             for waiter in &lock.waiters {
                 let why = waiter.intent.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
                 let LockAgent { name, id, .. } = &waiter.agent;
@@ -83,8 +82,10 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let paths = context.locked_paths(&args.paths).await?;
     release_committed(context, &paths).await?;
+
     let agents = list_agents(context, AgentScope::Live).await?;
     let store = context.store().await?;
+
     // Deduplicate by path, because a directory's lock turns up once for each file inside it.
     let mut around = BTreeMap::new();
     for path in &paths {
@@ -98,6 +99,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         .into_iter()
         .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
         .collect();
+
     add_task_titles(&store, &mut items).await?;
     Ok(View { paths, items })
 }

@@ -27,7 +27,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let path = context.locked_path(&args.path).await?;
     let verified = context.store().await?.locks().verify(&path, Token(args.token)).await?;
-    let (token, current_token) = (args.token, verified.current_token.map(|token| token.0));
+
+    let token = args.token;
+    let current_token = verified.current_token.map(|token| token.0);
     let data = [
         ("path", path.to_string().into()),
         ("token", token.into()),
@@ -35,15 +37,17 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("current_token", current_token.into()),
     ];
     let ids = current_token.iter().map(ToString::to_string).collect();
+
     if verified.current {
-        return Ok(Fact::of_lines(vec![format!("token {token} is valid for {path}")], data).with_ids(ids));
+        return Ok(Fact::from_lines(vec![format!("token {token} is valid for {path}")], data).with_ids(ids));
     }
-    let now = match current_token {
+
+    let explanation = match current_token {
         Some(token) => format!("the current token is {token}"),
         None => "the path is not locked".to_owned(),
     };
-    let stale = format!("token {token} is not valid for {path}; {now}");
-    Ok(Fact::of_lines(Vec::new(), data)
+    let stale = format!("token {token} is not valid for {path}; {explanation}");
+    Ok(Fact::from_lines(Vec::new(), data)
         .with_last(Tone::Bad, stale)
         .with_ids(ids)
         .with_exit(Exit::Stale))

@@ -80,7 +80,9 @@ pub(super) struct WaiterView {
 
 impl WaiterView {
     fn new(waiter: Waiter, roles: &Roles) -> Self {
-        let (takes, waiter) = (waiter.takes(), waiter.record);
+        let takes = waiter.takes();
+        let waiter = waiter.record;
+
         let agent = LockAgent::new(waiter.agent, waiter.name, roles);
         Self {
             takes,
@@ -95,12 +97,17 @@ impl LockView {
     /// Returns one entry per holder of a path, with the waiters attached to the first. If there's no holder, the
     /// waiters get an entry of their own.
     pub(super) fn for_path(path: &LockPath, state: PathState, roles: &Roles, worktrees: &Worktrees) -> Vec<Self> {
-        let mut waiters: Vec<_> = state.waiters.into_iter().map(|w| WaiterView::new(w, roles)).collect();
+        let mut waiters: Vec<_> = state
+            .waiters
+            .into_iter()
+            .map(|waiter| WaiterView::new(waiter, roles))
+            .collect();
         let mut views: Vec<Self> = state
             .holders
             .into_iter()
-            .map(|lock| Self::held(path, lock, std::mem::take(&mut waiters), roles, worktrees))
+            .map(|lock| Self::for_holder(path, lock, std::mem::take(&mut waiters), roles, worktrees))
             .collect();
+
         if views.is_empty() && !waiters.is_empty() {
             views.push(Self {
                 path: path.to_string(),
@@ -112,7 +119,7 @@ impl LockView {
     }
 
     /// Returns whether the named agent holds the path or is waiting for it.
-    pub(super) fn concerns(&self, name: &str) -> bool {
+    pub(super) fn involves(&self, name: &str) -> bool {
         self.holder
             .iter()
             .chain(self.waiters.iter().map(|waiter| &waiter.agent))
@@ -125,11 +132,11 @@ impl LockView {
     }
 
     /// Returns "held", or "free" if the path only has waiters.
-    pub(super) fn standing(&self) -> &'static str {
+    pub(super) fn state(&self) -> &'static str {
         if self.holder.is_some() { "held" } else { "free" }
     }
 
-    fn held(path: &LockPath, lock: Lock, waiters: Vec<WaiterView>, roles: &Roles, worktrees: &Worktrees) -> Self {
+    fn for_holder(path: &LockPath, lock: Lock, waiters: Vec<WaiterView>, roles: &Roles, worktrees: &Worktrees) -> Self {
         let worktree = worktrees.root_of(&lock);
         let Lock {
             record: lock,
@@ -186,6 +193,7 @@ impl GrantView {
                 deadline,
             }
         };
+
         Self {
             number: grant.number,
             locks: grant.paths.iter().map(path).collect(),
@@ -197,7 +205,7 @@ impl GrantView {
     }
 
     /// Prints the paths, grouping those with the same details on one line.
-    pub(super) fn table(&self, verb: &str, page: &mut Page) {
+    pub(super) fn print(&self, verb: &str, page: &mut Page) {
         let mut lines: IndexMap<String, Vec<&str>> = IndexMap::new();
         for lock in &self.locks {
             let what = match (lock.is_new, lock.path.ends_with('/')) {
@@ -210,6 +218,7 @@ impl GrantView {
             let facts: Vec<String> = what.into_iter().chain(until).collect();
             lines.entry(facts.join(", ")).or_default().push(&lock.path);
         }
+
         for (facts, paths) in lines {
             page.line(format!("{verb} {} ({facts})", paths.join(", ")));
         }

@@ -38,6 +38,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let mut body = WaitLock::new(paths.clone());
     body.wait = args.wait.map(duration::millis);
     agentcoord::core::op::Verb::validate(&body)?;
+
     context.allow_backend_wait(args.wait.unwrap_or(Duration::MAX));
     release_committed(context, &paths).await?;
     // Check first, because waiting needs a session, and there's no point in opening one if the files are free.
@@ -46,28 +47,26 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
             Some(owner) => {
                 owner.check_for_deadlock(&context.store().await?, &paths).await?;
                 body.lane = owner.owner.lane.clone();
-                wait(context, &owner.owner.session, body, &args.paths).await?;
+                wait_in_session(context, &owner.owner.session, body, &args.paths).await?;
             }
-            None => alone(context, body, &args.paths).await?,
+            None => wait_anonymously(context, body, &args.paths).await?,
         }
     }
+
     // Another agent may lock them at any time.
-    Ok(Fact::of_each(
-        "free",
-        paths.iter().map(ToString::to_string).collect(),
-        |path| format!("{path} is free"),
-    ))
+    let paths = paths.iter().map(ToString::to_string).collect();
+    Ok(Fact::from_files("free", paths, |path| format!("{path} is free")))
 }
 
 /// Returns whether the paths are clear of both locks and earlier requests.
 async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError> {
     let store = context.store().await?;
     for path in paths {
-        let around = store.locks().around(path).await?;
-        if around
+        let overlapping = store.locks().around(path).await?;
+        let is_taken = overlapping
             .iter()
-            .any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|w| w.takes()))
-        {
+            .any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|waiter| waiter.takes()));
+        if is_taken {
             return Ok(false);
         }
     }
@@ -75,25 +74,27 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
 }
 
 /// Waits as an anonymous agent whose session ends with this process.
-async fn alone(context: &Context, body: WaitLock, words: &[String]) -> Result<(), CliError> {
+async fn wait_anonymously(context: &Context, body: WaitLock, words: &[String]) -> Result<(), CliError> {
     let connection = context.long_lived_connection().await?;
     let session = CoordinationClient::session("locks wait")
         .role("command")
         .dir(&context.settings().cwd);
     let client = session.on(connection.clone()).await?;
-    let outcome = wait(context, client.session_id(), body, words).await;
+
+    let outcome = wait_in_session(context, client.session_id(), body, words).await;
     close_session(&client, "it will expire on its own").await;
     outcome
 }
 
-async fn wait(context: &Context, session: &Id, body: WaitLock, words: &[String]) -> Result<(), CliError> {
+async fn wait_in_session(context: &Context, session: &Id, body: WaitLock, words: &[String]) -> Result<(), CliError> {
     let connection = context.connection().await?;
-    let most = body.wait.map(Duration::from_millis);
+    let max_wait = body.wait.map(Duration::from_millis);
     let actor = Actor::Session(session.clone());
     let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
+
     let paths = body.paths.clone();
     let free = release_committed_during(context, &paths, connection.wait_free(&actor, body));
-    match context.interruptible(&blockers, most, free).await? {
+    match context.interruptible(&blockers, max_wait, free).await? {
         Acquire::Free => Ok(()),
         outcome => {
             let granted = check_outcome(context, session, outcome).await?;

@@ -15,7 +15,7 @@ use crate::events::{Description, EventFormatter, affects_agent};
 use crate::output::Stamp;
 
 /// How many events to read at a time.
-const PAGE: u64 = 1_000;
+const PAGE_SIZE: u64 = 1_000;
 
 /// Returns the entries for the events that match the query, newest first.
 ///
@@ -28,9 +28,9 @@ pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>,
     let mut end = store.state().await?.csn.0;
 
     while end > 0 && found.len() < query.limit {
-        let begin = end.saturating_sub(PAGE);
+        let begin = end.saturating_sub(PAGE_SIZE);
         let mut events = store
-            .events(Csn(begin), usize::try_from(PAGE).unwrap_or(usize::MAX))
+            .events(Csn(begin), usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX))
             .await?;
         // The last page starts at 0, so it can overlap the one that was just read.
         events.retain(|event| event.csn.0 <= end);

@@ -36,7 +36,7 @@ pub(crate) struct Args {
     #[arg(value_name = "PATH|TASK")]
     paths: Vec<String>,
     /// How far back to go: a time (9:00, yesterday) or a duration (2h)
-    #[arg(long, value_name = "TIME|DURATION", value_parser = moment::past, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME|DURATION", value_parser = moment::parse_past, allow_hyphen_values = true)]
     since: Option<Stamp>,
     #[command(flatten)]
     agent: AgentFilter,

@@ -29,7 +29,7 @@ pub(crate) struct Args {
         long,
         value_name = "TIME|DURATION",
         default_value = "24h",
-        value_parser = moment::past,
+        value_parser = moment::parse_past,
         allow_hyphen_values = true
     )]
     since: Stamp,

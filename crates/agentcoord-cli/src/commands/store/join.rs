@@ -32,32 +32,30 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store join")?;
     let config = context.settings().connection_config()?;
+
     // The current workspace may be on SQLite.
-    let here = Connection::unopened(
-        Config {
-            backend: BackendChoice::Fallback,
-            ..config.clone()
-        },
-        Style::OneShot,
-    )?;
-    let Some((namespace, founder)) = here.of_clones().await? else {
-        let url = here.shown_redis_url();
-        return Err(CliError::new(
-            Exit::NotFound,
-            "NOT_FOUND",
-            format!("no clone of this repository has used {url}"),
-        ));
+    let local_config = Config {
+        backend: BackendChoice::Fallback,
+        ..config.clone()
     };
+    let local = Connection::unopened(local_config, Style::OneShot)?;
+    let Some((namespace, founder)) = local.of_clones().await? else {
+        let message = format!("no clone of this repository has used {}", local.shown_redis_url());
+        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
+    };
+
     let config = Config {
         namespace: Some(namespace.clone()),
         backend: BackendChoice::Redis,
         ..config
     };
-    let there = Connection::open(config, Style::OneShot).await?;
-    let agents = there.store().await?.list(false).await?;
+    let shared = Connection::open(config, Style::OneShot).await?;
+    let agents = shared.store().await?.list(false).await?;
+
     // Include the host that created the workspace, even if it has no agents right now.
     let hosts: BTreeSet<String> = agents.into_iter().map(|agent| agent.host).chain([founder]).collect();
     let hosts: Vec<String> = hosts.iter().map(|host| escape_line(host)).collect();
+
     if !args.yes {
         let message = format!(
             "this clone would join namespace {namespace}, used by {}",
@@ -67,17 +65,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
             .details(json!({ "namespace": namespace, "hosts": hosts }))
             .next("join the workspace", "agentcoord store join --yes"));
     }
+
     // If this clone has already joined, joining again would be refused because of its live sessions.
-    if here.namespace() != namespace {
-        here.join(&namespace).await?;
+    if local.namespace() != namespace {
+        local.join(&namespace).await?;
     }
+
     let line = format!(
         "this clone now uses namespace {namespace}, along with {}",
         hosts.join(", ")
     );
-    Ok(Fact::new(
-        line,
-        &namespace,
-        [("namespace", namespace.as_str().into()), ("hosts", hosts.into())],
-    ))
+    let data = [("namespace", namespace.as_str().into()), ("hosts", hosts.into())];
+    Ok(Fact::new(line, &namespace, data))
 }

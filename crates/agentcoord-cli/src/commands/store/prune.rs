@@ -40,13 +40,15 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store prune")?;
     let actor = Actor::Human(person_name(None, context.environment())?);
+
     // The agents that prune in the background use the same settings.
-    let set = context.settings().retention();
-    let older_than = args.older_than.map_or(set.older_than, duration::millis);
+    let retention = context.settings().retention();
+    let older_than = args.older_than.map_or(retention.older_than, duration::millis);
     let body = PruneHistory {
         older_than,
-        keep: args.keep.unwrap_or(set.keep),
+        keep: args.keep.unwrap_or(retention.keep),
     };
+
     let connection = context.connection().await?;
     let mut pruned = Pruned::default();
     loop {
@@ -56,8 +58,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
             break;
         }
     }
+
     let earlier_copy = connection.forget_earlier().await?;
     let conversations = prune_conversations(context, Duration::from_millis(older_than)).await?;
+
     let Pruned {
         tasks,
         threads,
@@ -77,13 +81,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         "deleted: {}",
         deleted.map(|(number, noun)| count(number, noun)).join(", ")
     )];
-    lines.extend(earlier_copy.then(|| "deleted the old copy of the database".to_owned()));
+    if earlier_copy {
+        lines.push("deleted the old copy of the database".to_owned());
+    }
     if conversations > 0 {
         lines.push(format!(
             "deleted the hook state of {}",
             count(conversations, "ended conversation")
         ));
     }
+
     let data = [
         ("conversations", conversations.into()),
         ("tasks", tasks.into()),
@@ -94,7 +101,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         // Whether a copy left behind by an upgrade or a loss of Redis was deleted.
         ("earlier_copy", earlier_copy.into()),
     ];
-    Ok(Fact::of_lines(lines, data))
+    Ok(Fact::from_lines(lines, data))
 }
 
 /// Deletes the hook state of conversations that have ended, and returns how many there were.

@@ -17,7 +17,7 @@ use crate::output::Fact;
 use crate::output::text::count;
 
 /// The flag that must name the namespace.
-const NAMED_BY: &str = "--namespace";
+const NAMESPACE_FLAG: &str = "--namespace";
 
 /// Whether the deletion is confirmed.
 #[derive(Debug, clap::Args)]
@@ -39,12 +39,14 @@ pub(crate) struct Args {
 /// `HUMANS_ONLY` in an agent's shell; `UNCONFIRMED` without `--yes`; `REFUSED` if there's a live session.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store purge")?;
-    let name = named(context.settings())?;
+    let name = require_namespace_flag(context.settings())?;
+
     // Don't open a connection, because that would fail after an interrupted purge, which this one has to finish.
     let purge = Purge::of(context.settings().connection_config()?)?;
     if !args.yes {
-        return Err(unconfirmed(&name, &purge.extent().await?));
+        return Err(unconfirmed_error(&name, &purge.extent().await?));
     }
+
     let Purged {
         namespace,
         keys,
@@ -52,11 +54,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         directory,
     } = purge.run().await.map_err(|error| match error {
         Error::Refused { .. } => {
-            let command = format!("agentcoord status {NAMED_BY} {}", shell_quote(&name));
+            let command = format!("agentcoord status {NAMESPACE_FLAG} {}", shell_quote(&name));
             CliError::from(error).next("list the agents", command)
         }
         _ => error.into(),
     })?;
+
     let directory = directory.display().to_string();
     let line = match &redis {
         Some(url) => format!("deleted: namespace {namespace}, {keys} keys in {url}, and {directory}"),
@@ -72,22 +75,22 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
 }
 
 /// Returns the namespace given with `--namespace`.
-fn named(settings: &Settings) -> Result<String, CliError> {
+fn require_namespace_flag(settings: &Settings) -> Result<String, CliError> {
     let setting = settings.setting(NAMESPACE);
     match setting.and_then(|setting| Some((setting.value.as_deref()?, &setting.origin))) {
         // Only accept the flag, because the user may have forgotten about a name in the environment or a config file.
         Some((name, Origin::Argument(_))) => Ok(name.to_owned()),
         found => {
-            let message = format!("`store purge` requires {NAMED_BY} to say which namespace to delete");
+            let message = format!("`store purge` requires {NAMESPACE_FLAG} to say which namespace to delete");
             let name = found.map_or("NAME", |(name, _)| name);
-            let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
+            let command = format!("agentcoord store purge {NAMESPACE_FLAG} {} --yes", shell_quote(name));
             Err(CliError::invalid(message).next("delete a namespace", command))
         }
     }
 }
 
 /// Builds the error that lists what would be deleted.
-fn unconfirmed(name: &str, extent: &Extent) -> CliError {
+fn unconfirmed_error(name: &str, extent: &Extent) -> CliError {
     let mut counts = extent.counts.clone();
     let tasks: i64 = TaskStatus::ALL.iter().map(|status| *status.counter(&mut counts)).sum();
     let Counts {
@@ -96,22 +99,25 @@ fn unconfirmed(name: &str, extent: &Extent) -> CliError {
         sessions,
         ..
     } = counts;
+
     let dir = extent.directory.display().to_string();
-    let place = match &extent.redis {
+    let location = match &extent.redis {
         Some(url) => format!("all its keys in {url}, and {dir}"),
         None => dir.clone(),
     };
     let message = format!(
-        "this would permanently delete namespace {name}, with {}, {}, {}, its audit log and its event history: {place}",
+        "this would permanently delete namespace {name}, with {}, {}, {}, its audit log and its event history: \
+         {location}",
         count(tasks, "task"),
         count(threads, "thread"),
         count(approvals, "approval"),
     );
+
     let details = json!({
         "namespace": name, "engine": extent.engine.word(), "redis": extent.redis, "directory": dir,
         "tasks": tasks, "threads": threads, "approvals": approvals, "sessions": sessions,
     });
-    let command = format!("agentcoord store purge {NAMED_BY} {} --yes", shell_quote(name));
+    let command = format!("agentcoord store purge {NAMESPACE_FLAG} {} --yes", shell_quote(name));
     CliError::new(Exit::Refused, "UNCONFIRMED", message)
         .details(details)
         .next("delete the namespace", command)

@@ -26,15 +26,15 @@ pub(crate) struct Args;
 /// and is down.
 pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store recover")?;
+
     // The workspace can't be opened without its database.
     let connection = Connection::unopened(context.settings().connection_config()?, Style::OneShot)?;
     connection.recover(&shell_principal(context.environment())).await?;
+
     let serving = &connection.opened().await?.serving;
-    let (engine, epoch) = (serving.engine.word(), serving.epoch.0);
+    let engine = serving.engine.word();
+    let epoch = serving.epoch.0;
     let line = format!("the workspace now uses {}, in epoch {epoch}", display_name(engine));
-    Ok(Fact::new(
-        line,
-        epoch.to_string(),
-        [("engine", engine.into()), ("epoch", epoch.into())],
-    ))
+    let data = [("engine", engine.into()), ("epoch", epoch.into())];
+    Ok(Fact::new(line, epoch.to_string(), data))
 }

@@ -30,35 +30,36 @@ pub(crate) struct Args {
 /// respond.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store share")?;
+
     let config = context.settings().connection_config()?;
-    let here = Connection::unopened(config.clone(), Style::OneShot)?;
+    let local = Connection::unopened(config.clone(), Style::OneShot)?;
     let by = shell_principal(context.environment());
+
     if !args.owner_is_gone {
-        here.share(&by).await?;
-        return Ok(shared(here.namespace()));
+        local.share(&by).await?;
+        return Ok(report_shared(local.namespace()));
     }
-    let is_served = here
-        .condition()
-        .await?
-        .is_some_and(|now| now.engine == EngineKind::Redis.word());
-    let Some((namespace, _)) = here.of_clones().await?.filter(|_| !is_served) else {
+
+    let condition = local.condition().await?;
+    let uses_redis = condition.is_some_and(|condition| condition.engine == EngineKind::Redis.word());
+    let Some((namespace, _)) = local.of_clones().await?.filter(|_| !uses_redis) else {
         let message = "this host already uses the workspace; run the command without --owner-is-gone";
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     };
-    let there = Connection::unopened(
-        Config {
-            namespace: Some(namespace.clone()),
-            ..config
-        },
-        Style::OneShot,
-    )?;
+
+    let shared_config = Config {
+        namespace: Some(namespace.clone()),
+        ..config
+    };
+    let shared = Connection::unopened(shared_config, Style::OneShot)?;
+
     // Join last, so that this clone is unaffected if the workspace can't be shared.
-    there.share(&by).await?;
-    here.join(&namespace).await?;
-    Ok(shared(&namespace))
+    shared.share(&by).await?;
+    local.join(&namespace).await?;
+    Ok(report_shared(&namespace))
 }
 
-fn shared(namespace: &str) -> Fact {
+fn report_shared(namespace: &str) -> Fact {
     let line = format!("other hosts can now use namespace {namespace}: agentcoord store join");
     Fact::new(line, namespace, [("namespace", namespace.into())])
 }

@@ -27,9 +27,9 @@ pub(crate) struct View {
     shared: bool,
     reason: Option<String>,
     reported_by: Option<String>,
-    redis: Redis,
-    files: Files,
-    journal: Journal,
+    redis: RedisView,
+    files: SqliteView,
+    journal: JournalView,
     risks: Vec<RiskView>,
 }
 
@@ -42,14 +42,14 @@ struct RiskView {
 }
 
 #[derive(Debug, Serialize)]
-struct Redis {
+struct RedisView {
     serves: bool,
     url: Option<String>,
     now: String,
 }
 
 #[derive(Debug, Serialize)]
-struct Files {
+struct SqliteView {
     serves: bool,
     state_dir: String,
     disk_full: bool,
@@ -62,7 +62,7 @@ struct Files {
 }
 
 #[derive(Debug, Serialize)]
-struct Journal {
+struct JournalView {
     bytes: u64,
     processes: usize,
 }
@@ -74,10 +74,11 @@ impl Render for View {
             phase => format!("{} ({phase}: a switch is in progress)", display_name(self.engine)),
         };
         let degraded = self.degraded.then(|| match &self.reason {
-            // The line about Redis already says it if it's still the case.
+            // If the reason still applies, the line about Redis already shows it.
             Some(reason) if *reason != self.redis.now => format!("yes: {reason}"),
             _ => "yes: Redis is configured, but SQLite is in use".to_owned(),
         });
+
         let protected = (self.engine == "redis").then(|| {
             let words = match (self.protected, self.shared) {
                 (true, _) => "yes: if Redis fails, SQLite takes over with all the data",
@@ -86,6 +87,7 @@ impl Render for View {
             };
             words.to_owned()
         });
+
         let redis = self.redis.url.as_ref().map(|url| name_server(url, &self.redis.now));
         let replica = self.files.lag.map(|lag| match lag {
             0 => "up to date".to_owned(),
@@ -99,11 +101,13 @@ impl Render for View {
             self.journal.bytes.div_ceil(1_024),
             count(self.journal.processes as u64, "process")
         );
+
         let risks: Vec<String> = self
             .risks
             .iter()
             .map(|risk| format!("{}; set `{}`", risk.what, risk.fix))
             .collect();
+
         page.fields([
             ("backend", Some(backend)),
             ("namespace", Some(self.namespace.clone())),
@@ -138,7 +142,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let BackendStatus { connection, condition } = context.invocation().backend_status().await?;
 
     let return_after = duration::format_short(duration::millis(connection.config().return_after));
-    let files = Files {
+    let files = SqliteView {
         serves: condition.engine != "redis",
         state_dir: settings.state_dir.display().to_string(),
         disk_full: !connection.has_space(),
@@ -146,6 +150,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         replica_csn: condition.replica.map(|(_, replica)| replica.0),
         lag: condition.replica.map(|(known, replica)| known.0 - replica.0),
     };
+
     let now = match &condition.redis {
         RedisNow::NotAsked => "not configured".to_owned(),
         RedisNow::Serves => "in use".to_owned(),
@@ -157,6 +162,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         RedisNow::Other(what) | RedisNow::Away(what) => what.clone(),
     };
     let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());
+
     Ok(View {
         engine: condition.engine,
         namespace: connection.namespace().to_owned(),
@@ -167,13 +173,13 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         shared: condition.shared,
         reason: condition.reason,
         reported_by: condition.reported_by,
-        redis: Redis {
+        redis: RedisView {
             serves: !files.serves,
             url,
             now,
         },
         files,
-        journal: Journal {
+        journal: JournalView {
             bytes: condition.journal_bytes,
             processes: condition.journals,
         },

@@ -42,18 +42,23 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     if config.backend == BackendChoice::Files {
         config.backend = BackendChoice::Auto;
     }
+
     // Don't open it yet. After an interrupted move, neither backend is active until this command finishes the move.
     let connection = Connection::unopened(config, Style::OneShot)?;
     context.invocation().report_if_copied(&connection);
+
     let by = shell_principal(context.environment());
     let moved = Progress::during(context, "moving the workspace", connection.switch(args.to, &by));
-    let done = moved.await.map_err(|error| match error {
+    let outcome = moved.await.map_err(|error| match error {
         Error::Refused { .. } => CliError::from(error).next("list the agents", "agentcoord status"),
         _ => error.into(),
     })?;
-    let (from, engine, epoch, switched) = (done.from.word(), done.to.word(), done.epoch.0, done.from != done.to);
+
+    let from = outcome.from.word();
+    let engine = outcome.to.word();
+    let switched = outcome.from != outcome.to;
     let line = if switched {
-        let moved = format!("{} records were moved from {}", done.records, display_name(from));
+        let moved = format!("{} records were moved from {}", outcome.records, display_name(from));
         format!("the workspace now uses {}; {moved}", display_name(engine))
     } else {
         format!("the workspace already uses {}", display_name(engine))
@@ -61,8 +66,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let data = [
         ("from", from.into()),
         ("engine", engine.into()),
-        ("epoch", epoch.into()),
-        ("records", done.records.into()),
+        ("epoch", outcome.epoch.0.into()),
+        ("records", outcome.records.into()),
         ("switched", switched.into()),
     ];
     Ok(Fact::new(line, engine, data))

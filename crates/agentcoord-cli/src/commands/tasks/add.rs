@@ -42,7 +42,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH")]
     touches: Vec<String>,
     /// Delay the task until a time (2026-01-31T12:00:00Z) or by a duration (2h)
-    #[arg(long, value_name = "TIME|DURATION", value_parser = moment::future, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME|DURATION", value_parser = moment::parse_future, allow_hyphen_values = true)]
     not_before: Option<Stamp>,
     /// Maximum number of attempts [default: 3]
     #[arg(long, value_name = "N")]
@@ -86,10 +86,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .iter()
         .map(ToString::to_string)
         .collect();
+
     task.max_attempts = args.max_attempts.unwrap_or(task.max_attempts);
     task.lease = args.lease.map(duration::millis);
     task.backoff = args.backoff.map(|pause| Backoff::from_pause(duration::millis(pause)));
     task.not_before = args.not_before.map(|at| at.0);
+
     let store = context.store().await?;
     let ids = args
         .depends_on
@@ -97,17 +99,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .map(|typed| resolve_task_id(&store, "depends-on", typed));
     task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
     task.key = args.key;
+
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let created = context
-        .connection()
-        .await?
-        .run(&actor, CreateTasks::new(vec![task]))
-        .await?;
-    let key = created
-        .items
-        .into_iter()
-        .next()
-        .map(|task| task.key)
-        .unwrap_or_default();
-    find_task(context, &key).await.map(OneTask::brief)
+    let body = CreateTasks::new(vec![task]);
+    let created = context.connection().await?.run(&actor, body).await?;
+
+    let key = created.items.first().map_or("", |task| &task.key);
+    find_task(context, key).await.map(OneTask::brief)
 }

@@ -27,16 +27,14 @@ pub(crate) struct Args {
 /// claimed or the agent has left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     require_person(context.settings(), "tasks assign")?;
-    let agent = context
-        .store()
-        .await?
-        .agents()
-        .find(args.agent.strip_prefix('@').unwrap_or(&args.agent))
-        .await?;
+
+    let name = args.agent.strip_prefix('@').unwrap_or(&args.agent);
+    let agent = context.store().await?.agents().find(name).await?;
     if agent.state == AgentState::Gone {
         let message = format!("{} has no live session, so it can't work on the task", agent.name);
         return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("list live agents", "agentcoord agents"));
     }
+
     // Hooks notify coding agents of a new task, but other programs don't have hooks.
     if agent.kind == SessionKind::Process {
         context.note(&format!(
@@ -47,6 +45,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
     }
+
     assign_task(context, &args.id, Some(agent.session))
         .await
         .map(OneTask::brief)

@@ -46,7 +46,7 @@ pub(crate) struct Args {
 }
 
 /// Suggests `--tag`, in case the argument was meant as a tag.
-fn or_by_tag(error: CliError, word: &str) -> CliError {
+fn suggest_tag(error: CliError, word: &str) -> CliError {
     if word.starts_with('#') {
         return error;
     }
@@ -75,27 +75,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     context.allow_backend_wait(args.wait.unwrap_or_default());
     let repository = args.branch.as_ref().map(|_| Repository::open(context)).transpose()?;
     let queue = repository.as_ref().map(|repository| repository.land_context(context));
-    let (name, from) = (
-        args.branch.as_deref().filter(|name| !name.is_empty()),
-        args.from.as_deref(),
-    );
+    let name = args.branch.as_deref().filter(|name| !name.is_empty());
+    let from = args.from.as_deref();
     if let Some(queue) = queue {
         queue.ensure_can_switch(name, from)?;
     }
 
     let caller = context.invocation().caller(IfUnknown::Register).await?;
     let mut body = ClaimTask::new(args.tags);
-    body.id = match &args.id {
-        Some(id) => Some(
-            find_task(context, id)
-                .await
-                .map_err(|error| or_by_tag(error, id))?
-                .task
-                .key,
-        ),
-        None => None,
-    };
+    if let Some(id) = &args.id {
+        let detail = find_task(context, id).await.map_err(|error| suggest_tag(error, id))?;
+        body.id = Some(detail.task.key);
+    }
     body.lease = args.lease.map(duration::millis);
+
     let store = context.store().await?;
     let wait = Wait {
         limit: args.wait,
@@ -105,10 +98,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
     // An agent that claims a second task may have forgotten the first one.
     let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
     let outcome = claimed?.map_err(|error| explain_refusal(error, args.id.as_deref()))?;
+
     let claimed = match queue {
         Some(queue) => MaybeTask::on_branch(outcome, queue, name, from)?,
         None => outcome.into(),
     };
+
     let ids = claimed.ids();
     let others = held?
         .into_iter()

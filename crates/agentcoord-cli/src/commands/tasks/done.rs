@@ -5,7 +5,7 @@ use agentcoord_caller::{CallerError, IfUnknown};
 use serde::Serialize;
 
 use super::view::OneTask;
-use super::view::claim::{MaybeTask, went_on};
+use super::view::claim::{MaybeTask, print_done_and_next};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
@@ -44,7 +44,7 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         self.done.table(page);
-        went_on(None, self.next.as_ref(), page);
+        print_done_and_next(None, self.next.as_ref(), page);
     }
 
     fn ids(&self) -> Vec<String> {

@@ -7,7 +7,7 @@ use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::task_state::TaskState;
 use serde::Serialize;
 
-use super::view::{TaskView, grid};
+use super::view::{TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Format, Page, Render, Total, items};
@@ -82,7 +82,7 @@ impl Render for TaskList {
             "no tasks found yet"
         };
         page.list(
-            grid(&self.items).or_line(none),
+            build_grid(&self.items).or_line(none),
             self.total,
             "agentcoord tasks",
             self.cursor.as_deref(),

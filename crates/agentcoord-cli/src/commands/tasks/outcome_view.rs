@@ -88,7 +88,8 @@ pub(super) fn print_outcomes(outcomes: &[&OutcomeView], indent: usize, page: &mu
         if let Some(reason) = &outcome.reason {
             page.block(reason, indent + 2);
         } else if let Some((cut, _)) = result.char_indices().nth(limit) {
-            let (id, length) = (&outcome.id, result.chars().count());
+            let id = &outcome.id;
+            let length = result.chars().count();
             page.block(&result[..cut], indent + 2);
             page.block(
                 format!("[truncated to {limit} of {length} characters; to see it all: agentcoord tasks show {id}]"),

@@ -8,7 +8,7 @@ use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 use serde_json::json;
 
-use super::view::{OneTask, TaskView, grid};
+use super::view::{OneTask, TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::{change_task, find_task, list_dead_tasks, resolve_task_ids};
@@ -44,7 +44,7 @@ struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let grid = grid(&self.items).or_line("no dead tasks");
+        let grid = build_grid(&self.items).or_line("no dead tasks");
         page.list(grid, Total::exactly(self.items.len()), "agentcoord tasks", None);
     }
 

@@ -37,7 +37,7 @@ impl<'a> Printer<'a> {
             output::print(&format!("{}\n", serde_json::json!(event)));
         } else if !options.quiet {
             self.draw(ERASE_LINE);
-            output::complain(&format!("{}\n", describe(event)));
+            output::write_stderr(&format!("{}\n", describe(event)));
             self.track(event);
         }
     }
@@ -67,7 +67,7 @@ impl<'a> Printer<'a> {
     }
 
     fn draw(&self, text: &str) {
-        if output::is_watched() && !self.context.options().quiet {
+        if output::stderr_is_terminal() && !self.context.options().quiet {
             output::draw(text);
         }
     }

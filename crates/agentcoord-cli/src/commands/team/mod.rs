@@ -75,7 +75,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
             .unwrap_or_default(),
         onto: args.onto.clone(),
         limits: args.limits(),
-        waits_for_answers: args.serve || output::is_watched() && !context.options().no_input,
+        waits_for_answers: args.serve || output::stderr_is_terminal() && !context.options().no_input,
     };
 
     let work = read_work(context, &args).await?;
@@ -115,7 +115,8 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 }
 
 async fn read_work(context: &Context, args: &Args) -> Result<Work, CliError> {
-    let (store, reporter) = (context.store().await?, Rerun(ImportReporter(context)));
+    let store = context.store().await?;
+    let reporter = Rerun(ImportReporter(context));
     let Some(file) = &args.plan else {
         return list_open_tasks(context).await.map(Work::Queue);
     };
@@ -205,7 +206,7 @@ fn read_start(context: &Context, file: &str) -> String {
 fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<(), CliError> {
     let description = proposal.describe().join("\n");
     if is_accepted {
-        output::complain(&format!("{description}\n"));
+        output::write_stderr(&format!("{description}\n"));
         return Ok(());
     }
 
@@ -243,7 +244,8 @@ async fn follow(context: &Context, team: Team, task_ids: Vec<String>) -> Result<
         )?)
     });
 
-    let (mut interrupt, mut signal) = (Some(interrupt), None);
+    let mut interrupt = Some(interrupt);
+    let mut signal = None;
     loop {
         tokio::select! {
             event = events.recv() => match event {
@@ -255,7 +257,7 @@ async fn follow(context: &Context, team: Team, task_ids: Vec<String>) -> Result<
                 if interrupt.take().is_none() {
                     return Err(CliError::new(exit, "INTERRUPTED", "interrupted; run the same command to continue"));
                 }
-                output::complain("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
+                output::write_stderr("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
                 signal = Some(exit);
             }
         }

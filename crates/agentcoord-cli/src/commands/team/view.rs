@@ -109,7 +109,8 @@ impl Proposal {
     /// Says what a person agrees to by starting the run.
     pub(super) fn describe(&self) -> Vec<String> {
         let seats = self.agents.iter().map(|agent| usize::from(agent.count)).sum();
-        let (tasks, agents) = (count(self.task_count, "task"), count(seats, "agent"));
+        let tasks = count(self.task_count, "task");
+        let agents = count(seats, "agent");
         let mut lines = vec![format!(
             "{tasks}, {agents}, landing on {}. Check: {}",
             self.target, self.check
@@ -210,7 +211,8 @@ impl Ended {
 
         let has_landings = tasks.iter().any(|task| matches!(task.state, TaskState::Landed { .. }));
         if let Some(base) = self.base.as_deref().filter(|_| has_landings) {
-            let (base, target) = (shell_quote(base), shell_quote(target));
+            let base = shell_quote(base);
+            let target = shell_quote(target);
             page.line(format!("Review it: git diff {base}...{target}"));
             page.line(format!(
                 "Land it:   git switch {target} && agentcoord land --no-task && git switch -"

@@ -302,7 +302,7 @@ impl MonitoredLock<'_> {
             Ok(_) => {}
             Err(Error::Stale { .. }) if self.last_reported == Standing::Ended => {}
             Err(Error::Stale { .. }) => self.report(Standing::Ended),
-            Err(error) => output::complain(&format!(
+            Err(error) => output::write_stderr(&format!(
                 "warning: could not release the lock ({error}); it will be released when its session ends\n"
             )),
         }
@@ -312,7 +312,7 @@ impl MonitoredLock<'_> {
         let paths: Vec<&str> = self.grant.paths.iter().map(|path| path.as_str()).collect();
         let paths = paths.join(", ");
 
-        output::complain(&match standing {
+        output::write_stderr(&match standing {
             Standing::Live => format!("the backend is responding again; the lock on {paths} was never lost\n"),
             Standing::InDoubt => format!(
                 "warning: the lock on {paths} may be lost, because the backend isn't responding; other agents may \

@@ -45,7 +45,8 @@ pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &
         [key] => Ok(IdPrefix::parse(field, key)?),
         _ => {
             candidates.truncate(MAX_CANDIDATES);
-            let (noun, prefix) = (Noun::Task, typed.to_owned());
+            let noun = Noun::Task;
+            let prefix = typed.to_owned();
             Err(Error::Ambiguous {
                 noun,
                 prefix,

@@ -41,6 +41,6 @@ impl Reporter for ImportReporter<'_> {
 
 impl ProgressBar for Progress {
     fn set_position(&self, done: u64) {
-        self.at(done);
+        self.set_position(done);
     }
 }

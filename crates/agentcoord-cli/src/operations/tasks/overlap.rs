@@ -73,7 +73,8 @@ async fn read(context: &Context, task: &Task, wanted: &[LockPath]) -> Result<Vec
     }
 
     let store = context.store().await?;
-    let (tasks, agents) = (store.tasks(), store.agents());
+    let tasks = store.tasks();
+    let agents = store.agents();
     let filter = TaskFilter {
         statuses: TaskState::Active.statuses(),
         ..TaskFilter::default()

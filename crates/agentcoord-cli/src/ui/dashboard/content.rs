@@ -159,7 +159,8 @@ impl ContentLoader<'_> {
             }
             "agents show" => {
                 let agent = context.store().await?.agents().find(id).await?;
-                let (name, since) = (agent.name, agent.started_at);
+                let name = agent.name;
+                let since = agent.started_at;
                 let subject = Subject::Agent { name, since };
                 self.histories.with_story(context, subject, render_agent_story).await
             }
@@ -198,7 +199,7 @@ impl ContentLoader<'_> {
             return Markup::default();
         };
 
-        match self.load_details(subject.opens, &subject.id).await {
+        match self.load_details(subject.show_command, &subject.id).await {
             Ok(details) => details.body,
             // It may have disappeared since the inbox was read.
             Err(error) => html! { p.bad { (escape_line(&error.message)) } },

@@ -91,13 +91,13 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let auth = Authenticator::new(address, &args.hosts, context.environment().variable(TOKEN_VARIABLE))?;
 
     if requested.is_none() && address.port() != DEFAULT_PORTS.start {
-        output::complain(&format!(
+        output::write_stderr(&format!(
             "port {} is in use; using {} instead\n",
             DEFAULT_PORTS.start,
             address.port()
         ));
     }
-    output::complain(&startup_message(&auth, access));
+    output::write_stderr(&startup_message(&auth, access));
 
     let (log_sender, log) = watch::channel(EventLog::new());
     let (request_sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);

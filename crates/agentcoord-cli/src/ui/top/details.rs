@@ -111,7 +111,7 @@ impl Details {
 
     fn render_lines(&self, width: usize) -> Vec<Line> {
         // Keys do the work here, so leave out the commands that the output would suggest.
-        let mut page = Page::new(width, None).with_ways(|_| String::new());
+        let mut page = Page::new(width, None).with_command_hints(|_| String::new());
         for entry in &self.entries {
             page.gap();
             match &entry.result {

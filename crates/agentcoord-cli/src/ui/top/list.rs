@@ -53,7 +53,7 @@ impl List {
         } else {
             usize::MAX
         };
-        let mut page = Page::new(width, Some(page_height)).with_ways(tab_hint);
+        let mut page = Page::new(width, Some(page_height)).with_command_hints(tab_hint);
         output.table(&mut page);
         self.lines = filter_lines(&page, &self.filter, width);
 
@@ -78,7 +78,7 @@ impl List {
             Some(first) => self
                 .marked
                 .iter()
-                .filter(|marked| marked.opens == first.opens)
+                .filter(|marked| marked.show_command == first.show_command)
                 .collect(),
             None => self.selected.iter().collect(),
         }

@@ -27,7 +27,7 @@ use crate::commands::Dispatch;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{is_screen, is_watched};
+use crate::output::{stderr_is_terminal, stdout_is_terminal};
 
 /// The options for `top`.
 #[derive(Debug, clap::Args)]
@@ -40,10 +40,10 @@ pub(crate) struct Args {
 
 /// Shows the workspace until the user quits.
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
-    if !is_screen() {
+    if !stdout_is_terminal() {
         return Err(CliError::invalid("`top` needs a terminal").next("for a one-time summary", "agentcoord status"));
     }
-    if context.options().verbose > 0 && is_watched() {
+    if context.options().verbose > 0 && stderr_is_terminal() {
         let command = "agentcoord -v top 2> top.log";
         return Err(CliError::invalid("log output would garble the screen").next("redirect the log to a file", command));
     }

@@ -35,14 +35,14 @@ impl Snapshot {
             Tab::Pane(pane) => runner.run(&pane.list_command()).await,
             Tab::Log => {
                 let lines = Vec::from_iter(log.borrow().iter().map(|line| line.text.trim_end().to_owned()));
-                Ok(Fact::of_lines(lines, []).into_answer())
+                Ok(Fact::from_lines(lines, []).into_answer())
             }
             Tab::MergeQueue => runner.run(&CommandLine::new("queue")).await,
         };
 
         let mut details = Vec::new();
         for subject in &query.subjects {
-            details.push(runner.run(&details_command(subject.opens, &subject.id)).await);
+            details.push(runner.run(&details_command(subject.show_command, &subject.id)).await);
         }
 
         // If this fails, the tab bar just keeps its previous count.

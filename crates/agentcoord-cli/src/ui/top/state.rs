@@ -89,7 +89,7 @@ impl State {
             self.list.action_targets().first().copied()
         };
         subject.map_or_else(Vec::new, |subject| {
-            available_actions(subject.opens, Some(subject.state))
+            available_actions(subject.show_command, Some(subject.state))
         })
     }
 

@@ -97,7 +97,7 @@ async fn serve_and_play(
 
     let relay_messages = async {
         while let Ok(Some(line)) = messages.next_line().await {
-            output::complain(&format!("{line}\n"));
+            output::write_stderr(&format!("{line}\n"));
         }
         server.await
     };
@@ -107,9 +107,9 @@ async fn serve_and_play(
         // The person may have caused this, for example by evicting an agent, so they get to look around.
         if let Err(error) = story.play().await {
             *exit = Exit::Failed;
-            output::complain(&text::error(&error));
+            output::write_stderr(&text::error(&error));
         }
-        output::complain(
+        output::write_stderr(
             "\nThe demo is over, but the dashboard is still running. Press Ctrl-C to stop it and clean up.\n",
         );
         std::future::pending().await

@@ -217,7 +217,7 @@ impl<'a> Story<'a> {
 
     fn narrate(&self, step: &str, text: &str) {
         if !self.is_quiet {
-            output::complain(&format!("{step:<9} {text}\n"));
+            output::write_stderr(&format!("{step:<9} {text}\n"));
         }
     }
 

@@ -3,7 +3,7 @@
 use agentcoord_land::{LandContext, Switched, Work};
 use serde::Serialize;
 
-use super::{OneTask, TaskView, fields};
+use super::{OneTask, TaskView, print_details};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::landings::describe_switch;
@@ -80,7 +80,7 @@ impl From<ClaimOutcome> for MaybeTask {
 impl Render for MaybeTask {
     fn table(&self, page: &mut Page) {
         match &self.task {
-            Some(task) => fields(task, true, page),
+            Some(task) => print_details(task, true, page),
             None if !self.left.as_ref().is_some_and(RemainingTasks::may_become_available) => {
                 page.line("no task to claim");
             }
@@ -89,6 +89,7 @@ impl Render for MaybeTask {
                 page.line("no task to claim   (to wait for one: agentcoord tasks claim --until-empty --wait 10m)");
             }
         }
+
         for overlap in &self.overlaps {
             page.toned(Tone::Warn, overlap.to_string());
         }
@@ -119,7 +120,7 @@ impl Render for MaybeTask {
 }
 
 /// Prints the task that was completed, followed by the one that was claimed next.
-pub(crate) fn went_on(done: Option<&OneTask>, next: Option<&MaybeTask>, page: &mut Page) {
+pub(crate) fn print_done_and_next(done: Option<&OneTask>, next: Option<&MaybeTask>, page: &mut Page) {
     if let Some(done) = done {
         page.line(format!("completed {}", task_label(&done.task.id, &done.task.title)));
     }

@@ -13,11 +13,12 @@ use agentcoord_plan::shorten_title;
 use serde::{Deserialize, Serialize};
 
 use super::outcome_view::{OutcomeView, print_outcomes};
+use crate::output::text::join_nonempty;
 use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
 use crate::story::StoryView;
 
 /// The maximum number of dependencies or failed attempts to print.
-const LISTED: usize = 20;
+const MAX_LISTED_ROWS: usize = 20;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TaskView {
@@ -55,7 +56,7 @@ pub(crate) struct TaskView {
     /// True if no live agent has all the required capabilities.
     stranded: bool,
     #[serde(flatten)]
-    long: Option<Long>,
+    details: Option<DetailFields>,
     /// Only for commands that show a task or hand it to an agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     dependency_results: Option<Vec<OutcomeView>>,
@@ -63,7 +64,7 @@ pub(crate) struct TaskView {
 
 impl TaskView {
     pub(crate) fn with_dependency_results(mut self, outcomes: Vec<TaskOutcome>) -> Self {
-        for dependency in self.long.iter_mut().flat_map(|long| &mut long.dependencies) {
+        for dependency in self.details.iter_mut().flat_map(|details| &mut details.dependencies) {
             let outcome = outcomes.iter().find(|outcome| outcome.id == dependency.id);
             dependency.title = outcome.and_then(|outcome| outcome.title.clone());
         }
@@ -75,7 +76,7 @@ impl TaskView {
 
 /// Fields that lists leave out.
 #[derive(Clone, Debug, Serialize)]
-struct Long {
+struct DetailFields {
     depends_on: Vec<String>,
     dependencies: Vec<DependencyView>,
     failed_attempts: Vec<FailedAttemptView>,
@@ -152,7 +153,7 @@ impl From<Task> for TaskView {
             note: task.note,
             percent: task.percent,
             stranded,
-            long: None,
+            details: None,
             dependency_results: None,
         }
     }
@@ -160,14 +161,18 @@ impl From<Task> for TaskView {
 
 impl From<TaskDetail> for TaskView {
     fn from(detail: TaskDetail) -> Self {
-        let dependency = |d: Dependency| DependencyView {
-            id: d.key,
+        let to_view = |dependency: Dependency| DependencyView {
+            id: dependency.key,
             title: None,
-            status: d.status,
+            status: dependency.status,
         };
-        let long = Long {
-            depends_on: detail.depends_on.iter().map(|d| d.key.clone()).collect(),
-            dependencies: detail.depends_on.into_iter().map(dependency).collect(),
+        let details = DetailFields {
+            depends_on: detail
+                .depends_on
+                .iter()
+                .map(|dependency| dependency.key.clone())
+                .collect(),
+            dependencies: detail.depends_on.into_iter().map(to_view).collect(),
             failed_attempts: detail
                 .failed_attempts
                 .into_iter()
@@ -178,13 +183,13 @@ impl From<TaskDetail> for TaskView {
             result: detail.result.as_deref().map(JsonText::parse_or_quote),
         };
         Self {
-            long: Some(long),
+            details: Some(details),
             ..Self::from(detail.task)
         }
     }
 }
 
-fn tone(status: TaskStatus) -> Tone {
+fn status_tone(status: TaskStatus) -> Tone {
     match status {
         TaskStatus::Failed | TaskStatus::Dead => Tone::Bad,
         TaskStatus::Blocked => Tone::Warn,
@@ -195,7 +200,7 @@ fn tone(status: TaskStatus) -> Tone {
 
 impl TaskView {
     /// Returns its state, plus the number of dependencies that finished without completing.
-    fn standing(&self) -> String {
+    fn describe_state(&self) -> String {
         match self.lost {
             0 => self.state.word().to_owned(),
             n => format!("{}, {n} lost", self.state.word()),
@@ -203,7 +208,7 @@ impl TaskView {
     }
 }
 
-pub(crate) fn grid(items: &[TaskView]) -> Grid {
+pub(crate) fn build_grid(items: &[TaskView]) -> Grid {
     let mut grid = Grid::new([
         "ID",
         "STATUS",
@@ -215,6 +220,7 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
         "PROGRESS",
         "ENDED",
     ]);
+
     for task in items {
         let percent = task.percent.filter(|_| !task.status.is_final());
         // While an agent has the task, what matters is how long it's been working on it.
@@ -222,7 +228,7 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
         let title = shorten_title(&task.title);
         let cells = [
             task.id.clone(),
-            task.standing(),
+            task.describe_state(),
             task.priority.to_string(),
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
@@ -232,11 +238,12 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
             percent.map(|percent| format!("{percent}%")).unwrap_or_default(),
             task.completed_at.map(ago).unwrap_or_default(),
         ];
+
         let tone = match task {
             // A task with a lost dependency will never start on its own.
             TaskView { lost: 1.., .. } => Tone::Bad,
             TaskView { stranded: true, .. } => Tone::Warn,
-            _ => tone(task.status),
+            _ => status_tone(task.status),
         };
         grid.row(tone, cells).about("tasks show", &task.id, task.status.word());
     }
@@ -244,9 +251,8 @@ pub(crate) fn grid(items: &[TaskView]) -> Grid {
 }
 
 /// Prints a task. An agent that has just claimed it only sees the fields it needs for the work.
-fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
-    let known = |text: String| (!is_claimed).then_some(text);
-    let list = |words: &[String]| (!words.is_empty()).then(|| words.join(", "));
+fn print_details(task: &TaskView, is_claimed: bool, page: &mut Page) {
+    let unless_claimed = |text: String| (!is_claimed).then_some(text);
     let progress = match (&task.note, task.percent) {
         (Some(note), Some(percent)) => Some(format!("{percent}%  {note}")),
         (None, Some(percent)) => Some(format!("{percent}%")),
@@ -259,6 +265,7 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
             task.attempt, task.max_attempts
         ),
     };
+
     let waits_for = match (task.waits_for, task.lost) {
         (0, _) => None,
         (1, 0) => Some("1 task".to_owned()),
@@ -271,19 +278,21 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
     } else {
         ""
     };
-    // These say nothing once it has ended, or while it's up to a person when it continues.
+
+    // Start times don't apply once the task has ended, or while it's waiting for a person.
     let is_current = !task.status.is_final() && task.state != TaskState::Waiting;
     let start = task.not_before.filter(|_| is_current);
+
     page.set_state(task.status.word());
     page.fields([
         ("id", Some(task.id.clone())),
         ("issue", task.issue.map(|number| format!("#{number}{closes}"))),
         ("title", Some(task.title.clone())),
-        ("status", known(task.state.word().to_owned())),
-        ("priority", known(task.priority.to_string())),
-        ("tags", list(&task.tags)),
-        ("requires", list(&task.requires)),
-        ("touches", list(&task.touches)),
+        ("status", unless_claimed(task.state.word().to_owned())),
+        ("priority", unless_claimed(task.priority.to_string())),
+        ("tags", join_nonempty(&task.tags)),
+        ("requires", join_nonempty(&task.requires)),
+        ("touches", join_nonempty(&task.touches)),
         ("waits for", waits_for),
         (
             "not before",
@@ -295,33 +304,35 @@ fn fields(task: &TaskView, is_claimed: bool, page: &mut Page) {
             task.stranded
                 .then(|| "no live agent has all required capabilities".to_owned()),
         ),
-        ("claimed by", task.claimed_by.clone().and_then(known)),
-        ("claimed", task.claimed_at.map(ago).and_then(known)),
+        ("claimed by", task.claimed_by.clone().and_then(unless_claimed)),
+        ("claimed", task.claimed_at.map(ago).and_then(unless_claimed)),
         ("deadline", task.deadline.map(Stamp::ahead)),
-        ("token", task.token.map(|t| t.to_string()).and_then(known)),
+        ("token", task.token.map(|t| t.to_string()).and_then(unless_claimed)),
         (
             "attempt",
             if task.attempt + task.crashes > 1 {
                 Some(attempt)
             } else {
-                known(attempt)
+                unless_claimed(attempt)
             },
         ),
         ("progress", progress.filter(|_| !task.status.is_final())),
         ("error", task.error.clone()),
         (
             "created",
-            known(format!("{} by {}", ago(task.created_at), task.created_by)),
+            unless_claimed(format!("{} by {}", ago(task.created_at), task.created_by)),
         ),
         ("ended", task.completed_at.map(ago)),
     ]);
-    let Some(long) = &task.long else { return };
-    dependencies(&long.dependencies, page);
-    failed_attempts(&long.failed_attempts, page);
+
+    let Some(details) = &task.details else { return };
+    print_dependencies(&details.dependencies, page);
+    print_failed_attempts(&details.failed_attempts, page);
+
     let texts = [
-        ("description", long.description.clone()),
-        ("payload", long.payload.as_ref().map(JsonText::pretty)),
-        long.result.as_ref().map_or(("result", None), describe_result),
+        ("description", details.description.clone()),
+        ("payload", details.payload.as_ref().map(JsonText::pretty)),
+        details.result.as_ref().map_or(("result", None), describe_result),
     ];
     for (name, text) in texts {
         if let Some(text) = text {
@@ -372,14 +383,15 @@ fn describe_result(result: &JsonText) -> (&'static str, Option<String>) {
 }
 
 /// Prints a task's dependencies, starting with the ones that aren't completed.
-fn dependencies(all: &[DependencyView], page: &mut Page) {
+fn print_dependencies(all: &[DependencyView], page: &mut Page) {
     if all.is_empty() {
         return;
     }
+
     page.gap();
     page.line("depends on");
-    let is_done = |d: &DependencyView| d.status == Some(TaskStatus::Completed);
-    let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|d| is_done(d));
+    let is_done = |dependency: &DependencyView| dependency.status == Some(TaskStatus::Completed);
+    let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|dependency| is_done(dependency));
     let mut grid = Grid::new(["ID", "STATUS", "TITLE"]);
 
     // The list may be truncated, and the open dependencies are the ones that hold up the task.
@@ -391,26 +403,23 @@ fn dependencies(all: &[DependencyView], page: &mut Page) {
             row.about("tasks show", id, status.word());
         }
     }
-    page.excerpt(grid, LISTED);
+    page.excerpt(grid, MAX_LISTED_ROWS);
 }
 
 /// Prints the most recent attempts that failed or were lost.
-fn failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
+fn print_failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
     if all.is_empty() {
         return;
     }
+
     page.gap();
     page.line("unsuccessful attempts");
-    for failed in &all[all.len().saturating_sub(LISTED)..] {
+    for failed in &all[all.len().saturating_sub(MAX_LISTED_ROWS)..] {
         let by = failed.by.as_deref().unwrap_or("unknown");
         let end = if failed.crashed { "lost" } else { "failed" };
+        let reason = escape_line(&failed.reason);
         page.block(
-            format!(
-                "{}  {end} {} by {by}: {}",
-                failed.attempt,
-                ago(failed.at),
-                escape_line(&failed.reason)
-            ),
+            format!("{}  {end} {} by {by}: {reason}", failed.attempt, ago(failed.at)),
             2,
         );
     }
@@ -448,8 +457,10 @@ impl Render for OneTask {
     fn table(&self, page: &mut Page) {
         let task = &self.task;
         if self.full {
-            fields(task, false, page);
-            self.story.iter().for_each(|story| story.print(page));
+            print_details(task, false, page);
+            if let Some(story) = &self.story {
+                story.print(page);
+            }
         } else {
             page.line(format!(
                 "{}  {}  {}",
@@ -472,7 +483,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn age_of_a_claimed_task_is_that_of_its_claim() {
+    fn claimed_task_shows_the_age_of_its_claim() {
         let hours_ago = |hours: u64| Stamp::now().0 - hours * 3_600_000;
         let cells = |status, claimed_at| {
             let record = TaskRecord {
@@ -488,7 +499,7 @@ mod tests {
                 next_attempt_at: None,
                 stranded: false,
             };
-            grid(&[task.into()]).rows()[0].cells.concat()
+            build_grid(&[task.into()]).rows()[0].cells.concat()
         };
 
         assert!(cells(TaskStatus::Claimed, Some(hours_ago(2))).ends_with("2h ago"));

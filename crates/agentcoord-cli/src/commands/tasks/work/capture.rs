@@ -13,7 +13,7 @@ use crate::output::Stream;
 /// The size of a pipe. Emptying it in one read keeps a line from being split by another command's output.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How long to wait for more output after a command has exited. A process that left its group may hold the pipes open.
-const DRAIN: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How much of the end of the output is kept. It leaves room for the rest of a failure reason.
 const TAIL_BYTES: usize = limits::NOTE_BYTES / 2;
 /// If stdout continues for this long after stderr's last line, that line was only a progress note.
@@ -68,7 +68,7 @@ impl Capture {
         let mut pipe = pipe?;
         let abandoned = async {
             exited.await;
-            tokio::time::sleep(DRAIN).await;
+            tokio::time::sleep(DRAIN_TIMEOUT).await;
         };
         tokio::pin!(abandoned);
 
@@ -175,7 +175,7 @@ impl Capture {
 }
 
 /// Returns the line of a failed command's output that's most likely to say why it failed.
-pub(super) fn last_words(stdout: &Capture, stderr: &Capture) -> Option<String> {
+pub(super) fn error_summary(stdout: &Capture, stderr: &Capture) -> Option<String> {
     let is_stderr_stale = stdout.last_read > stderr.last_read.map(|at| at + STALE_AFTER);
     let (first, second) = if is_stderr_stale {
         (stdout, stderr)

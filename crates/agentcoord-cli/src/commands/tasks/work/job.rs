@@ -17,16 +17,16 @@ use tokio::process::{ChildStdout, Command};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::capture::{Capture, Destination, ResultFormat, last_words};
+use super::capture::{Capture, Destination, ResultFormat, error_summary};
 use super::exit_codes::ExitCodes;
-use super::shutdown::{GRACE, Shutdown, Stage};
+use super::shutdown::{KILL_GRACE_PERIOD, Shutdown, Stage};
 use crate::commands::tasks::view::TaskView;
 use crate::exit::Exit;
 use crate::output::{self, Stream};
 use crate::process;
 
 /// The largest task that's passed in full in the environment. The OS limits a variable to 128 KiB.
-const VARIABLE_BYTES: usize = 100 * 1024;
+const MAX_VARIABLE_BYTES: usize = 100 * 1024;
 
 /// A service manager signals the worker and its commands in no particular order. So after a command has exited because
 /// of a signal, the worker waits this long for its own before it blames the task.
@@ -36,7 +36,7 @@ const SHORT_SIGNAL_DELAY: Duration = Duration::from_millis(50);
 
 /// What all of a worker's commands share.
 #[derive(Debug)]
-pub(super) struct Crew {
+pub(super) struct JobRunner {
     pub(super) words: Vec<String>,
     pub(super) directory: PathBuf,
     pub(super) merge_queue: Queue,
@@ -52,28 +52,31 @@ pub(super) struct Crew {
     pub(super) progress: Notify,
 }
 
-impl Crew {
-    pub(super) async fn perform(&self, task: &Task, claim_over: ClaimOver) -> Handled {
+impl JobRunner {
+    pub(super) async fn run_task(&self, task: &Task, claim_over: ClaimOver) -> Handled {
         let view = TaskView::from(task.detail().clone()).with_dependency_results(task.dependency_results().await?);
         let input = serde_json::to_string(&view)?;
-        let command = self.command(task, &input)?;
+        let command = self.build_task_command(task, &input)?;
         let spawned = self.supervisor.spawn(command);
-        let mut supervised = spawned.map_err(|error| self.cannot_start(&error))?;
+        let mut supervised = spawned.map_err(|error| self.handle_start_failure(&error))?;
 
         let child = &mut supervised.child;
-        let pipes = (child.stdout.take(), child.stderr.take());
-        let mut stdout = Capture::new(self.destination(Stream::Stdout, task));
-        let mut stderr = Capture::new(self.destination(Stream::Stderr, task));
+        let stdout_pipe = child.stdout.take();
+        let stderr_pipe = child.stderr.take();
+        let mut stdout = Capture::new(self.choose_destination(Stream::Stdout, task));
+        let mut stderr = Capture::new(self.choose_destination(Stream::Stderr, task));
+
         let exited = Notify::new();
-        let (stdout_ends, stderr_ends) = (exited.notified(), exited.notified());
+        let stdout_ends = exited.notified();
+        let stderr_ends = exited.notified();
         let (ended, open_stdout, _) = tokio::join!(
             async {
-                let ended = self.accompany(supervised, &input, claim_over).await;
+                let ended = self.supervise(supervised, &input, claim_over).await;
                 exited.notify_waiters();
                 ended
             },
-            stdout.read(pipes.0, stdout_ends, &self.progress),
-            stderr.read(pipes.1, stderr_ends, &self.progress),
+            stdout.read(stdout_pipe, stdout_ends, &self.progress),
+            stderr.read(stderr_pipe, stderr_ends, &self.progress),
         );
 
         if let Some(pipe) = open_stdout.filter(|_| self.result.is_none()) {
@@ -106,16 +109,17 @@ impl Crew {
                 self.shutdown.begin(exit);
                 Err(Failure::put_back("the worker's stdout was closed"))
             }
-            exit => Err(self.judge_failure(exit, last_words(&stdout, &stderr)).await),
+            exit => Err(self.classify_failure(exit, error_summary(&stdout, &stderr)).await),
         }
     }
 
-    fn command(&self, task: &Task, whole: &str) -> Result<Command, Failure> {
+    fn build_task_command(&self, task: &Task, task_json: &str) -> Result<Command, Failure> {
         let mut command = process::build_command(&self.words);
         command
             .current_dir(&self.directory)
             .envs(self.environment.iter().map(|(name, value)| (name, value)));
-        command.env("AGENTCOORD_TASK", fit_in_variable(task.detail(), whole)?);
+
+        command.env("AGENTCOORD_TASK", fit_in_variable(task.detail(), task_json)?);
         command.env(TASK_ID, task.id());
         let token = task.token().to_string();
         command
@@ -134,7 +138,7 @@ impl Crew {
         Ok(command)
     }
 
-    fn destination(&self, stream: Stream, task: &Task) -> Destination {
+    fn choose_destination(&self, stream: Stream, task: &Task) -> Destination {
         if stream == Stream::Stdout && self.result.is_some() {
             Destination::Result
         } else if self.is_parallel && stream.is_terminal() {
@@ -145,11 +149,11 @@ impl Crew {
     }
 
     /// Handles a command that can't be started: the task returns to the queue, and the worker exits.
-    fn cannot_start(&self, error: &std::io::Error) -> Failure {
+    fn handle_start_failure(&self, error: &std::io::Error) -> Failure {
         // Several tasks can fail here at once for the same reason, so only report the first.
         if self.shutdown.begin(process::start_failure_exit(error)) {
             let program = escape_line(self.words.first().map_or("", String::as_str));
-            output::complain(&format!("error: could not start {program}: {error}\n"));
+            output::write_stderr(&format!("error: could not start {program}: {error}\n"));
         }
         // The task isn't at fault, so it keeps all its attempts.
         Failure::put_back("the command could not be started")
@@ -157,7 +161,7 @@ impl Crew {
 
     /// Writes the task to the command's stdin, and waits until the command and everything it started are gone.
     /// Returns its exit status, and whether it had to be stopped.
-    async fn accompany(
+    async fn supervise(
         &self,
         mut supervised: Supervised,
         input: &str,
@@ -179,19 +183,19 @@ impl Crew {
             _ = claim_over => Some(Signal::TERM),
             signal = self.shutdown.stop_signal() => Some(signal),
         };
-        let deadline = async { drop(tokio::time::timeout(GRACE, self.shutdown.reach(Stage::Kill)).await) };
+        let deadline = async { drop(tokio::time::timeout(KILL_GRACE_PERIOD, self.shutdown.reach(Stage::Kill)).await) };
         let status = supervised.stop(stop.unwrap_or(Signal::TERM), deadline).await?;
         Ok((status, stop.is_some()))
     }
 
     /// Decides what a command's failure means for its task.
-    async fn judge_failure(&self, exit: Exit, last_words: Option<String>) -> Failure {
+    async fn classify_failure(&self, exit: Exit, error_summary: Option<String>) -> Failure {
         let what = match exit {
             Exit::Code(code) => format!("exit code {code}"),
             Exit::Signal(signal) => format!("ended by signal {signal}"),
             _ => "ended for an unknown reason".to_owned(),
         };
-        let reason = match last_words {
+        let reason = match error_summary {
             Some(words) => format!("{what}: {words}"),
             None => what,
         };
@@ -234,13 +238,13 @@ fn keep_relaying(pipe: ChildStdout) {
 
 /// Returns as much of a task as fits in an environment variable. Dependency results are dropped first, then the long
 /// text fields.
-fn fit_in_variable(task: &TaskDetail, whole: &str) -> serde_json::Result<String> {
-    if whole.len() <= VARIABLE_BYTES {
-        return Ok(whole.to_owned());
+fn fit_in_variable(task: &TaskDetail, task_json: &str) -> serde_json::Result<String> {
+    if task_json.len() <= MAX_VARIABLE_BYTES {
+        return Ok(task_json.to_owned());
     }
 
     let without_results = serde_json::to_string(&TaskView::from(task.clone()))?;
-    if without_results.len() <= VARIABLE_BYTES {
+    if without_results.len() <= MAX_VARIABLE_BYTES {
         return Ok(without_results);
     }
 

@@ -23,8 +23,8 @@ use tokio::sync::{Notify, watch};
 
 use self::capture::ResultFormat;
 use self::exit_codes::{ExitCodes, SnoozeRule};
-use self::job::Crew;
-use self::report::{report_crashed_tasks, summary, tell, tell_fate};
+use self::job::JobRunner;
+use self::report::{report_crashed_tasks, report_fate, report_task, summarize};
 use self::shutdown::{Shutdown, Stage};
 use crate::context::Context;
 use crate::error::CliError;
@@ -132,7 +132,7 @@ pub(crate) struct View {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        page.line(summary(&self.worked));
+        page.line(summarize(&self.worked));
     }
 
     fn exit(&self) -> Exit {
@@ -182,7 +182,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         (false, false) => None,
     };
     let (landings, submitted) = tokio::sync::mpsc::unbounded_channel();
-    let crew = Arc::new(Crew {
+    let runner = Arc::new(JobRunner {
         words: args.command,
         directory: context.settings().cwd.clone(),
         merge_queue: open_queue(context)?,
@@ -212,10 +212,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let is_quiet = context.options().quiet;
     let outcome = tokio::select! {
-        outcome = run_commands(worker, &crew, is_quiet) => outcome,
-        never = crew.shutdown.listen(signals) => match never {},
-        never = supervise_workers(context, &crew.merge_queue, submitted) => match never {},
-        never = report_progress(&client, &crew.progress) => match never {},
+        outcome = run_commands(worker, &runner, is_quiet) => outcome,
+        never = runner.shutdown.listen(signals) => match never {},
+        never = supervise_workers(context, &runner.merge_queue, submitted) => match never {},
+        never = report_progress(&client, &runner.progress) => match never {},
     };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
     close_session(&client, "claimed tasks will return to the queue when it expires").await;
@@ -223,40 +223,42 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let has_crashed_task = report_crashed_tasks(context, args.tags, started).await;
 
     if result.is_none() && !is_quiet {
-        output::complain(&format!("{}\n", summary(&worked)));
+        output::write_stderr(&format!("{}\n", summarize(&worked)));
     }
     Ok(View {
         worked,
-        exit: crew.shutdown.exit().or(has_crashed_task.then_some(Exit::CheckFailed)),
+        exit: runner.shutdown.exit().or(has_crashed_task.then_some(Exit::CheckFailed)),
         silent: result.is_none(),
     })
 }
 
 /// Runs the worker, and returns once all its commands are gone.
-async fn run_commands(worker: Worker, crew: &Arc<Crew>, is_quiet: bool) -> agentcoord::Result<Worked> {
+async fn run_commands(worker: Worker, runner: &Arc<JobRunner>, is_quiet: bool) -> agentcoord::Result<Worked> {
     let worker = worker
-        .on_fate(move |task, fate| tell_fate(task, fate, is_quiet))
-        .until(crew.shutdown.reach(Stage::Finish))
-        .release_when(crew.shutdown.reach(Stage::Release));
+        .on_fate(move |task, fate| report_fate(task, fate, is_quiet))
+        .until(runner.shutdown.reach(Stage::Finish))
+        .release_when(runner.shutdown.reach(Stage::Release));
 
     let jobs = watch::Sender::new(());
-    let (shared, shared_jobs) = (Arc::clone(crew), jobs.clone());
+    let shared = Arc::clone(runner);
+    let shared_jobs = jobs.clone();
     let outcome = worker
         .run_raw(Arc::new(move |task, claim_over| {
             if !is_quiet {
-                tell(&task, "started");
+                report_task(&task, "started");
             }
             // The worker drops its handlers if it loses its session, but a command still needs time to exit.
-            let (crew, running) = (Arc::clone(&shared), shared_jobs.subscribe());
+            let runner = Arc::clone(&shared);
+            let running = shared_jobs.subscribe();
             let job = tokio::spawn(async move {
                 let _running = running;
-                crew.perform(&task, claim_over).await
+                runner.run_task(&task, claim_over).await
             });
             Box::pin(async move { job.await.map_err(Failure::retry)? })
         }))
         .await;
 
-    crew.shutdown.wait_for_commands().await;
+    runner.shutdown.wait_for_commands().await;
     tokio::time::timeout(LAST_OUTPUT_WAIT, jobs.closed())
         .await
         .unwrap_or(());

@@ -11,16 +11,20 @@ use crate::operations::tasks::lookup::list_dead_tasks;
 use crate::output;
 
 /// Prints a line about a task.
-pub(super) fn tell(task: &Task, news: &str) {
-    let (title, news) = (escape_line(task.title()), escape_line(news));
-    output::complain(&format!("{} {title}: {news}\n", task.id()));
+pub(super) fn report_task(task: &Task, message: &str) {
+    output::write_stderr(&format!(
+        "{} {}: {}\n",
+        task.id(),
+        escape_line(task.title()),
+        escape_line(message)
+    ));
 }
 
 /// Says what became of a task. A quiet worker only reports failures.
-pub(super) fn tell_fate(task: &Task, fate: &Fate, is_quiet: bool) {
+pub(super) fn report_fate(task: &Task, fate: &Fate, is_quiet: bool) {
     let format = |delay: &Duration| duration::format_short(duration::millis(*delay));
 
-    let news = match fate {
+    let message = match fate {
         Fate::Retried(reason, delay) => format!("{reason} (next attempt in about {})", format(delay)),
         Fate::Dead(reason) | Fate::Failed(reason) | Fate::Lost { reason, is_dead: true } => {
             format!("{reason} (won't be retried)")
@@ -32,7 +36,7 @@ pub(super) fn tell_fate(task: &Task, fate: &Fate, is_quiet: bool) {
         Fate::Delegated => "still in the merge queue".to_owned(),
         Fate::Lost { reason, .. } => format!("lost ({reason})"),
     };
-    tell(task, &news);
+    report_task(task, &message);
 }
 
 /// Reports the tasks that have lost their last worker since `since`, and returns whether there are any. That worker
@@ -45,7 +49,7 @@ pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, s
 
     for task in &tasks {
         let title = escape_line(&task.title);
-        output::complain(&format!(
+        output::write_stderr(&format!(
             "{} {title}: dead after losing {} workers\n",
             task.key, task.crashes
         ));
@@ -53,7 +57,7 @@ pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, s
     !tasks.is_empty()
 }
 
-pub(super) fn summary(worked: &Worked) -> String {
+pub(super) fn summarize(worked: &Worked) -> String {
     let Worked {
         completed,
         retried,
@@ -61,6 +65,7 @@ pub(super) fn summary(worked: &Worked) -> String {
         released,
         lost,
     } = worked;
+
     let mut parts = vec![format!("{completed} done")];
     for (count, what) in [
         (retried, "retried"),

@@ -11,7 +11,7 @@ use crate::output::{self, text::count};
 use crate::process::Signals;
 
 /// How long a command gets to exit after a signal before it's killed.
-pub(super) const GRACE: Duration = Duration::from_secs(5);
+pub(super) const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// The stages of a shutdown, in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,10 +86,10 @@ impl Shutdown {
         let second = signals.wait().await;
         self.forwarded.get_or_init(|| second);
         self.advance(Stage::Stop);
-        self.announce(&format!("to exit, for up to {}s", GRACE.as_secs()));
+        self.announce(&format!("to exit, for up to {}s", KILL_GRACE_PERIOD.as_secs()));
 
         // A third signal cuts the grace period short.
-        drop(tokio::time::timeout(GRACE, signals.wait()).await);
+        drop(tokio::time::timeout(KILL_GRACE_PERIOD, signals.wait()).await);
         self.advance(Stage::Kill);
         self.wait_for_commands().await;
         self.advance(Stage::Release);
@@ -99,7 +99,7 @@ impl Shutdown {
     fn announce(&self, what_for: &str) {
         let running = *self.commands.borrow();
         if running > 0 {
-            output::complain(&format!(
+            output::write_stderr(&format!(
                 "stopping: waiting for {} {what_for}\n",
                 count(running, "command")
             ));

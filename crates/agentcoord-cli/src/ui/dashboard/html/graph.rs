@@ -192,7 +192,8 @@ mod tests {
     /// Builds 100 chains of 100 tasks. The first 20 chains are done, and the others are ready to start.
     fn large_graph() -> TaskGraph {
         let nodes = (0..10_000).map(|index| {
-            let (layer, chain) = (index / 100, index % 100);
+            let layer = index / 100;
+            let chain = index % 100;
             Node {
                 key: format!("t{index:04}"),
                 task: None,

@@ -104,7 +104,7 @@ fn read_start_times(tasks: &dyn Answer) -> HashMap<String, Stamp> {
             let task: Value = serde_json::from_str(line).ok()?;
             let id = task["id"].as_str()?;
             let start = task["retry_at"].as_str().or(task["not_before"].as_str())?;
-            Some((id.to_owned(), moment::exact(start).ok()?))
+            Some((id.to_owned(), moment::parse_rfc3339(start).ok()?))
         })
         .collect()
 }

@@ -61,7 +61,8 @@ pub(in crate::ui::dashboard) fn render_merge_queue(queue: &MergeQueue, params: &
 
 /// Renders what the overview shows of the queue.
 pub(in crate::ui::dashboard) fn render_queue_summary(queue: &MergeQueue) -> Markup {
-    let (url, failed) = (View::MergeQueue.url(), &queue.failed.attempts);
+    let url = View::MergeQueue.url();
+    let failed = &queue.failed.attempts;
 
     html! {
         @if !queue.queued.is_empty() || !failed.is_empty() {

@@ -25,7 +25,7 @@ impl<'a> NeedRow<'a> {
         Self {
             // The ID column is blank for agents, but the subject always has an ID.
             id: row.subject.as_ref().map_or("", |subject| &subject.id),
-            show_command: row.subject.as_ref().map_or("", |subject| subject.opens),
+            show_command: row.subject.as_ref().map_or("", |subject| subject.show_command),
             kind: &row.cells[1],
             agent: &row.cells[2],
             description: &row.cells[3],

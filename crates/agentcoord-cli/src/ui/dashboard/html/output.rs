@@ -25,7 +25,7 @@ pub(in crate::ui::dashboard) struct DetailsPage<'a> {
 
 /// Lays out a command's output with all its rows. Suggested commands are left out, since links and buttons replace them.
 pub(in crate::ui::dashboard) fn to_full_page(output: &dyn Answer) -> Page {
-    let mut page = Page::new(PAGE_COLUMNS, None).with_ways(|_| String::new());
+    let mut page = Page::new(PAGE_COLUMNS, None).with_command_hints(|_| String::new());
     output.table(&mut page);
     page
 }
@@ -129,8 +129,8 @@ pub(super) fn render_diff(diff: &str) -> Markup {
     let lines: Vec<&str> = diff.split_inclusive('\n').collect();
 
     html! {
-        @for run in lines.chunk_by(|a, b| Tone::of_diff(a) == Tone::of_diff(b)) {
-            span class=(tone_class(Tone::of_diff(run[0]))) { (run.concat()) }
+        @for run in lines.chunk_by(|a, b| Tone::for_diff_line(a) == Tone::for_diff_line(b)) {
+            span class=(tone_class(Tone::for_diff_line(run[0]))) { (run.concat()) }
         }
     }
 }

@@ -116,7 +116,7 @@ fn render_row(row: &Row, columns: &[Column]) -> Markup {
                 td class=(label_class(column.name)) {
                     @match &row.subject {
                         Some(subject) if position == 0 => {
-                            a href=(details_url(subject.opens, &subject.id)) { (render_cell(row, column)) }
+                            a href=(details_url(subject.show_command, &subject.id)) { (render_cell(row, column)) }
                         }
                         _ if AGENT_COLUMNS.contains(&column.name) && !row.cells[column.index].is_empty() => {
                             (render_agent_link(&row.cells[column.index]))

@@ -152,7 +152,7 @@ async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
         SignIn::Accepted { set_cookie } => {
             // That code is used up now, so print the next one.
             let next_url = server.auth.sign_in_url();
-            output::complain(&format!("a browser signed in; to sign in another, open: {next_url}\n"));
+            output::write_stderr(&format!("a browser signed in; to sign in another, open: {next_url}\n"));
 
             ([(SET_COOKIE, set_cookie)], "welcome\n").into_response()
         }

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use super::markup::escape_tags;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::complain;
+use crate::output::write_stderr;
 use crate::process::search::is_installed;
 use crate::ui::notifications::message::Message;
 
@@ -47,7 +47,7 @@ impl DesktopNotifier {
             Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
             Err(error) => error.to_string(),
         };
-        complain(&format!(
+        write_stderr(&format!(
             "warning: {} could not show `{}`: {problem}\n",
             self.program(),
             message.title

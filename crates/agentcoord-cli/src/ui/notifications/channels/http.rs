@@ -9,7 +9,7 @@ use ureq::http::Response;
 use ureq::{Agent, Body, RequestBuilder};
 
 use super::resolver::agent_with_system_resolver;
-use crate::output::complain;
+use crate::output::write_stderr;
 use crate::ui::notifications::message::Message;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -85,7 +85,7 @@ impl Endpoint {
                 continue;
             }
 
-            complain(&format!(
+            write_stderr(&format!(
                 "warning: {} refused the message `{}`: HTTP {status}; run `agentcoord inbox` to see what's waiting\n",
                 redact::origin(&self.url),
                 message.title
@@ -127,7 +127,7 @@ impl Endpoint {
                 Err(error) => error,
             };
             if delay == MIN_RETRY_DELAY {
-                complain(&format!("warning: {}: {error}; retrying\n", redact::origin(&self.url)));
+                write_stderr(&format!("warning: {}: {error}; retrying\n", redact::origin(&self.url)));
             }
 
             thread::sleep(delay);
