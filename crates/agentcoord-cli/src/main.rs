@@ -99,7 +99,7 @@ fn run_cli(cli: Cli) -> Exit {
 
     let runtime = match process::build_runtime() {
         Ok(runtime) => runtime,
-        Err(error) => return output::fail(&error, format),
+        Err(error) => return output::fail(&error.into(), format),
     };
     let has_reader = cli.command.has_reader();
     let exit = runtime.block_on(run_and_print(&context, cli));

@@ -12,6 +12,7 @@ use agentcoord_caller::{McpAgent, McpClient};
 use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
+use anyhow::Context as _;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
@@ -46,8 +47,7 @@ pub(crate) struct Args {
 /// # Errors
 /// If the client doesn't follow the protocol.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
-    let program = std::env::current_exe()
-        .map_err(|cause| CliError::internal("could not find the agentcoord executable", cause))?;
+    let program = std::env::current_exe().context("could not find the agentcoord executable")?;
 
     let mut words = std::env::args_os().skip(1);
     let mut options: Vec<_> = words.by_ref().take_while(|word| word != "mcp").collect();
@@ -169,7 +169,6 @@ impl Server {
     }
 
     async fn run_command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
-        let failed = |cause: std::io::Error| CliError::internal("could not run the command", cause);
         let mut process = tokio::process::Command::new(&self.program);
         process
             .arg(piped_args::FLAG)
@@ -180,7 +179,7 @@ impl Server {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
 
-        let mut child = process.spawn().map_err(failed)?;
+        let mut child = process.spawn().context("could not run the command")?;
         let mut running = InterruptOnDrop(child.id());
 
         let stdin = child.stdin.take();
@@ -193,7 +192,7 @@ impl Server {
         };
         // Either pipe can fill up, so neither may wait for the other.
         let ((), output) = tokio::join!(write_input, child.wait_with_output());
-        let output = output.map_err(failed)?;
+        let output = output.context("could not run the command")?;
         // The process has exited, so its ID may be reused from now on.
         running.0 = None;
 

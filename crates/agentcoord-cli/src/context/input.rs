@@ -5,6 +5,7 @@ use std::io::{IsTerminal, Read};
 
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
+use anyhow::Context as _;
 use serde::de::IgnoredAny;
 
 use super::Context;
@@ -80,7 +81,7 @@ pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>,
     let mut answer = String::new();
     std::io::stdin()
         .read_line(&mut answer)
-        .map_err(|error| CliError::internal("could not read your answer", error))?;
+        .context("could not read your answer")?;
     Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
 }
 

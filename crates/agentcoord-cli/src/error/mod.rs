@@ -68,7 +68,7 @@ impl CliError {
         Self::new(Exit::Invalid, "INVALID", message)
     }
 
-    /// Creates an error for a system failure, or a bug in AgentCoord.
+    /// Creates an error for a system failure, or a bug in AgentCoord. For a `Result`, use [`anyhow::Context`] instead.
     pub(crate) fn internal(what: &str, cause: impl std::fmt::Display) -> Self {
         Self::new(Exit::Failed, "FAILED", format!("{what}: {cause}"))
     }
@@ -111,6 +111,14 @@ impl CliError {
     pub(crate) fn next(mut self, purpose: impl Into<String>, command: impl Into<String>) -> Self {
         self.next.push(Next::new(purpose, command));
         self
+    }
+}
+
+/// An unexpected failure, such as an OS error with [`anyhow::Context`] added. It always exits with 1, so don't add
+/// context to a library error, which has an exit code of its own.
+impl From<anyhow::Error> for CliError {
+    fn from(error: anyhow::Error) -> Self {
+        Self::new(Exit::Failed, "FAILED", format!("{error:#}"))
     }
 }
 

@@ -10,6 +10,7 @@ use agentcoord::core::table::Table;
 use agentcoord::escape::escape_line;
 use agentcoord::outcome::{Outcome, Record};
 use agentcoord_land::is_holder_name;
+use anyhow::Context as _;
 use serde::Serialize;
 
 use super::detail::Detail;
@@ -258,8 +259,7 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
         changes: changes.collect(),
         record: Record::from_event(event),
     };
-    let object =
-        serde_json::to_string(&view).map_err(|cause| CliError::internal("could not write an event as JSON", cause))?;
+    let object = serde_json::to_string(&view).context("could not write an event as JSON")?;
 
     Ok(json::escape_invisible(&object) + "\n")
 }

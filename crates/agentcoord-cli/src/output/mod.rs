@@ -19,6 +19,7 @@ use std::ops::ControlFlow;
 use agentcoord::core::op::Actor;
 use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_system::quote::shell_quote;
+use anyhow::Context as _;
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -180,7 +181,7 @@ pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>)
 
     let text = match render(answer, meta, options) {
         Ok(text) => text,
-        Err(error) => return (fail(&error, options.format), false),
+        Err(error) => return (fail(&error.into(), options.format), false),
     };
 
     match (write_stdout(&text), answer.taken()) {
@@ -192,9 +193,9 @@ pub(crate) fn emit(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>)
 }
 
 /// Renders a result in the requested format.
-pub(crate) fn render(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>) -> Result<String, CliError> {
+pub(crate) fn render(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_>) -> anyhow::Result<String> {
+    const JSON_FAILURE: &str = "could not write the output as JSON";
     let join_lines = |lines: Vec<String>| lines.into_iter().map(|line| line + "\n").collect::<String>();
-    let json_error = |cause| CliError::internal("could not write the output as JSON", cause);
 
     match options.format {
         Format::Table => {
@@ -207,13 +208,13 @@ pub(crate) fn render(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_
             let lines = answer
                 .lines()
                 .unwrap_or_else(|| answer.json().map(|line| vec![line]))
-                .map_err(json_error)?;
+                .context(JSON_FAILURE)?;
             Ok(join_lines(
                 lines.iter().map(|line| json::escape_invisible(line)).collect(),
             ))
         }
         Format::Json => {
-            let envelope = answer.envelope(meta).map_err(json_error)?;
+            let envelope = answer.envelope(meta).context(JSON_FAILURE)?;
             Ok(json::escape_invisible(&envelope) + "\n")
         }
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentcoord_system::signals::{self, Caught, Signal};
+use anyhow::Context as _;
 
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -13,9 +14,8 @@ pub(crate) struct Signals(Caught);
 
 impl Signals {
     pub(crate) fn catch(signals: &[Signal]) -> Result<Self, CliError> {
-        Caught::of(signals)
-            .map(Self)
-            .map_err(|cause| CliError::internal("could not install a signal handler", cause))
+        let caught = Caught::of(signals).context("could not install a signal handler")?;
+        Ok(Self(caught))
     }
 
     /// Catches the signals that ask a process to exit.

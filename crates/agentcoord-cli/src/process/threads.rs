@@ -1,25 +1,26 @@
 //! The async runtime, and threads for blocking calls that may never return.
 
+use anyhow::Context as _;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
 use crate::error::CliError;
 
 /// Builds the single-threaded runtime that commands run on.
-pub(crate) fn build_runtime() -> Result<Runtime, CliError> {
+pub(crate) fn build_runtime() -> anyhow::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|cause| CliError::internal("could not start the async runtime", cause))
+        .context("could not start the async runtime")
 }
 
 /// Starts a thread that's never joined.
-pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), CliError> {
+pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> anyhow::Result<()> {
     std::thread::Builder::new()
         .name(name.to_owned())
         .spawn(run)
         .map(drop)
-        .map_err(|cause| CliError::internal("could not start a thread", cause))
+        .context("could not start a thread")
 }
 
 /// Calls `wait` in a new thread, and returns a future that resolves if it returns true.

@@ -6,6 +6,7 @@ use agentcoord::core::agent::{Agent, ProcessIdentity};
 use agentcoord::process::{self, Liveness};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_system::signals::{self, Signal};
+use anyhow::Context as _;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -54,7 +55,7 @@ pub(super) async fn stop_or_report(
     } else if kill {
         let process = process.clone();
         let ended = tokio::task::spawn_blocking(move || kill_tree(&process)).await;
-        ended.map_err(|cause| CliError::internal("could not stop the process", cause))?;
+        ended.context("could not stop the process")?;
     } else {
         let name = shell_quote(&agent.name);
         context.note(&format!(

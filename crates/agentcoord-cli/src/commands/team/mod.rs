@@ -12,6 +12,7 @@ use agentcoord_caller::IfUnknown;
 use agentcoord_land::{LandError, target_of};
 use agentcoord_plan::{Diff, Import, Mismatch, Preview, ProgressBar, Reporter, Stage, TaskIds, ValidLines, Warning};
 use agentcoord_team::{Options, Summary, Team, TeamError};
+use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use self::args::Args;
@@ -233,7 +234,7 @@ async fn follow(context: &Context, team: Team, task_ids: Vec<String>) -> Result<
             .worker_threads(2)
             .enable_all()
             .build();
-        let runtime = runtime.map_err(|cause| CliError::internal("could not start the async runtime", cause))?;
+        let runtime = runtime.context("could not start the async runtime")?;
         let interrupted = async { drop(interrupted.await) };
         Ok::<_, CliError>(agentcoord_team::run(
             team,

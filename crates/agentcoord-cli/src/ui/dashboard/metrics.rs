@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use anyhow::Context as _;
 use serde_json::Value;
 
 use super::html::lists::AGENT_STATES;
@@ -19,7 +20,7 @@ pub(super) async fn read_metrics(runner: CommandRunner<'_>) -> Result<String, Cl
     let status: Value = status
         .json()
         .and_then(|json| serde_json::from_str(&json))
-        .map_err(|cause| CliError::internal("could not read the status as JSON", cause))?;
+        .context("could not read the status as JSON")?;
 
     Ok(build_metrics(&status, event_count, &meta)
         .iter()
