@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::engine::EngineKind;
 use agentcoord_testkit::redis_server::RedisServer;
 use redis::Client;
@@ -14,6 +15,28 @@ use crate::{Outcome, Rounds};
 const AROUND: Duration = Duration::from_millis(500);
 /// How long the idle agent is watched.
 const IDLE: Duration = Duration::from_secs(10);
+
+/// Fails unless the workspace is on Redis, with a SQLite replica to fall back on.
+pub(crate) async fn require_fallback(client: &CoordinationClient) -> Outcome<()> {
+    let connection = client.connection();
+    let is_on_redis = connection.opened().await?.serving.engine == EngineKind::Redis;
+    let replica = connection.condition().await?.and_then(|condition| condition.replica);
+
+    if !is_on_redis || replica.is_none() {
+        return Err("the workspace is not on Redis with fallback".into());
+    }
+    Ok(())
+}
+
+/// Waits until the SQLite replica has caught up, if there is one.
+pub(crate) async fn wait_for_replica(client: &CoordinationClient) -> Outcome<()> {
+    while let Some(condition) = client.connection().condition().await?
+        && condition.replica.is_some_and(|(known, copied)| copied < known)
+    {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    Ok(())
+}
 
 pub(crate) async fn killed(place: &Place) -> Outcome<Rounds> {
     longest_pause(place, RedisServer::kill9).await

@@ -10,6 +10,7 @@ use futures_util::StreamExt;
 use redis::aio::{MultiplexedConnection, PubSub};
 use redis::{AsyncCommands, Client, Script};
 
+use crate::failover::{require_fallback, wait_for_replica};
 use crate::place::{FILE, Place, reaction, session, timed};
 use crate::process::Process;
 use crate::{Outcome, Rounds, programs};
@@ -88,6 +89,7 @@ pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
         .redis_url(server.url())
         .namespace("protected")
         .await?;
+    require_fallback(&protected).await?;
     let run = async |client: &CoordinationClient| {
         let taken = timed(async {
             for _ in 0..RUN {
@@ -99,18 +101,7 @@ pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
     };
     let limit = async || {
         // Let the SQLite replica catch up first, or it would slow down the baseline.
-        loop {
-            let condition = protected
-                .connection()
-                .condition()
-                .await?
-                .ok_or("there is no active backend")?;
-            let (known, copied) = condition.replica.ok_or("the workspace is not protected")?;
-            if copied >= known {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        wait_for_replica(&protected).await?;
         run(&alone).await
     };
     place.in_turn(100, async || run(&protected).await, limit).await

@@ -10,6 +10,8 @@
 )]
 
 mod bench;
+mod counts;
+mod dashboard;
 mod failover;
 mod flow;
 mod git;

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use indexmap::IndexSet;
 use tabled::builder::Builder;
 use tabled::settings::Style;
 
@@ -90,18 +91,21 @@ fn render_for_page(table: Table, rows: &[MeasuredRow<'_>]) -> String {
     }
 
     let mut text = format!("\n| {} | Ratio |\n|---|---|---|---|\n", table.headers.join(" | "));
-    let mut notes = Vec::new();
+    let mut notes = IndexSet::new();
     for (row, figures) in rows {
         let mut cells = render_cells(row, figures);
         if let Some(note) = row.explain(figures.ratio) {
-            notes.push(format!("{}. {note}\n", notes.len() + 1));
-            cells[0] += &format!(" <sup>{}</sup>", notes.len());
+            let index = notes.insert_full(note).0;
+            cells[0] += &format!(" <sup>{}</sup>", index + 1);
         }
         text += &format!("| {} |\n", cells.join(" | "));
     }
 
     if !notes.is_empty() {
-        text += &format!("\n{}", notes.concat());
+        text.push('\n');
+    }
+    for (index, note) in notes.iter().enumerate() {
+        text += &format!("{}. {note}\n", index + 1);
     }
     format!("{text}\n*{}*\n\n", describe_conditions(rows))
 }

@@ -1,7 +1,7 @@
 //! Times whole commands, from process start to exit.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use rusqlite::Connection;
@@ -80,31 +80,78 @@ pub(crate) async fn status_on_redis(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Measures a coding agent's hook before it edits an unlocked file.
-pub(crate) async fn hook(place: &Place) -> Outcome<Rounds> {
-    let (_open, path) = (database(place)?, database_path(place)?);
-    let dir = place.workspace("hooks")?;
-    git(&dir, &["init", "--quiet"])?;
-    let (event, mut file) = (dir.join("event.json"), 0);
-    let ours = async || {
-        file += 1;
-        let text = format!(
-            r#"{{"hook_event_name":"PreToolUse","session_id":"one","cwd":"{0}","tool_name":"Edit","tool_input":{{"file_path":"{0}/{file}.rs"}}}}"#,
-            dir.display()
-        );
-        std::fs::write(&event, text)?;
-        let mut hook = program(&place.program, &["hook", "claude-code"]);
-        hook.env("AGENTCOORD_BACKEND", "files");
-        hook.stdin(std::fs::File::open(&event)?);
-        timed(async { run(hook) }).await
+/// Builds a command that runs under a tool such as strace, or on its own if `tool` is empty.
+fn run_under(tool: &[&str], name: impl AsRef<OsStr>) -> Command {
+    let Some((tool, options)) = tool.split_first() else {
+        return Command::new(name);
     };
-    let insert = async || timed(async { run(program("sqlite3", &[&path, "insert into t values (1)"])) }).await;
-    place.in_turn(STARTS, ours, insert).await
+    let mut command = program(tool, options);
+    command.arg(name);
+    command
 }
 
-/// Measures the commit of one changed file in a large repository.
-pub(crate) async fn commit(place: &Place) -> Outcome<Rounds> {
-    let dirs = [place.workspace("ours")?, place.workspace("git")?];
+/// Builds the hook's baseline, which needs the [`database`].
+pub(crate) fn insert_row(place: &Place, tool: &[&str]) -> Outcome<Command> {
+    let mut command = run_under(tool, "sqlite3");
+    command.arg(database_path(place)?).arg("insert into t values (1)");
+    Ok(command)
+}
+
+/// A coding agent's hook, in a repository of its own.
+pub(crate) struct Hook<'a> {
+    program: &'a Path,
+    dir: PathBuf,
+    edits: usize,
+}
+
+impl<'a> Hook<'a> {
+    pub(crate) fn new(place: &Place, workspace: &str, program: &'a Path) -> Outcome<Self> {
+        let dir = place.workspace(workspace)?;
+        git(&dir, &["init", "--quiet"])?;
+        Ok(Self { program, dir, edits: 0 })
+    }
+
+    /// Builds the command that runs before an edit to a file that nobody has locked.
+    pub(crate) fn prepare_edit(&mut self, tool: &[&str]) -> Outcome<Command> {
+        self.edits += 1;
+        let event = serde_json::json!({
+            "hook_event_name": "PreToolUse",
+            "session_id": "one",
+            "cwd": self.dir,
+            "tool_name": "Edit",
+            "tool_input": {"file_path": self.dir.join(format!("{}.rs", self.edits))},
+        });
+        let path = self.dir.join("event.json");
+        std::fs::write(&path, event.to_string())?;
+
+        let mut command = run_under(tool, self.program);
+        command
+            .args(["hook", "claude-code"])
+            .env("AGENTCOORD_BACKEND", "files")
+            .stdin(std::fs::File::open(path)?);
+        Ok(command)
+    }
+}
+
+/// Compares the hook before an edit with another build's, or else with one `sqlite3` insert.
+pub(crate) async fn hook(place: &Place, against: Option<&Path>) -> Outcome<Rounds> {
+    let _open = database(place)?;
+    let mut hook = Hook::new(place, "hooks", &place.program)?;
+    let mut other_hook = against.map(|other| Hook::new(place, "other", other)).transpose()?;
+
+    let time = async |command| timed(async { run(command) }).await;
+    let ours = async || time(hook.prepare_edit(&[])?).await;
+    let baseline = async || match &mut other_hook {
+        Some(hook) => time(hook.prepare_edit(&[])?).await,
+        None => time(insert_row(place, &[])?).await,
+    };
+    place.in_turn(STARTS, ours, baseline).await
+}
+
+/// Compares the commit of one changed file in a large repository with another build's, or else with git's.
+pub(crate) async fn commit(place: &Place, against: Option<&Path>) -> Outcome<Rounds> {
+    let programs = [&place.program, against.unwrap_or(Path::new("git"))];
+    let dirs = [place.workspace("ours")?, place.workspace("other")?];
     for dir in &dirs {
         for file in 0..place.many() {
             let folder = dir.join(format!("src/{}", file / 500));
@@ -125,10 +172,7 @@ pub(crate) async fn commit(place: &Place) -> Outcome<Rounds> {
     let mut rounds = Vec::new();
     for _ in 0..=place.rounds(7) {
         let mut taken = [0.0; 2];
-        for (taken, (dir, program)) in taken
-            .iter_mut()
-            .zip(dirs.iter().zip([&place.program, Path::new("git")]))
-        {
+        for (taken, (dir, program)) in taken.iter_mut().zip(dirs.iter().zip(programs)) {
             change(dir)?;
             let mut command = as_someone(program, dir);
             command

@@ -115,7 +115,10 @@ pub(crate) enum Unit {
     Bytes,
     /// A fraction, shown as a percentage.
     Share,
+    /// An average, shown with one decimal.
     Count,
+    /// A whole number.
+    Total,
 }
 
 impl Unit {
@@ -128,6 +131,7 @@ impl Unit {
             Self::Bytes => format!("{} bytes", group_thousands(number.round() as u64)),
             Self::Share => format!("{:.0}%", number * 100.0),
             Self::Count => format!("{number:.1}"),
+            Self::Total => group_thousands(number.round() as u64),
         }
     }
 }

@@ -7,6 +7,7 @@ use agentcoord::{BackendChoice, CoordinationClient, NewTask};
 use futures_util::future::try_join_all;
 use redis::{Client, InfoDict};
 
+use crate::failover::{require_fallback, wait_for_replica};
 use crate::locks::Messages;
 use crate::peers::start_many_nodes;
 use crate::place::{Place, reaction, session, start_redis, timed};
@@ -15,9 +16,11 @@ use crate::{Outcome, Rounds};
 
 /// The lease of each claim.
 const LEASE: Duration = Duration::from_secs(30);
+/// The benchmark's thread blocks for seconds while the other queue works, which must not look like a Redis outage.
+const DETECTION: Duration = Duration::from_secs(30);
 /// A worker's slots on Redis, and on SQLite.
-const ON_REDIS: usize = 50;
-const ON_SQLITE: usize = 64;
+pub(crate) const ON_REDIS: usize = 50;
+pub(crate) const ON_SQLITE: usize = 64;
 /// Workers on one or ten hosts.
 const ON_HOSTS: usize = 20;
 /// Tasks per round. It divides evenly among every number of workers, even with `--quick`.
@@ -173,7 +176,11 @@ async fn beside(
     let mut rounds = Vec::new();
     for _ in 0..=place.rounds(5) {
         add(&mut peers, tasks).await?;
+
+        // Neither side should pay for replicating the changes that were made before its turn.
+        wait_for_replica(lead).await?;
         let ours = rate(timed(work(tasks)).await?);
+        wait_for_replica(lead).await?;
         rounds.push([ours, rate(timed(async { work_together(&mut peers, tasks) }).await?)]);
     }
     Ok(rounds.split_off(1))
@@ -196,15 +203,34 @@ pub(crate) async fn memory(place: &Place) -> Outcome<Rounds> {
     Ok(vec![[with_tasks - empty, used().await? - with_tasks]])
 }
 
-/// Compares one process with many slots.
-pub(crate) async fn beside_bullmq(place: &Place) -> Outcome<Rounds> {
+/// Where AgentCoord keeps its tasks. BullMQ always uses Redis.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Backend {
+    Redis,
+    RedisWithFallback,
+    Sqlite,
+}
+
+/// Compares one process with BullMQ's, with the same number of slots.
+pub(crate) async fn beside_bullmq(place: &Place, backend: Backend, slots: usize) -> Outcome<Rounds> {
     let server = place.redis()?;
-    let client = place.on_redis(&server, "ann").await?;
-    let peers = start_many_nodes(1, "bullmq.mjs", &[&server.url(), &ON_REDIS.to_string()])?;
-    beside(place, &client, peers, place.many(), async |tasks| {
-        work_in_slots(&client, ON_REDIS, tasks).await
-    })
-    .await
+    let peers = start_many_nodes(1, "bullmq.mjs", &[&server.url(), &slots.to_string()])?;
+    let client = match backend {
+        Backend::Redis => place.on_redis(&server, "ann").await?,
+        Backend::RedisWithFallback => {
+            let session = session(place.workspace("fallback")?, "ann");
+            session.redis_url(server.url()).detection(DETECTION).await?
+        }
+        Backend::Sqlite => place.on_sqlite("files", "ann").await?,
+    };
+
+    let work = async |tasks| work_in_slots(&client, slots, tasks).await;
+    let rounds = beside(place, &client, peers, place.many(), work).await?;
+
+    if backend == Backend::RedisWithFallback {
+        require_fallback(&client).await?;
+    }
+    Ok(rounds)
 }
 
 /// Compares many processes with one slot each.

@@ -1,11 +1,13 @@
 //! What do hooks and commands cost?
 
 use crate::bench::Bench;
+use crate::place::Place;
 use crate::table::Table;
-use crate::table::Unit::Seconds;
-use crate::{failover, locks, programs, tasks};
+use crate::table::Unit::{Seconds, Total};
+use crate::{counts, failover, locks, programs, tasks};
 
 const TABLE: Table = Table::new("costs", ["Operation", "AgentCoord", "Baseline"]);
+const INSERT: &str = "for one `sqlite3` insert";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_commands(bench).await;
@@ -14,12 +16,29 @@ pub(super) async fn measure(bench: &mut Bench) {
 }
 
 async fn measure_commands(bench: &mut Bench) {
+    let against = bench.options.against.clone();
+    let baseline = |usual| {
+        if against.is_some() {
+            "for the other build"
+        } else {
+            usual
+        }
+    };
+
     let row = TABLE
         .row("The hook before an edit, on SQLite", Seconds)
-        .baseline("for one `sqlite3` insert")
-        .goal(2.0)
+        .baseline(baseline(INSERT))
+        .goal(1.3)
         .reason("The hook first has to find the repository, read its settings, and identify the agent.");
-    bench.row("program-hook", row, programs::hook).await;
+    let measure = async |place: &Place| programs::hook(place, against.as_deref()).await;
+    bench.row("program-hook", row, measure).await;
+
+    let count = |label: &str| TABLE.row(label, Total).baseline(INSERT);
+    let rows = [
+        ("instructions", count("The hook's instructions")),
+        ("system-calls", count("The hook's system calls")),
+    ];
+    bench.rows("count-hook", rows, counts::count_hook).await;
 
     let row = TABLE
         .row("`agentcoord status` on SQLite", Seconds)
@@ -41,10 +60,11 @@ async fn measure_commands(bench: &mut Bench) {
 
     let row = TABLE
         .row("`agentcoord commit` of one file out of 100,000", Seconds)
-        .baseline("for `git commit FILE`")
+        .baseline(baseline("for `git commit FILE`"))
         .goal(1.5)
         .reason("`agentcoord commit` starts by reading git's index to find out which files have changed.");
-    bench.row("program-commit", row, programs::commit).await;
+    let measure = async |place: &Place| programs::commit(place, against.as_deref()).await;
+    bench.row("program-commit", row, measure).await;
 }
 
 async fn measure_locks(bench: &mut Bench) {

@@ -3,14 +3,18 @@
 
 mod costs;
 mod outages;
+mod plans;
 mod queue;
 mod scale;
 mod waiting;
 
 use crate::bench::Bench;
 
+const TEAM_SIZES: [usize; 2] = [3, 10];
+
 /// Declares every row, and measures the selected ones.
 pub(crate) async fn measure(bench: &mut Bench) {
+    plans::measure(bench).await;
     waiting::measure(bench).await;
     costs::measure(bench).await;
     queue::measure(bench).await;

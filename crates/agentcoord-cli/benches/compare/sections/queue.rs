@@ -4,8 +4,9 @@ use crate::bench::Bench;
 use crate::library::{waits, workers};
 use crate::place::Place;
 use crate::table::Table;
-use crate::table::Unit::{Bytes, Rate, Seconds};
-use crate::tasks;
+use crate::table::Unit::{Bytes, Rate, Seconds, Total};
+use crate::tasks::{Backend, ON_REDIS};
+use crate::{counts, tasks};
 
 const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ"]).with_peers();
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
@@ -26,11 +27,31 @@ async fn measure_throughput(bench: &mut Bench) {
         .reason(BOOKKEEPING);
     bench.row("queue-processes", row, tasks::processes_beside_bullmq).await;
 
-    let row = BULLMQ
-        .row("Throughput, one process with 50 slots", Rate)
-        .goal(1.2)
-        .reason(BOOKKEEPING);
-    bench.row("queue-redis", row, tasks::beside_bullmq).await;
+    for (name, setup, backend, slots, goal) in [
+        ("queue-redis", "50 slots", Backend::Redis, ON_REDIS, 1.3),
+        (
+            "queue-fallback",
+            "50 slots, with fallback",
+            Backend::RedisWithFallback,
+            ON_REDIS,
+            1.1,
+        ),
+        (
+            "queue-bullmq-sqlite",
+            "50 slots, on SQLite",
+            Backend::Sqlite,
+            ON_REDIS,
+            1.5,
+        ),
+        ("queue-one-slot", "one slot", Backend::Redis, 1, 1.1),
+    ] {
+        let row = BULLMQ
+            .row(format!("Throughput, one process with {setup}"), Rate)
+            .goal(goal)
+            .reason(BOOKKEEPING);
+        let measure = async |place: &Place| tasks::beside_bullmq(place, backend, slots).await;
+        bench.row(name, row, measure).await;
+    }
 
     let one_slot = BULLMQ
         .row("Throughput, a Python worker with one slot", Rate)
@@ -75,6 +96,11 @@ async fn measure_overhead(bench: &mut Bench) {
             "For each write, AgentCoord also encodes records, updates indexes, logs an event and saves the result.",
         );
     bench.row("library-cpu", row, workers::measure_redis_cpu).await;
+
+    let row = BULLMQ
+        .row("Redis instructions per task, with 50 slots", Total)
+        .reason(BOOKKEEPING);
+    bench.row("count-turn", row, counts::count_turn).await;
 
     let row = BULLMQ
         .row("Redis memory per pending task", Bytes)

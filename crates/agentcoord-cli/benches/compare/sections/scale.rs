@@ -4,7 +4,7 @@ use crate::bench::Bench;
 use crate::library::{permits, waits};
 use crate::table::Table;
 use crate::table::Unit::{Bytes, Rate, Seconds};
-use crate::{locks, searches, tasks, waiters};
+use crate::{dashboard, locks, searches, tasks, waiters};
 
 const TABLE: Table = Table::new("scale", ["Measurement", "Large", "Small"]);
 
@@ -75,6 +75,16 @@ async fn measure_many_records(bench: &mut Bench) {
         .goal(2.0)
         .reason("A larger board has longer keys.");
     bench.row("program-board", row, searches::on_the_board).await;
+
+    let page = |name: &str| {
+        TABLE
+            .row(format!("{name} with 10,000 finished tasks, on SQLite"), Seconds)
+            .baseline("with 1,000")
+            .goal(2.0)
+            .reason("A new server has to read from a larger database.")
+    };
+    let rows = [("task", page("A task's page")), ("overview", page("The Overview"))];
+    bench.rows("program-pages", rows, dashboard::measure_pages).await;
 
     let row = TABLE
         .row("Locking a file while 100,000 others are locked, on SQLite", Seconds)

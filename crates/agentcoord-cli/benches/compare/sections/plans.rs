@@ -1,0 +1,74 @@
+//! How long does a plan take?
+
+use super::TEAM_SIZES;
+use crate::bench::Bench;
+use crate::place::Place;
+use crate::plan;
+use crate::table::Table;
+use crate::table::Unit::{Bytes, Seconds, Share};
+
+pub(super) async fn measure(bench: &mut Bench) {
+    for agents in TEAM_SIZES {
+        measure_team(bench, agents).await;
+        measure_whole_plan(bench, agents).await;
+    }
+    measure_runner(bench).await;
+}
+
+async fn measure_whole_plan(bench: &mut Bench, agents: usize) {
+    let table = Table::new("whole-plan", ["Measurement", "`land --no-wait`", "`land`"]);
+
+    let wall_time = table
+        .row(
+            format!("Time until the whole plan is on main, {agents} agents"),
+            Seconds,
+        )
+        .goal(0.85)
+        .reason(
+            "Even with `--no-wait`, a task can't start until its dependencies have landed, and the plan isn't \
+             finished until every branch has passed the check. An agent is also slower to fix a failed branch if \
+             it has already started another task.",
+        );
+    let landing = table.row(format!("Time spent blocked in `land`, {agents} agents"), Share);
+    let blocked = table.row(format!("Time spent blocked or without a task, {agents} agents"), Share);
+
+    let rows = [("wall-time", wall_time), ("landing", landing), ("blocked", blocked)];
+    let measure = async |place: &Place| plan::measure(place, agents);
+    bench.rows(&format!("plan-{agents}"), rows, measure).await;
+}
+
+const TEAM: Table = Table::new("team", ["Measurement", "`team`", "Baseline"]);
+
+async fn measure_team(bench: &mut Bench, agents: usize) {
+    let row = || {
+        TEAM.row(
+            format!("Time until the whole plan is on main, {agents} agents"),
+            Seconds,
+        )
+    };
+    let bound = row().baseline("at the very least").goal(1.25).reason(
+        "The lower bound allows for one check. In a real run, each task in a chain waits for its own check, and a \
+         failure has to be found and fixed before it can be checked again.",
+    );
+    let by_hand = row()
+        .baseline("with `land --no-wait`")
+        .goal(1.0)
+        .reason("Both sides use the same merge queue, so the order in which branches happen to arrive decides.");
+
+    let measure = async |place: &Place| plan::team::measure(place, agents);
+    let rows = [("bound", bound), ("by-hand", by_hand)];
+    bench.rows(&format!("team-{agents}"), rows, measure).await;
+}
+
+async fn measure_runner(bench: &mut Bench) {
+    let row = |label: &str, unit| TEAM.row(label, unit).baseline("for 30 tasks");
+    let time = row("Overhead per task, for 300 tasks", Seconds)
+        .goal(1.25)
+        .reason("Each task adds a file and a commit, which gives git more to do.");
+    let memory = row("Peak memory, for 300 tasks", Bytes).goal(10.0);
+
+    let measure = async |place: &Place| plan::team::measure_growth(place);
+    bench
+        .rows("team-growth", [("time", time), ("memory", memory)], measure)
+        .await;
+}
