@@ -3,14 +3,14 @@
 use crate::history::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
-use crate::record::KeyRecord;
 
 pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) -> StepResult<OutcomeRecorded> {
     let key = StoredOutcome::record_key(&request.subject);
     let repeats = step
-        .get::<KeyRecord>(&key)?
-        .filter(|latest| request.fold && latest.expires > step.now && latest.key == request.text)
-        .map_or(0, |latest| StoredOutcome::from_record(latest).count);
+        .get(&key)?
+        .map(StoredOutcome::from_record)
+        .filter(|latest| request.fold && !latest.is_expired(step.now) && latest.text == request.text)
+        .map_or(0, |latest| latest.count);
 
     // A step that writes nothing appends no event.
     if repeats >= limits::OUTCOME_REPEATS {
@@ -18,6 +18,11 @@ pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) ->
     }
 
     let count = repeats + 1;
-    step.put_key_record(Some(key), request.text, count.to_string(), limits::OUTCOME_TTL)?;
+    let outcome = StoredOutcome {
+        text: request.text,
+        count,
+        logged_at: step.now,
+    };
+    step.put(&key, &outcome.into_record())?;
     Ok(OutcomeRecorded { count })
 }
