@@ -13,6 +13,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
+use agentcoord::settings::keys;
 use agentcoord::{Error, Noun, Store, suggest};
 
 use crate::conversation::{Conversation, is_generated_name};
@@ -211,8 +212,12 @@ impl Invocation {
     }
 
     async fn register_new_name(&self, name: &str) -> Result<Caller, CallerError> {
-        // A generated name can't be a typo.
-        if self.settings().agent().is_some()
+        // The search takes several round trips, so it skips the names that nobody typed: generated ones, and plain
+        // ones from the environment.
+        let settings = self.settings();
+        let is_plain = name.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));
+        let is_flag = settings.agent().is_some() && !settings.is_set_by_variable(keys::AGENT);
+        if (is_flag || !is_plain)
             && let Some(existing) = find_similar_name(&self.store().await?, name).await?
         {
             self.report(&Notice::SimilarName {

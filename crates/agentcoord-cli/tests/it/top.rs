@@ -72,7 +72,9 @@ fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
     let sizes = [("top_crowd_80", SMALL, "backend"), ("top_crowd_160", LARGE, "host  ")];
     let started = sizes.map(|(name, size, last)| (name, repository.terminal().on_screen(size, &["top"]), last));
     for (name, (top, mut screen), last) in started {
-        check_snapshot(name, &screen.shows(last), &repository.root().display().to_string());
+        // How long ago the agents were registered depends on the speed of the machine.
+        let text = screen.shows(last).replace("started    just now", "started    [age]");
+        check_snapshot(name, &text, &repository.root().display().to_string());
         screen.press("/AGENT-17");
         screen.until(|text| text.contains("agent-179") && !text.contains("agent-169"));
         screen.press("\r");
