@@ -15,7 +15,7 @@ pub(crate) fn run() -> Result<()> {
 /// Tests the SQLite backend with the macOS code for watching files and processes.
 pub(crate) fn test() -> Result<()> {
     // This slow test compares the stored data, which doesn't depend on that code.
-    let long = "the_file_and_the_machine_in_memory_hold_the_same";
+    let long = "sqlite_matches_the_in_memory_backend";
     let packages = [
         "test",
         "-p",

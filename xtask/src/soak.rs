@@ -22,14 +22,8 @@ const SOAKS: [Soak; 6] = [
             ("--seed", "AGENTCOORD_DIFFERENTIAL_SEED", 1),
         ],
         tests: &[
-            (
-                "agentcoord-fs",
-                "conformance::the_file_and_the_machine_in_memory_hold_the_same",
-            ),
-            (
-                "agentcoord-redis",
-                "conformance::the_scripts_and_the_machine_are_one_meaning",
-            ),
+            ("agentcoord-fs", "conformance::sqlite_matches_the_in_memory_backend"),
+            ("agentcoord-redis", "conformance::scripts_agree_with_the_state_machine"),
         ],
     },
     Soak {
@@ -93,7 +87,7 @@ const SOAKS: [Soak; 6] = [
         ],
         tests: &[(
             "agentcoord-testkit",
-            "failover_model::scenarios::more_of_everything_holds_as_far_as_one_likes",
+            "failover_model::scenarios::properties_hold_in_a_sample_of_large_scenarios",
         )],
     },
     Soak {
@@ -102,7 +96,10 @@ const SOAKS: [Soak; 6] = [
             ("--states", "AGENTCOORD_SOAK_STATES", 1_000_000),
             ("--seed", "AGENTCOORD_SOAK_SEED", 1),
         ],
-        tests: &[("agentcoord-testkit", "lock_model::a_family_as_far_as_there_is_time")],
+        tests: &[(
+            "agentcoord-testkit",
+            "lock_model::rules_hold_in_a_sample_of_a_large_scenario",
+        )],
     },
 ];
 

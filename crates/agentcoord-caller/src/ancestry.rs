@@ -52,7 +52,7 @@ pub(crate) fn ancestor_coding_agents() -> impl Iterator<Item = CodingAgent> {
         let name = names.find_map(|name| CODING_AGENTS.into_iter().find(|known| name == *known))?;
         Some(CodingAgent {
             name,
-            process: process::of(pid)?,
+            process: process::identify(pid)?,
         })
     })
 }
@@ -70,13 +70,13 @@ pub fn find_command_parent() -> Option<u32> {
 #[must_use]
 pub fn session_id_from_process() -> Option<String> {
     let pid = nearest_non_shell()?;
-    process::of(pid).map(|process| format!("process-{pid}-{}", process.started))
+    process::identify(pid).map(|process| format!("process-{pid}-{}", process.started))
 }
 
 /// Finds the closest ancestor that will outlive this command, such as an interactive shell or a script.
 pub(crate) fn nearest_long_lived() -> Option<ProcessIdentity> {
     let (pid, _) = process::ancestors().find(|(_, command)| !is_short_lived(command))?;
-    process::of(pid)
+    process::identify(pid)
 }
 
 fn nearest_non_shell() -> Option<u32> {

@@ -1,7 +1,7 @@
 //! Inspects the workspace's backend, even when it can't be reached.
 
 use agentcoord::core::boxed;
-use agentcoord::{Condition, Connection, RedisNow, Style};
+use agentcoord::{Condition, Connection, ProcessLifetime, RedisNow};
 
 use crate::error::CallerError;
 use crate::invocation::Invocation;
@@ -25,7 +25,7 @@ impl Invocation {
     /// Finds out which backend is active and how healthy it is. In a new workspace, this chooses one.
     #[boxed]
     pub async fn backend_status(&self) -> Result<BackendStatus, CallerError> {
-        let connection = Connection::unopened(self.settings().connection_config()?, Style::OneShot)?;
+        let connection = Connection::unopened(self.settings().connection_config()?, ProcessLifetime::OneShot)?;
         self.report_if_copied(&connection);
         self.report_adopted_redis();
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord::core::boxed;
 use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, Store, Style};
+use agentcoord::{Connection, ProcessLifetime, Store};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -110,13 +110,15 @@ impl Invocation {
 
     /// Connects for a short command, or returns the existing connection.
     pub async fn connection(&self) -> Result<&Connection, CallerError> {
-        self.connection.get_or_try_init(|| self.connect(Style::OneShot)).await
+        self.connection
+            .get_or_try_init(|| self.connect(ProcessLifetime::OneShot))
+            .await
     }
 
     /// Connects for a command that keeps running, or returns the existing connection.
     pub async fn long_lived_connection(&self) -> Result<&Connection, CallerError> {
         self.connection
-            .get_or_try_init(|| self.connect(Style::LongRunning))
+            .get_or_try_init(|| self.connect(ProcessLifetime::LongRunning))
             .await
     }
 
@@ -132,7 +134,7 @@ impl Invocation {
     }
 
     #[boxed]
-    async fn connect(&self, style: Style) -> Result<Connection, CallerError> {
+    async fn connect(&self, style: ProcessLifetime) -> Result<Connection, CallerError> {
         // Connecting creates the directory, so check first.
         let is_new_workspace = !self.settings.state_dir.exists();
 

@@ -73,7 +73,7 @@ impl McpClient {
     #[must_use]
     pub fn detect() -> Self {
         let coding_agent = nearest_coding_agent().map(|agent| agent.process);
-        let parent = || process::ancestors().next().and_then(|(pid, _)| process::of(pid));
+        let parent = || process::ancestors().next().and_then(|(pid, _)| process::identify(pid));
 
         Self {
             process: coding_agent.clone().or_else(parent),

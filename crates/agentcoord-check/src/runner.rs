@@ -147,7 +147,7 @@ impl CheckRunner<'_> {
             () = tokio::time::sleep(self.time_limit) => Verdict::Failed(step, Failure::TimedOut(self.time_limit)),
             status = child.wait() => {
                 let status = status.map_err(CheckError::io("wait for", self.shell))?;
-                return Ok(match (signals::that_ended(status), status.code()) {
+                return Ok(match (signals::exit_signal(status), status.code()) {
                     (None, Some(0)) => Verdict::Passed,
                     (Some(signal), _) => Verdict::Failed(step, Failure::Signal(signal)),
                     (None, code) => Verdict::Failed(step, Failure::ExitCode(code.unwrap_or(1))),
@@ -165,7 +165,7 @@ impl CheckRunner<'_> {
             .args(["-c", script])
             .envs(self.variables.iter().map(|(name, value)| (name, value)));
         if let Some(log) = log {
-            signals::apart(&mut command)
+            signals::in_new_group(&mut command)
                 .stdin(Stdio::null())
                 .stdout(log.try_clone()?)
                 .stderr(log.try_clone()?);

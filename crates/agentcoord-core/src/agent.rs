@@ -41,7 +41,7 @@ pub struct ProcessIdentity {
 ///
 /// # Behavior
 /// - `same_name_is_two_agents`: two processes with the same name get separate sessions and never share ownership.
-/// - `shell_agent_continues_its_session`: with `resume`, the same name and key map to the same session.
+/// - `shell_agent_resumes_its_session`: with `resume`, the same name and key map to the same session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
     /// The ID to give the agent if it's new.
@@ -209,7 +209,7 @@ impl Verb for UpdateAgent {
 /// Ends the caller's session, releasing its locks, requeuing its tasks and cancelling its waits.
 ///
 /// # Behavior
-/// - `deregister_passes_holdings_on`: locks go to their waiters, and tasks return to the front of their queue.
+/// - `deregister_frees_locks_and_tasks`: locks go to their waiters, and tasks return to the front of their queue.
 /// - `late_writes_of_an_ended_session_are_stale`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deregister {
@@ -240,7 +240,7 @@ pub struct Deregistered {
 /// process has exited. The same step writes an audit entry with the actor and the reason.
 ///
 /// # Behavior
-/// - `eviction_ends_every_session_of_an_agent`; `evicting_a_session_leaves_its_agents_others`.
+/// - `eviction_ends_every_session_of_an_agent`; `evicting_a_session_spares_the_others`.
 /// - `a_task_survives_evictions_of_its_workers`, because an eviction by a person doesn't count as a crash.
 /// - `agents_never_evict`: only people can, and AgentCoord itself when a process has exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -294,8 +294,8 @@ pub struct Evicted {
 /// Temporarily stops reporting an agent as stuck. Only people can do this.
 ///
 /// # Behavior
-/// - `an_agent_that_a_person_leaves_alone_is_not_stuck`.
-/// - `a_leave_lasts_whatever_the_agent_does`.
+/// - `snoozed_agent_is_not_stuck`.
+/// - `agent_cannot_shorten_its_snooze`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaveAgent {
     /// The agent's ID, as the user typed it.
@@ -318,7 +318,7 @@ impl Verb for LeaveAgent {
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`
-/// - `a_store_that_was_away_ends_no_session`: after a period with no steps, a session gets another half of its TTL
+/// - `sessions_survive_a_backend_outage`: after a period with no steps, a session gets another half of its TTL
 ///   before it expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick {
@@ -530,6 +530,6 @@ pub trait AgentRegistry: Send + Sync {
     /// Returns the agents that have gone `threshold` milliseconds without a heartbeat or without progress.
     ///
     /// # Behavior
-    /// - `hung_tells_silent_from_stuck`; `waiting_and_busy_are_never_stuck`.
+    /// - `hung_agents_are_silent_or_stuck`; `waiting_and_busy_are_never_stuck`.
     async fn hung(&self, threshold: u64) -> Result<Vec<Suspect>>;
 }

@@ -53,7 +53,7 @@ pub struct Appended {
 /// The backend only checks the seals' position in the log. [`verify`] checks the hashes.
 ///
 /// # Behavior
-/// - `seals_go_on_where_the_last_ones_ended`, `agents_do_not_seal`.
+/// - `seals_must_be_contiguous`, `agents_do_not_seal`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealAudit {
     /// The number of entries that are already sealed. If this doesn't match the log, the request does nothing.

@@ -92,10 +92,10 @@ impl DigestField for ThreadStatus {
 /// Opens a thread, optionally with a first message that's delivered to its recipients.
 ///
 /// # Behavior
-/// - `a_thread_is_read_as_it_was_posted`
+/// - `thread_is_read_back_unchanged`
 /// - `a_thread_id_is_used_once`
-/// - `an_addressed_message_arrives_in_the_inbox`, and `a_role_reaches_all_its_agents`.
-/// - `a_mention_addresses_the_named_agent`, `an_unknown_addressee_is_refused_and_nothing_is_written`.
+/// - `an_addressed_message_arrives_in_the_inbox`, and `message_reaches_a_whole_role`.
+/// - `a_mention_addresses_the_named_agent`, `unknown_recipient_is_refused`.
 /// - `a_repeated_key_posts_once`
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenThread {
@@ -191,7 +191,7 @@ impl Verb for OpenThread {
 /// - `concurrent_posts_are_all_kept`, in the same order for all readers.
 /// - `replies_reach_the_participants`, but not those who only read the thread.
 /// - `a_message_to_an_absent_agent_is_reported_and_kept`.
-/// - `a_post_wakes_its_addressees_and_the_followers_of_its_thread`.
+/// - `post_wakes_recipients_and_followers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PostMessage {
     /// The thread's ID, as the user typed it.
@@ -333,7 +333,7 @@ impl Verb for UpdateThread {
 /// Marks the caller's inbox as read up to a given message. This is the only way that messages get marked as read.
 ///
 /// # Behavior
-/// - `reading_advances_only_over_what_was_delivered`
+/// - `read_marker_covers_only_delivered_messages`
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadInbox {
     /// The number of the last message that was delivered. See [`Inbox::up_to`].
@@ -471,7 +471,7 @@ pub trait Board: Send + Sync {
     ///
     /// # Behavior
     /// - `peeking_consumes_nothing`
-    /// - `a_new_agent_begins_with_an_empty_inbox`
+    /// - `new_agent_starts_with_an_empty_inbox`
     /// - `authors_do_not_receive_their_own_messages`
     async fn inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox>;
 

@@ -77,8 +77,7 @@ impl FromStr for Id {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdPrefix(String);
 
-// RENAME: is_ignored_in_id
-pub(crate) fn is_filler(c: char) -> bool {
+pub(crate) fn is_ignored_in_id(c: char) -> bool {
     matches!(c, '-' | '#' | ' ')
 }
 
@@ -87,7 +86,7 @@ impl IdPrefix {
     pub fn parse(field: &'static str, typed: &str) -> Result<Self> {
         let digits: String = typed
             .chars()
-            .filter(|c| !is_filler(*c))
+            .filter(|c| !is_ignored_in_id(*c))
             .map(|c| c.to_ascii_lowercase())
             .collect();
 

@@ -30,8 +30,7 @@ pub enum LockMode {
 }
 
 /// The index entry kind for a request that waits without acquiring. It sorts before the kinds for holders and waiters.
-// RENAME: WATCHER_KIND
-pub(crate) const ONLOOKING: &str = "f";
+pub(crate) const WATCHER_KIND: &str = "f";
 
 /// The state of a request that waits for paths to become free without acquiring them. See [`WaitLock`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,16 +44,14 @@ pub enum Look {
 
 impl LockMode {
     // Index entry kinds. Scanning a path returns them in the order `f`, `h`, `hs`, `w`, `ws`.
-    // RENAME: holder_kind
-    pub(crate) fn holding(self) -> &'static str {
+    pub(crate) fn holder_kind(self) -> &'static str {
         match self {
             Self::Exclusive => "h",
             Self::Shared => "hs",
         }
     }
 
-    // RENAME: waiter_kind
-    pub(crate) fn waiting(self) -> &'static str {
+    pub(crate) fn waiter_kind(self) -> &'static str {
         match self {
             Self::Exclusive => "w",
             Self::Shared => "ws",
@@ -69,18 +66,18 @@ impl LockMode {
 /// - `acquire_is_all_or_none`: if any path is taken, the request acquires none of them.
 /// - `acquire_is_fair`: a request that conflicts with an older waiter waits behind it.
 /// - `acquire_again_is_the_same_lease`: requesting the same paths in the same lane returns the same token.
-/// - `a_command_never_waits_for_its_own_agent`, `a_command_passes_what_waits_for_its_agent`,
+/// - `a_command_never_waits_for_its_own_agent`, `command_skips_its_agents_waiters`,
 ///   `siblings_exclude_each_other`.
-/// - `a_covered_lock_carries_the_token_above`: an external resource sees a single holder.
+/// - `covered_lock_inherits_its_token`: an external resource sees a single holder.
 /// - `tokens_strictly_increase`: every new lock has a higher token than any earlier one.
 /// - `expired_keys_do_not_delay_an_expired_lock`: its path is free for the next request.
-/// - `shared_locks_coexist`, `a_reader_waits_behind_an_older_writer`, `readers_go_together`.
+/// - `shared_locks_coexist`, `a_reader_waits_behind_an_older_writer`, `readers_are_granted_together`.
 /// - `a_shared_lock_is_not_upgraded`: a lane that holds a shared lock can't request an exclusive one on the same path.
 /// - `automatic_locks_conflict_within_their_checkout`: an automatic lock conflicts with an explicit one in any
 ///   checkout.
-/// - `an_explicit_lock_is_never_an_automatic_one`.
+/// - `explicit_and_automatic_locks_are_separate`.
 /// - `a_subtree_conflicts_with_everything_inside`, `a_file_conflicts_with_the_subtrees_above`.
-/// - `a_deadlock_is_answered_when_it_would_arise`: the request that would complete the cycle isn't queued.
+/// - `request_that_would_deadlock_is_refused`: the request that would complete the cycle isn't queued.
 /// - `acquire_is_idempotent`: repeating a request returns the original reply.
 ///
 /// # Errors
@@ -240,7 +237,7 @@ pub enum Acquire {
 /// # Behavior
 /// - `a_wait_ends_when_the_path_is_free`: no other owner holds it and no older request is waiting for it. Nothing is
 ///   acquired.
-/// - `a_wait_delays_no_later_request`: later requests don't queue behind it.
+/// - `wait_does_not_delay_later_requests`: later requests don't queue behind it.
 /// - `a_wait_that_would_close_a_cycle_is_a_deadlock`: as with [`AcquireLock`].
 ///
 /// # Errors
@@ -310,7 +307,7 @@ impl Verb for WaitLock {
 /// # Behavior
 /// - `release_grants_to_the_oldest_waiter`: the release itself offers the lock, and the waiter confirms it.
 /// - `unconfirmed_offer_moves_on`: if a waiter doesn't confirm in time, the lock goes to the next one.
-/// - `a_free_path_is_granted_however_many_wait`, `a_cycle_that_a_release_closes_is_found_at_the_next_look`: a
+/// - `a_free_path_is_granted_however_many_wait`, `cycle_closed_by_a_release_is_found_on_the_next_poll`: a
 ///   waiter without an offer is checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfirmLock {
@@ -351,7 +348,7 @@ impl Verb for RenewLock {
 /// Releases a lock, or some of its paths.
 ///
 /// # Behavior
-/// - `release_never_frees_anothers_lock`: a stale token releases nothing.
+/// - `only_the_holder_releases_a_lock`: a stale token releases nothing.
 /// - `the_system_releases_only_automatic_locks`: AgentCoord releases them for any holder, once the holder's change is
 ///   committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -384,7 +381,7 @@ pub struct Released {
 /// arrives late.
 ///
 /// # Behavior
-/// - `withdraw_leaves_the_queue`, `withdraw_gives_the_grant_back`, `withdraw_voids_a_late_request`.
+/// - `withdraw_leaves_the_queue`, `withdraw_releases_the_grant`, `withdraw_voids_a_late_request`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WithdrawLock {
     /// The acquire's request number. It must come from the same client.
@@ -406,9 +403,9 @@ impl Verb for WithdrawLock {
 ///
 /// # Behavior
 /// - `only_people_revoke_locks`: an agent is refused.
-/// - `a_revoked_lock_passes_on`: the token becomes stale, the next waiter gets the path, and the audit log records it.
+/// - `revoked_lock_goes_to_a_waiter`: the token becomes stale, the next waiter gets the path, and the audit log records it.
 /// - `revoking_a_path_leaves_the_others`: the lock keeps its other paths.
-/// - `a_path_is_revoked_from_all_that_share_it`: the first step handles 64 locks, and later steps handle the rest.
+/// - `revoke_applies_to_all_shared_holders`: the first step handles 64 locks, and later steps handle the rest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeLock {
     /// The path, as shown in listings.
@@ -501,7 +498,7 @@ pub trait FileLocks: Send + Sync {
     /// path itself, of the subtrees that contain it and, if it's a subtree, of everything inside it.
     ///
     /// # Behavior
-    /// - `a_file_in_a_held_subtree_is_held`
+    /// - `subtree_lock_covers_its_files`
     async fn around(&self, path: &LockPath) -> Result<Vec<(LockPath, PathState)>>;
 
     /// Returns all of a session's locks, including any it hasn't confirmed yet.
@@ -510,8 +507,8 @@ pub trait FileLocks: Send + Sync {
     /// Checks whether a token still protects a path, through a lock on either the path or a subtree that contains it.
     ///
     /// # Behavior
-    /// - `verify_knows_stale_tokens`: a token is no longer current once the lock is released or expires, or its session
+    /// - `verify_detects_stale_tokens`: a token is no longer current once the lock is released or expires, or its session
     ///   ends.
-    /// - `a_file_in_a_held_subtree_is_held`
+    /// - `subtree_lock_covers_its_files`
     async fn verify(&self, path: &LockPath, token: Token) -> Result<Verified>;
 }

@@ -10,7 +10,7 @@ use crate::engine::{Engine, EngineKind};
 use crate::error::{Error, Result};
 use crate::ids::{Csn, Epoch};
 use crate::machine::rows::Rows;
-use crate::machine::{self, Stepped};
+use crate::machine::{self, StepOutput};
 use crate::op::{Blob, Call};
 use crate::record::{Event, State};
 use crate::table::{Entry, Range, Table};
@@ -149,7 +149,7 @@ impl Engine for MemoryEngine {
         }
 
         // A step only writes at the end, and map writes can't fail, so there's never anything to roll back.
-        let Stepped { answer, wakes } = machine::run(&mut *self.rows(), &call, &self.clock.read())?;
+        let StepOutput { answer, wakes } = machine::run(&mut *self.rows(), &call, &self.clock.read())?;
         if !wakes.is_empty() {
             (self.on_wake)(&wakes);
         }

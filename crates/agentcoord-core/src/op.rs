@@ -11,7 +11,7 @@ use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
 use crate::msgpack::decode_prefix;
-use crate::table::head;
+use crate::table::array_header;
 
 /// Who is performing a mutation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,13 +198,12 @@ pub enum Answer<R> {
 const ATTACHMENT_MARKER: u8 = 0x93;
 
 /// Appends an encoded value and a list of encoded values to a response. They're passed to [`Verb::attach`].
-// RENAME: with_attachment
-pub(crate) fn with_more(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn with_attachment(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> {
     [
         &[ATTACHMENT_MARKER][..],
         answer,
         value,
-        &head(list.len()),
+        &array_header(list.len()),
         &list.concat(),
     ]
     .concat()

@@ -59,8 +59,7 @@ impl Lane {
     }
 
     /// Returns the task's short ID and the claim's token, if this lane belongs to a claim.
-    // RENAME: parse_claim
-    pub(crate) fn claim(&self) -> Option<(&str, Token)> {
+    pub(crate) fn parse_claim(&self) -> Option<(&str, Token)> {
         let (task, token) = self.0.split('/').next()?.split_once(':')?;
         let token = token.parse().ok()?;
         // Named lanes start with a dot, so they can't be mistaken for claims.
@@ -114,20 +113,17 @@ impl FromStr for Owner {
 }
 
 /// Returns a path's ancestors starting from the root, followed by the path itself.
-// RENAME: ancestors_and_self
-pub(crate) fn lineage(path: &str) -> impl DoubleEndedIterator<Item = &str> {
+pub(crate) fn ancestors_and_self(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..=at])
 }
 
 /// Strips the guards from a path, leaving a session, claim or lane.
-// RENAME: strip_guards
-pub(crate) fn lane_of(path: &str) -> &str {
+pub(crate) fn strip_guards(path: &str) -> &str {
     path.find("/#").map_or(path, |at| &path[..=at])
 }
 
 /// Returns the sessions in a path, skipping claims, lanes and guards.
-// RENAME: session_ids
-pub(crate) fn sessions(path: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn session_ids(path: &str) -> impl Iterator<Item = &str> {
     path.split('/')
         .filter(|part| part.len() == 32 && !part.contains([':', '.', '#']))
 }
@@ -141,10 +137,10 @@ mod tests {
     #[test]
     fn ancestors_are_prefixes() {
         let path = format!("{SESSION}/3225ab01:77/#3/");
-        let ancestors: Vec<&str> = lineage(&path).collect();
+        let ancestors: Vec<&str> = ancestors_and_self(&path).collect();
         assert_eq!(ancestors, [&path[..33], &path[..45], &path[..]]);
-        assert_eq!(lane_of(&path), ancestors[1]);
-        assert_eq!(sessions(&path).collect::<Vec<_>>(), [SESSION]);
+        assert_eq!(strip_guards(&path), ancestors[1]);
+        assert_eq!(session_ids(&path).collect::<Vec<_>>(), [SESSION]);
     }
 
     #[test]
@@ -179,10 +175,10 @@ mod tests {
     #[test]
     fn only_claim_lanes_parse_as_claims() {
         assert_eq!(
-            Lane::of_claim("3225ab01", Token(77)).guard(1).claim(),
+            Lane::of_claim("3225ab01", Token(77)).guard(1).parse_claim(),
             Some(("3225ab01", Token(77)))
         );
-        assert_eq!(Lane::named("ab:77").expect("a name").claim(), None);
+        assert_eq!(Lane::named("ab:77").expect("a name").parse_claim(), None);
         assert!(matches!(Lane::named("a/b"), Err(Error::Invalid { field: "lane", .. })));
     }
 }

@@ -164,7 +164,7 @@ mod tests {
             name,
         };
         let read = |fields: &[u8], length| {
-            let bytes = [&crate::table::head(length), fields].concat();
+            let bytes = [&crate::table::array_header(length), fields].concat();
             crate::op::decode::<FailedAttemptRecord>(&bytes, "failed_attempt")
         };
 

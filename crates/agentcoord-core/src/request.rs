@@ -44,14 +44,12 @@ record! {
 }
 
 impl KeyRecord {
-    // RENAME: task_key
-    pub(crate) fn of_task(key: &str) -> String {
+    pub(crate) fn task_key(key: &str) -> String {
         format!("task/{key}")
     }
 
     /// Returns the key of the record that expires when this agent's snooze runs out.
-    // RENAME: snooze_key
-    pub(crate) fn of_leave(agent: &str) -> String {
+    pub(crate) fn snooze_key(agent: &str) -> String {
         format!("leave/{agent}")
     }
 }

@@ -96,8 +96,7 @@ impl Script {
 
     /// Returns a verb's script, or `None` if this version doesn't know the verb.
     #[must_use]
-    // RENAME: for_verb
-    pub fn of(verb: &str) -> Option<&'static Self> {
+    pub fn for_verb(verb: &str) -> Option<&'static Self> {
         ALL.iter().find(|script| script.name == verb)
     }
 }
@@ -277,7 +276,7 @@ mod tests {
     #[test]
     fn header_lists_the_request_fields_and_the_body_uses_no_others() {
         for (name, fields) in list_verbs() {
-            let script = Script::of(name).expect(name);
+            let script = Script::for_verb(name).expect(name);
             assert_eq!(header_fields(script), fields, "{name}");
 
             let code = script.body.lines().map(strip_comment).collect::<Vec<_>>().join("\n");

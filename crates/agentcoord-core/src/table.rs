@@ -17,7 +17,7 @@ pub mod index;
 mod shape;
 
 pub use shape::Shape;
-pub(crate) use shape::{RecordEncoder, head, record, required_field};
+pub(crate) use shape::{RecordEncoder, array_header, record, required_field};
 
 string_enum! {
     /// The tables.

@@ -207,8 +207,8 @@ impl Verb for CompleteTask {
 /// Cancels a task, even if it's claimed. The agent that claimed it is notified.
 ///
 /// # Behavior
-/// - `a_cancelled_claim_is_over_and_its_holder_is_told`.
-/// - `what_depends_on_a_lost_task_stays_blocked`.
+/// - `cancel_ends_the_claim_and_wakes_its_holder`.
+/// - `dependents_of_a_lost_task_stay_blocked`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CancelTask {
     /// The task's ID, as the user typed it.
@@ -313,8 +313,8 @@ pub trait TaskQueue: Send + Sync {
     ///
     /// # Behavior
     /// - `listings_page_and_filter`.
-    /// - `pending_tasks_are_listed_in_claim_order_under_change`: a cursor stays valid while tasks come and go.
-    /// - `a_task_that_no_live_agent_can_take_is_marked`.
+    /// - `task_cursor_survives_queue_changes`: a cursor stays valid while tasks come and go.
+    /// - `task_without_a_capable_agent_is_stranded`.
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>>;
 
     /// Returns every task that a session has claimed, including offers it hasn't confirmed yet.

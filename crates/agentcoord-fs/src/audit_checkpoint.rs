@@ -24,8 +24,7 @@ pub struct AuditCheckpoint {
 impl AuditCheckpoint {
     /// Returns a namespace's checkpoint, without opening its file.
     #[must_use]
-    // RENAME: new
-    pub fn of(namespace: &Namespace) -> Self {
+    pub fn new(namespace: &Namespace) -> Self {
         Self {
             path: namespace.files().audit_head.clone(),
         }
@@ -101,7 +100,7 @@ mod tests {
     fn head_is_replaced_only_if_it_has_not_changed_since_it_was_read() {
         let dir = tempfile::tempdir().expect("a directory");
         let namespace = Namespace::open(&StateDir::open(dir.path()).expect("a state directory"), "n").expect("a name");
-        let checkpoint = AuditCheckpoint::of(&namespace);
+        let checkpoint = AuditCheckpoint::new(&namespace);
         let one = Head::START.then(1, "a");
         let two = one.then(2, "b");
         assert_eq!(checkpoint.read().expect("readable"), []);

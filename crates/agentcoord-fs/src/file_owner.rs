@@ -53,15 +53,14 @@ pub(crate) fn transfer_to_sudo_caller(path: &Path) -> std::io::Result<()> {
 
 /// Returns whether a directory is listed in git's `safe.directory`.
 #[must_use]
-// RENAME: is_safe_directory
-pub fn is_safe(dir: &Path) -> bool {
+pub fn is_safe_directory(dir: &Path) -> bool {
     static SAFE_DIRECTORIES: OnceLock<Vec<String>> = OnceLock::new();
     is_listed(SAFE_DIRECTORIES.get_or_init(read_safe_directories), dir)
 }
 
 /// Returns whether other users own or can write to a directory, unless git trusts it or one of its ancestors.
 pub(crate) fn is_shared(dir: &Path, meta: &Metadata) -> bool {
-    (!is_own(owner(meta)) || others_can_write(meta)) && !dir.ancestors().any(is_safe)
+    (!is_own(owner(meta)) || others_can_write(meta)) && !dir.ancestors().any(is_safe_directory)
 }
 
 /// Reads `safe.directory` the way git does: from the system, global and command scopes, but never from a repository's

@@ -43,7 +43,7 @@ pub use change_feed::FsFeed;
 pub use engine::FsEngine;
 pub use error::is_disk_full;
 pub use failover::journal::{self, Journal};
-pub use failover::mode::{Installed, ModeLock};
+pub use failover::mode::{FailoverOutcome, ModeLock};
 pub use failover::mode_watch::ModeWatch;
 pub use failover::redis_health::RedisHealth;
 pub use failover::replica::Replica;

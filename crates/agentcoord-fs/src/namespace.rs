@@ -85,8 +85,7 @@ impl Namespace {
     /// Returns the mode word, or `None` if it's unreadable or hasn't been written yet. In that case, use
     /// [`Namespace::mode_row`].
     #[must_use]
-    // RENAME: mode_word
-    pub fn word(&self) -> Option<ModeWord> {
+    pub fn mode_word(&self) -> Option<ModeWord> {
         self.inner.mode.read()
     }
 
@@ -96,8 +95,7 @@ impl Namespace {
     }
 
     /// Stores the URL for [`Namespace::redis_url`]. It must not contain a password.
-    // RENAME: save_redis_url
-    pub fn keep_redis_url(&self, url: &str) -> Result<()> {
+    pub fn save_redis_url(&self, url: &str) -> Result<()> {
         if self.redis_url()?.as_deref() != Some(url) {
             open::replace(&self.inner.files.redis_url, url)?;
         }
@@ -110,8 +108,7 @@ impl Namespace {
     }
 
     /// Stores how much history to keep, for processes that don't have the same settings.
-    // RENAME: save_retention
-    pub fn keep_retention(&self, retention: &str) -> Result<()> {
+    pub fn save_retention(&self, retention: &str) -> Result<()> {
         if self.retention()?.as_deref() != Some(retention) {
             open::replace(&self.inner.files.retention, retention)?;
         }
@@ -125,8 +122,7 @@ impl Namespace {
     }
 
     /// Returns the mode row, or `None` if no backend has been chosen yet.
-    // RENAME: mode_row
-    pub fn row(&self) -> Result<Option<ModeRow>> {
+    pub fn mode_row(&self) -> Result<Option<ModeRow>> {
         self.database().check_not_replaced()?;
         if !self.database().exists()? {
             return Ok(None);
@@ -145,8 +141,7 @@ impl Namespace {
     }
 
     /// Returns the number of stored records.
-    // RENAME: count_records
-    pub fn records(&self) -> Result<usize> {
+    pub fn count_records(&self) -> Result<usize> {
         self.database().reader()?.count()
     }
 
@@ -177,8 +172,7 @@ impl Namespace {
 
     /// Empties the database, because the newer state that it was following has been lost. A copy of the old contents is
     /// kept. The caller must hold the mode lock, and no backend may be active.
-    // RENAME: reset
-    pub fn begin_anew(&self) -> Result<()> {
+    pub fn reset(&self) -> Result<()> {
         if self.database().exists()? && self.csn()? > Csn(0) {
             let copy = &self.files().lost_database;
             let conn = self.database().connect(Durability::Power)?;

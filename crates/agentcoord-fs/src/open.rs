@@ -161,8 +161,7 @@ pub(crate) fn is_same_directory(one: &Path, other: &Path) -> bool {
 ///
 /// # Errors
 /// Fails if the file is larger than `max_bytes` bytes, or isn't a regular file, since a pipe or device could block.
-// RENAME: read_user_file
-pub fn read_named(path: &Path, max_bytes: u64) -> IoResult<Vec<u8>> {
+pub fn read_user_file(path: &Path, max_bytes: u64) -> IoResult<Vec<u8>> {
     let file = files::open_following_links(OpenOptions::new().read(true), path)?;
     read_limited(require_regular(file)?, max_bytes)
 }
@@ -201,7 +200,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("file");
         std::fs::write(&file, "12345").expect("writable");
-        assert_eq!(read_named(&file, 5).expect("it fits"), b"12345");
-        assert!(read_named(&file, 4).is_err());
+        assert_eq!(read_user_file(&file, 5).expect("it fits"), b"12345");
+        assert!(read_user_file(&file, 4).is_err());
     }
 }

@@ -37,8 +37,7 @@ impl LeaderLock {
 
     /// Takes the lock if it's free, without waiting.
     #[must_use]
-    // RENAME: try_take
-    pub fn take_if_free(namespace: &Namespace) -> Option<Self> {
+    pub fn try_take(namespace: &Namespace) -> Option<Self> {
         let file = file_lock::try_lock(Self::path(namespace)).ok()??;
         Some(Self { _file: file })
     }
@@ -94,8 +93,7 @@ pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
 }
 
 /// Removes the lock file of a session that has ended.
-// RENAME: remove_lock_file
-pub fn forget(namespace: &Namespace, session: &Id) {
+pub fn remove_lock_file(namespace: &Namespace, session: &Id) {
     // The file may not exist.
     drop(remove_file(session_lock_path(namespace, session)));
 }

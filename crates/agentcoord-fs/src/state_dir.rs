@@ -58,8 +58,7 @@ impl StateDir {
     /// Returns whether this path could hold a state directory, which means that it's writable and on a local disk.
     /// Nothing is changed on disk.
     #[must_use]
-    // RENAME: is_usable_path
-    pub fn can_be_at(path: &Path) -> bool {
+    pub fn is_usable_path(path: &Path) -> bool {
         let nearest = path.ancestors().find(|path| path.exists());
         nearest.is_some_and(|path| check_writable(path).is_ok() && !open::is_foreign(path))
     }
@@ -91,8 +90,7 @@ impl StateDir {
 
     /// Returns the name of the default namespace. The first call stores it, using `initial_name` if it's given and a
     /// random name otherwise.
-    // RENAME: default_namespace
-    pub fn own_namespace(&self, initial_name: Option<&str>) -> Result<String> {
+    pub fn default_namespace(&self, initial_name: Option<&str>) -> Result<String> {
         let file = layout::default_namespace_file(&self.path);
         let read = || -> Result<_, Fault> {
             let name = open::read_text(&file)?.map(|text| text.trim().to_owned());
@@ -116,8 +114,7 @@ impl StateDir {
     }
 
     /// Changes the default namespace.
-    // RENAME: set_default_namespace
-    pub fn use_namespace(&self, name: &str) -> Result<()> {
+    pub fn set_default_namespace(&self, name: &str) -> Result<()> {
         layout::namespace_dir(&self.path, name)?;
         let _lock = file_lock::lock_directory(&self.path)?;
         Ok(open::replace(&layout::default_namespace_file(&self.path), name)?)

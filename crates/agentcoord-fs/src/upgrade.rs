@@ -76,8 +76,7 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
 ///
 /// # Errors
 /// `Unavailable` if a copy can't be deleted.
-// RENAME: delete_backups
-pub fn forget_earlier(namespace: &Namespace) -> Result<bool> {
+pub fn delete_backups(namespace: &Namespace) -> Result<bool> {
     let files = namespace.files();
     let had_earlier = copies::delete(&files.earlier_database)?;
     let had_lost = copies::delete(&files.lost_database)?;
@@ -148,7 +147,7 @@ fn read_old_tables(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
 /// if this host has everything that Redis acknowledged. It later fails back to Redis, as it would after an outage.
 fn next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(ModeRow, Texts)> {
     if row.instance.is_some() && namespace.redis_url()?.is_none() {
-        namespace.keep_redis_url(FIRST_RELEASE_REDIS_URL)?;
+        namespace.save_redis_url(FIRST_RELEASE_REDIS_URL)?;
     }
 
     let now_secs = SystemClock::new().read().wall / 1000;

@@ -199,7 +199,7 @@ impl Git {
             command.env_remove(name);
         }
         if self.has_own_process_group {
-            signals::apart(&mut command);
+            signals::in_new_group(&mut command);
         }
 
         let name = std::iter::once(program)
@@ -331,7 +331,7 @@ impl GitCommand {
     /// Like [`until`](Self::until), but also stops the command if this process is killed. Use it for a request that
     /// mustn't take effect behind our back.
     pub fn supervised(mut self, interrupt: &Interrupt) -> Self {
-        signals::apart(&mut self.command);
+        signals::in_new_group(&mut self.command);
         self.is_guarded = true;
         self.until(interrupt)
     }

@@ -202,7 +202,7 @@ fn delete_in_background(roots: &[PathBuf]) {
 
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"rm -rf -- "$@" &"#, "sh"]).args(&renamed);
-    signals::in_background(signals::apart(&mut shell));
+    signals::in_background(signals::in_new_group(&mut shell));
     if shell
         .stdin(Stdio::null())
         .stdout(Stdio::null())

@@ -7,7 +7,7 @@ use agentcoord::core::ids::{Csn, Id};
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{Event, Image, SessionRecord};
 use agentcoord::core::table::Table;
-use agentcoord::{CoordinationClient, Error, Live, Result, Updates};
+use agentcoord::{CoordinationClient, Error, Result, StreamItem, Updates};
 use pyo3::prelude::*;
 use tokio::sync::Mutex;
 
@@ -42,9 +42,9 @@ pub(crate) fn follow_events(py: Python<'_>, session: &Session, since: Option<i64
 
 struct Reader {
     client: CoordinationClient,
-    updates: Updates<Live>,
+    updates: Updates<StreamItem>,
     /// The item that Python takes next. It stays here until then, so a cancelled wait loses nothing.
-    next: Option<Live>,
+    next: Option<StreamItem>,
     /// The agent of each session, as `agent:NAME`.
     names: HashMap<Id, String>,
 }
@@ -52,7 +52,7 @@ struct Reader {
 impl Reader {
     /// Looks up who caused the next event.
     async fn resolve_actor(&mut self) -> Result<()> {
-        let Some(Live::Event(event)) = &self.next else {
+        let Some(StreamItem::Event(event)) = &self.next else {
             return Ok(());
         };
         let Actor::Session(session) = &event.actor else {
@@ -156,10 +156,10 @@ impl Events {
         };
 
         let record = without_collector(py, || match item {
-            Live::Event(event) => reader.to_record(py, *event),
-            Live::Gap { from, to } => gap_record(py, "pruned", from, to),
-            Live::Lost { from, to } => gap_record(py, "lost", from, to),
-            Live::Ahead { since, last } => gap_record(py, "ahead", Csn(last.0 + 1), since),
+            StreamItem::Event(event) => reader.to_record(py, *event),
+            StreamItem::Gap { from, to } => gap_record(py, "pruned", from, to),
+            StreamItem::Lost { from, to } => gap_record(py, "lost", from, to),
+            StreamItem::Ahead { since, last } => gap_record(py, "ahead", Csn(last.0 + 1), since),
         });
         record.map(Some)
     }

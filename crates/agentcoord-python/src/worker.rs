@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use agentcoord::{ClaimOver, CoordinationClient, Error, Failure, Handled, Worked};
+use agentcoord::{ClaimLost, CoordinationClient, Error, Failure, HandlerResult, WorkerSummary};
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex, oneshot, watch};
@@ -95,7 +95,7 @@ impl Drop for CancelOnDrop<'_> {
 }
 
 /// Hands a task to Python, and waits for its handler to return.
-async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimOver, handlers: Handlers) -> Handled {
+async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
     let claim = Claim::new(Arc::clone(&task), handlers.endings);
     let (reply, mut returned) = oneshot::channel();
     let is_abandoned = Arc::new(AtomicBool::new(false));
@@ -149,7 +149,7 @@ struct Running {
     /// Closed when the worker has finished.
     orders: Mutex<UnboundedReceiver<Order>>,
     /// Holds the worker's one task, which is aborted when this is dropped.
-    run: Mutex<JoinSet<agentcoord::Result<Worked>>>,
+    run: Mutex<JoinSet<agentcoord::Result<WorkerSummary>>>,
     phase: watch::Sender<Phase>,
 }
 
@@ -313,14 +313,14 @@ impl Worker {
             match running.run.lock().await.join_next().await {
                 Some(Ok(worked)) => Ok(worked?),
                 Some(Err(panic)) => Err(Error::backend("the worker crashed", panic).into()),
-                None => Ok(Worked::default()),
+                None => Ok(WorkerSummary::default()),
             }
         };
         Ok(Call::with_conversion(work, to_record))
     }
 }
 
-fn to_record(py: Python<'_>, worked: Worked) -> PyResult<Object> {
+fn to_record(py: Python<'_>, worked: WorkerSummary) -> PyResult<Object> {
     let fields = fields!(
         py,
         completed = worked.completed,

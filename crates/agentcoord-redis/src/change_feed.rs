@@ -118,15 +118,14 @@ impl RedisFollower {
     ///
     /// # Errors
     /// Same as [`Follower::next`].
-    // RENAME: next_logged
-    pub async fn log(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
-        let logged = self.engine.log(after, limit).await?;
+    pub async fn next_logged(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
+        let logged = self.engine.read_log(after, limit).await?;
         if !logged.is_empty() {
             return Ok(logged);
         }
 
         self.wait_for_events(after).await?;
-        self.engine.log(after, limit).await
+        self.engine.read_log(after, limit).await
     }
 
     /// Waits until the log has events after `after`, or for [`BLOCK_TIMEOUT`] if none arrive.
@@ -165,6 +164,10 @@ impl Drop for RedisFollower {
 #[async_trait]
 impl Follower for RedisFollower {
     async fn next(&mut self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.log(after, limit).await?.iter().map(Logged::event).collect()
+        self.next_logged(after, limit)
+            .await?
+            .iter()
+            .map(Logged::event)
+            .collect()
     }
 }

@@ -206,8 +206,7 @@ impl RedisUrl {
 
     /// Returns whether the URL points directly at the server rather than at its sentinels.
     #[must_use]
-    // RENAME: is_direct
-    pub fn names_the_server(&self) -> bool {
+    pub fn is_direct(&self) -> bool {
         self.sentinels.is_none()
     }
 

@@ -66,8 +66,7 @@ impl RedisEngine {
 
     /// Sets where wake-ups are delivered. They arrive on the same connection that carries commands.
     #[must_use]
-    // RENAME: with_wake_sink
-    pub fn waking(self, sink: WakeSink) -> Self {
+    pub fn with_wake_sink(self, sink: WakeSink) -> Self {
         Self {
             connection: self.connection.with_wake_sink(sink),
             ..self
@@ -147,7 +146,7 @@ impl RedisEngine {
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown, and the events in the lost reply won't be returned again.
-    pub async fn step_with_log(&self, call: &Call, known: Csn) -> Result<Stepped> {
+    pub async fn step_with_log(&self, call: &Call, known: Csn) -> Result<StepOutcome> {
         self.run_step(call, Some(known), &self.link).await
     }
 
@@ -158,14 +157,13 @@ impl RedisEngine {
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.
-    // RENAME: step_unless_lost
-    pub async fn step_if_whole(&self, call: &Call, known: Option<Csn>) -> Result<Stepped> {
+    pub async fn step_unless_lost(&self, call: &Call, known: Option<Csn>) -> Result<StepOutcome> {
         self.run_step(call, known, "").await
     }
 
     #[boxed]
-    async fn run_step(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<Stepped> {
-        let script = Script::of(call.verb)
+    async fn run_step(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<StepOutcome> {
+        let script = Script::for_verb(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
 
         let result = self.run_script(script, call, known, link).await;
@@ -173,23 +171,23 @@ impl RedisEngine {
             .and_then(log_reader::decode_script_reply)
             .map_err(|fault| fault.into_step_error(call.epoch, call.request))?;
         if let Some((after, events)) = log {
-            return Ok(Stepped::Done(WithLog { answer, after, events }));
+            return Ok(StepOutcome::Done(WithLog { answer, after, events }));
         }
 
         // Compare prefixes, to avoid decoding every reply just to rule out these two cases.
         if answer.starts_with(FENCED_PREFIX) {
             let FencedReply { fenced } = decode(&answer, call.verb)?;
             if fenced.lost {
-                return Ok(Stepped::Lost);
+                return Ok(StepOutcome::Lost);
             }
             let fault = fence_fault(&fenced, &self.connection.admission().instance);
             return Err(fault.into_step_error(call.epoch, call.request));
         }
         if answer.starts_with(BEHIND_PREFIX) {
-            return Ok(Stepped::Behind);
+            return Ok(StepOutcome::Behind);
         }
 
-        Ok(Stepped::Done(WithLog {
+        Ok(StepOutcome::Done(WithLog {
             answer,
             after: known.unwrap_or_default(),
             events: Vec::new(),
@@ -365,8 +363,7 @@ impl RedisEngine {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
-    // RENAME: read_log
-    pub async fn log(&self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
+    pub async fn read_log(&self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
         let mut pipe = redis::pipe();
         log_reader::add_read(&mut pipe, &self.keys, after, limit);
         let WithLog { answer: (page,), .. } = self.read::<(Value,)>(pipe, None).await.map_err(self.read_error())?;
@@ -386,8 +383,7 @@ impl RedisEngine {
 
 /// The result of [`RedisEngine::step_with_log`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: StepOutcome
-pub enum Stepped {
+pub enum StepOutcome {
     /// The step ran and produced a reply.
     Done(WithLog<Vec<u8>>),
     /// Nothing ran, because the caller's machine is missing more events than fit in a reply. Read the log first.
@@ -440,9 +436,9 @@ impl Engine for RedisEngine {
     }
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
-        match self.step_if_whole(&call, None).await? {
-            Stepped::Done(reply) => Ok(reply.answer),
-            Stepped::Behind | Stepped::Lost => Err(Error::unavailable("unexpected reply from Redis")),
+        match self.step_unless_lost(&call, None).await? {
+            StepOutcome::Done(reply) => Ok(reply.answer),
+            StepOutcome::Behind | StepOutcome::Lost => Err(Error::unavailable("unexpected reply from Redis")),
         }
     }
 
@@ -463,7 +459,7 @@ impl Engine for RedisEngine {
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.log(after, limit).await?.iter().map(Logged::event).collect()
+        self.read_log(after, limit).await?.iter().map(Logged::event).collect()
     }
 }
 

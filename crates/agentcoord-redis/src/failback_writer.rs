@@ -61,8 +61,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails, and `Corrupt` if a record can't be decoded.
-    // RENAME: write_records
-    pub async fn records(&self, table: Table, records: &[(String, Vec<u8>)]) -> Result<()> {
+    pub async fn write_records(&self, table: Table, records: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
         let mut entries = Vec::new();
         for (key, bytes) in records {
@@ -78,8 +77,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// Same as [`FailbackWriter::write_records`].
-    // RENAME: write_changes
-    pub async fn changes(&self, changes: &[Change]) -> Result<()> {
+    pub async fn write_changes(&self, changes: &[Change]) -> Result<()> {
         let latest: BTreeMap<(Table, &str), Option<&Vec<u8>>> = changes
             .iter()
             .map(|(table, key, bytes)| ((*table, key.as_str()), bytes.as_ref()))
@@ -128,8 +126,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
-    // RENAME: write_blobs
-    pub async fn blobs(&self, blobs: &[(String, Vec<u8>)]) -> Result<()> {
+    pub async fn write_blobs(&self, blobs: &[(String, Vec<u8>)]) -> Result<()> {
         let mut pipe = redis::pipe();
         for (name, bytes) in blobs {
             pipe.set(self.keys.blob(name), bytes.as_slice()).ignore();
@@ -141,8 +138,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
-    // RENAME: delete_blobs
-    pub async fn forget_blobs(&self, names: &[String]) -> Result<()> {
+    pub async fn delete_blobs(&self, names: &[String]) -> Result<()> {
         let mut pipe = redis::pipe();
         for name in names {
             pipe.del(self.keys.blob(name)).ignore();
@@ -154,8 +150,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
-    // RENAME: append_events
-    pub async fn log(&self, events: &[Event]) -> Result<()> {
+    pub async fn append_events(&self, events: &[Event]) -> Result<()> {
         let mut pipe = redis::pipe();
         for event in events {
             let bytes = encode_compact(event)?;
@@ -173,8 +168,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
-    // RENAME: write_state
-    pub async fn state(&self, bytes: &[u8]) -> Result<()> {
+    pub async fn write_state(&self, bytes: &[u8]) -> Result<()> {
         let mut pipe = redis::pipe();
         pipe.hset(self.keys.hot(), STATE_FIELD, bytes).ignore();
         self.send(&pipe).await
@@ -187,8 +181,7 @@ impl FailbackWriter {
     /// # Errors
     /// `Unavailable` if the request to Redis fails, in which case some keys may remain, or any error from
     /// `are_left_over`.
-    // RENAME: delete_other_generations
-    pub async fn forget_others(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
+    pub async fn delete_other_generations(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let pattern = keys::all(&self.namespace)?;
         let is_other = |key: &str| self.keys.is_in_other_generation(key);
 
@@ -200,8 +193,7 @@ impl FailbackWriter {
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails. Some keys may remain.
-    // RENAME: discard
-    pub async fn forget(&self) -> Result<()> {
+    pub async fn discard(&self) -> Result<()> {
         delete_matching(&self.conn, self.keys.pattern(), |_| true, || async { Ok(true) }).await?;
         Ok(())
     }

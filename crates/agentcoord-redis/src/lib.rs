@@ -28,11 +28,14 @@ mod wire;
 pub use change_feed::{RedisFeed, RedisFollower};
 pub use config::{Deadlines, RedisUrl};
 pub use connection::Admission;
-pub use engine::{RedisEngine, Stepped};
+pub use engine::{RedisEngine, StepOutcome};
 pub use error::is_out_of_memory;
 pub use failback_writer::{Change, FailbackWriter, new_generation};
-pub use namespace::{Meta, ProbeResult, Role, ServerInfo, close, found, probe_server, raise, reopen, server_info};
-pub use purge::{Closing, purge, retire};
-pub use repository::{Founder, founder, repository_of};
+pub use namespace::{
+    Meta, ProbeResult, Role, ServerInfo, close_namespace, create_namespace, probe_server, raise_epoch,
+    reopen_namespace, server_info,
+};
+pub use purge::{RetireOutcome, purge_namespace, retire_namespace};
+pub use repository::{Founder, find_founder, repository_of};
 pub use risk::Risk;
 pub use snapshot::read_snapshot;

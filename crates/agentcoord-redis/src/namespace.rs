@@ -48,8 +48,7 @@ pub struct ServerInfo {
 impl ServerInfo {
     /// Returns the facts that determine the active backend.
     #[must_use]
-    // RENAME: to_found
-    pub fn found(&self) -> Found {
+    pub fn to_found(&self) -> Found {
         let meta = self.meta.as_ref().map(|meta| FoundMeta {
             epoch: meta.epoch,
             instance: meta.instance.clone(),
@@ -133,15 +132,12 @@ impl Meta {
 #[derive(Debug)]
 pub enum ProbeResult {
     /// Redis or Valkey is responding and accepts writes.
-    // RENAME: Ready
-    There(ServerInfo),
+    Ready(ServerInfo),
     /// Nothing is listening at the address.
-    // RENAME: Down
-    Gone(Error),
+    Down(Error),
     /// The server timed out or isn't accepting writes, for example because it's loading its data or out of memory.
     /// There's no telling how long that will last.
-    // RENAME: Unresponsive
-    Away(Error),
+    Unresponsive(Error),
     /// The server is a replica. If the workspace has used it before, a Redis failover is under way and this is
     /// temporary. On first contact, it means that the address is wrong.
     Replica(Error),
@@ -154,11 +150,10 @@ impl ProbeResult {
     ///
     /// # Errors
     /// The error that the probe ran into, which is `Refused` if retrying won't help.
-    // RENAME: into_server_info
-    pub fn server(self) -> Result<ServerInfo> {
+    pub fn into_server_info(self) -> Result<ServerInfo> {
         match self {
-            Self::There(server) => Ok(server),
-            Self::Gone(error) | Self::Away(error) | Self::Replica(error) | Self::Unusable(error) => Err(error),
+            Self::Ready(server) => Ok(server),
+            Self::Down(error) | Self::Unresponsive(error) | Self::Replica(error) | Self::Unusable(error) => Err(error),
         }
     }
 }
@@ -183,15 +178,15 @@ pub async fn probe_server(url: &RedisUrl, namespace: &str, deadlines: Deadlines)
         Ok(server_info) if server_info.role == Role::Replica => classify_replica(url),
         // Some managed services hide the server's role, so only the test write reveals it.
         Err(Fault::Refused { code, .. }) if code == "READONLY" => classify_replica(url),
-        Ok(server_info) => ProbeResult::There(server_info),
+        Ok(server_info) => ProbeResult::Ready(server_info),
         Err(fault) => {
             // During a Sentinel failover the old primary refuses connections, but that doesn't mean Redis is gone.
             let is_gone = url.sentinels().is_none() && fault.is_connection_refused();
             match fault.into_error() {
                 error @ Error::Corrupt { .. } => return Err(error),
-                error if is_gone => ProbeResult::Gone(error),
+                error if is_gone => ProbeResult::Down(error),
                 error if error.disposition() == Disposition::Permanent => ProbeResult::Unusable(error),
-                error => ProbeResult::Away(error),
+                error => ProbeResult::Unresponsive(error),
             }
         }
     })
@@ -201,7 +196,7 @@ fn classify_replica(url: &RedisUrl) -> ProbeResult {
     let error = Error::unavailable(format!("{url} is a replica: use the primary's address"));
     // Sentinels announce the new primary before its promotion is complete.
     if url.sentinels().is_some() {
-        ProbeResult::Away(error)
+        ProbeResult::Unresponsive(error)
     } else {
         ProbeResult::Replica(error)
     }
@@ -363,8 +358,7 @@ async fn try_write(conn: &ServerConnection, probe_key: &str, version: &str) -> R
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
-// RENAME: create_namespace
-pub async fn found(url: &RedisUrl, namespace: &str, desired: &Meta, deadlines: Deadlines) -> Result<Meta> {
+pub async fn create_namespace(url: &RedisUrl, namespace: &str, desired: &Meta, deadlines: Deadlines) -> Result<Meta> {
     let keys = [keys::meta(namespace)?];
     let arguments = [
         &desired.epoch.to_string(),
@@ -383,8 +377,7 @@ pub async fn found(url: &RedisUrl, namespace: &str, desired: &Meta, deadlines: D
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
-// RENAME: raise_epoch
-pub async fn raise(
+pub async fn raise_epoch(
     url: &RedisUrl,
     namespace: &str,
     expected: &Meta,
@@ -409,8 +402,7 @@ pub async fn raise(
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived.
-// RENAME: close_namespace
-pub async fn close(
+pub async fn close_namespace(
     url: &RedisUrl,
     namespace: &str,
     desired: &Meta,
@@ -436,8 +428,7 @@ pub async fn close(
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived.
-// RENAME: reopen_namespace
-pub async fn reopen(
+pub async fn reopen_namespace(
     url: &RedisUrl,
     namespace: &str,
     desired: &Meta,

@@ -15,14 +15,12 @@ use crate::wire::{ServerConnection, call_server, with_server};
 
 /// The result of [`retire_namespace`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: RetireOutcome
-pub enum Closing {
+pub enum RetireOutcome {
     /// The namespace was closed permanently, by this call or an earlier one that was interrupted. Holds the number of
     /// keys deleted.
     Closed(u64),
     /// The namespace is still open, because its state shows this many live sessions.
-    // RENAME: HasSessions
-    Lived(i64),
+    HasSessions(i64),
     /// The namespace is still open, because it was written to or recreated after its state was read.
     Changed,
 }
@@ -33,14 +31,13 @@ pub enum Closing {
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived. It's safe to retry.
-// RENAME: retire_namespace
-pub async fn retire(
+pub async fn retire_namespace(
     url: &RedisUrl,
     namespace: &str,
     expected: &Meta,
     is_copy: bool,
     deadlines: Deadlines,
-) -> Result<Closing> {
+) -> Result<RetireOutcome> {
     let keys = &Keys::new(namespace, &expected.generation)?;
     let exchange = |conn: ServerConnection| async move {
         let bytes: Option<Vec<u8>> = conn.call(redis::cmd("HGET").arg(keys.hot()).arg(STATE_FIELD)).await?;
@@ -48,7 +45,7 @@ pub async fn retire(
         if !is_copy && !bytes.is_empty() {
             let sessions = count_sessions(keys, &bytes)?;
             if sessions > 0 {
-                return Ok(Closing::Lived(sessions));
+                return Ok(RetireOutcome::HasSessions(sessions));
             }
         }
 
@@ -59,7 +56,7 @@ pub async fn retire(
         command.arg(&expected.instance).arg(u8::from(is_copy)).arg(bytes);
 
         let deleted: i64 = conn.call(&command).await?;
-        Ok(u64::try_from(deleted).map_or(Closing::Changed, Closing::Closed))
+        Ok(u64::try_from(deleted).map_or(RetireOutcome::Changed, RetireOutcome::Closed))
     };
 
     with_server(url, deadlines, exchange).await.map_err(Fault::into_error)
@@ -77,8 +74,7 @@ fn count_sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
 ///
 /// # Errors
 /// `Unavailable` if the request to Redis fails. Some keys may remain, and the namespace stays closed.
-// RENAME: purge_namespace
-pub async fn purge(url: &RedisUrl, namespace: &str, instance: &str, deadlines: Deadlines) -> Result<u64> {
+pub async fn purge_namespace(url: &RedisUrl, namespace: &str, instance: &str, deadlines: Deadlines) -> Result<u64> {
     let meta_key = &keys::meta(namespace)?;
     // A cluster node only lists its own keys, so send a keyed command first to get redirected to the right node.
     let (_, conn) = call_server::<u64>(url, redis::cmd("EXISTS").arg(meta_key), deadlines).await?;

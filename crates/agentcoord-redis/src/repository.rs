@@ -24,8 +24,7 @@ impl Founder {
     /// Returns whether both clones are on the same machine. Either ID may match, because containers on one machine
     /// share the boot ID, while the machine ID survives a reboot.
     #[must_use]
-    // RENAME: is_on_same_machine
-    pub fn is_beside(&self, other: &Self) -> bool {
+    pub fn is_on_same_machine(&self, other: &Self) -> bool {
         let ids_match = |a: &str, b: &str| !a.is_empty() && a == b;
         ids_match(&self.machine, &other.machine) || ids_match(&self.boot, &other.boot)
     }
@@ -54,8 +53,7 @@ impl Founder {
 ///
 /// # Errors
 /// `Unavailable` if the server doesn't respond.
-// RENAME: find_founder
-pub async fn founder(
+pub async fn find_founder(
     url: &RedisUrl,
     repository: &str,
     own: Option<&Founder>,
@@ -127,12 +125,15 @@ mod tests {
             machine: "m".into(),
             ..founder.clone()
         };
-        assert!(founder.is_beside(&same_boot));
+        assert!(founder.is_on_same_machine(&same_boot));
 
         let other_boot = Founder {
             boot: "c".into(),
             ..founder.clone()
         };
-        assert!(!founder.is_beside(&other_boot), "empty machine IDs shouldn't match");
+        assert!(
+            !founder.is_on_same_machine(&other_boot),
+            "empty machine IDs shouldn't match"
+        );
     }
 }

@@ -17,7 +17,7 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::failback_writer::{FailbackWriter, new_generation};
 use crate::keys::{self, Keys, STATE_FIELD};
-use crate::namespace::{Meta, ServerInfo, close, reopen, server_info};
+use crate::namespace::{Meta, ServerInfo, close_namespace, reopen_namespace, server_info};
 use crate::purge::delete_matching;
 use crate::snapshot::read_snapshot;
 use crate::wire::{ServerConnection, call_server};
@@ -34,8 +34,7 @@ const SET_EVEN_IF_FULL: &str = "#!lua flags=allow-oom\nreturn redis.call('SET', 
 ///
 /// # Errors
 /// `Unavailable` if the request to Redis fails.
-// RENAME: needs_upgrade
-pub async fn is_earlier(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines: Deadlines) -> Result<bool> {
+pub async fn needs_upgrade(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines: Deadlines) -> Result<bool> {
     // An interrupted conversion also leaves it closed, but with this schema number.
     if meta.closed && meta.schema != SCHEMA_AFTER_FIRST {
         return Ok(false);
@@ -85,7 +84,7 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, current: &Meta, 
     let writer = FailbackWriter::begin(url, namespace, generation, deadlines).await?;
     // Only one attempt gets this epoch.
     let attempt = desired.epoch.0;
-    let closed = close(url, namespace, &desired, attempt, deadlines).await?;
+    let closed = close_namespace(url, namespace, &desired, attempt, deadlines).await?;
     // Another machine has closed it for its own attempt.
     if !closed.closed || closed.epoch != desired.epoch || closed.instance != desired.instance {
         return Err(conversion_in_progress());
@@ -97,7 +96,7 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, current: &Meta, 
     write_snapshot(&writer, &snapshot, lease).await?;
     failpoint::reached("upgrade/written");
 
-    let opened = reopen(url, namespace, &desired, attempt, deadlines).await?;
+    let opened = reopen_namespace(url, namespace, &desired, attempt, deadlines).await?;
     if opened != desired {
         return Err(conversion_in_progress());
     }
@@ -113,7 +112,7 @@ async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Le
             .iter()
             .map(|(_, key, bytes)| (key.clone(), bytes.to_vec()))
             .collect();
-        writer.records(table, &records).await?;
+        writer.write_records(table, &records).await?;
         lease.renew().await?;
     }
 
@@ -122,11 +121,11 @@ async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Le
             .iter()
             .map(|(name, bytes)| (name.clone(), bytes.to_vec()))
             .collect();
-        writer.blobs(&blobs).await?;
+        writer.write_blobs(&blobs).await?;
         lease.renew().await?;
     }
 
-    writer.state(&encode_compact(&snapshot.state)?).await
+    writer.write_state(&encode_compact(&snapshot.state)?).await
 }
 
 /// Deletes a conversion's leftovers, namely the inactive generations of an open namespace. Returns whether there were
@@ -134,8 +133,7 @@ async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Le
 ///
 /// # Errors
 /// `Unavailable` if the request to Redis fails. Some keys may remain.
-// RENAME: delete_leftovers
-pub async fn forget_earlier(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<bool> {
+pub async fn delete_leftovers(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<bool> {
     // Keep other machines from starting a conversion in the meantime.
     let lease = Lease::acquire(url, namespace, deadlines).await?;
     let result = delete_inactive_generations(url, namespace, &lease).await;

@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::{self, Read};
 use std::path::Path;
 
-use agentcoord_system::files::open_followed;
+use agentcoord_system::files::open_following_links;
 
 use crate::expansion::Scope;
 use crate::syntax::word::UNKNOWN;
@@ -39,7 +39,7 @@ pub(crate) fn read_file(name: &str, scope: &Scope<'_>) -> String {
 
 /// Follows symlinks, but refuses pipes and devices because reading them could block.
 fn read_regular_file(path: &Path) -> io::Result<Vec<u8>> {
-    let file = open_followed(OpenOptions::new().read(true), path)?;
+    let file = open_following_links(OpenOptions::new().read(true), path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::other("not a regular file"));
     }

@@ -158,7 +158,7 @@ impl Turn<'_, '_> {
             }
         };
         job.record.is_conflict_untouched = false;
-        job.record.process = supervised.child.id().and_then(process::of);
+        job.record.process = supervised.child.id().and_then(process::identify);
         job.save()?;
         let (task, name) = (job.task.clone(), self.client.name().to_owned());
         run.report(Event::Started { task, agent: name });

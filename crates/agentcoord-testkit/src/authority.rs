@@ -12,8 +12,7 @@ pub struct Authority(TempDir);
 impl Authority {
     /// Creates a certificate authority.
     #[must_use]
-    // RENAME: generate
-    pub fn found() -> Self {
+    pub fn generate() -> Self {
         let authority = Self(tempfile::tempdir().expect("a directory for certificates"));
         authority.sign("authority", &["-addext", "basicConstraints=critical,CA:true"]);
         authority
@@ -42,8 +41,7 @@ impl Authority {
 
     /// Returns the paths to the CA certificate, which is self-signed and has no hostname, and its key.
     #[must_use]
-    // RENAME: self_signed_files
-    pub fn own(&self) -> (String, String) {
+    pub fn self_signed_files(&self) -> (String, String) {
         (self.certificate(), self.file("authority.key"))
     }
 
@@ -51,7 +49,7 @@ impl Authority {
     /// key.
     #[must_use]
     pub fn issue_version_1(&self) -> (String, String) {
-        let (ca_cert, ca_key) = self.own();
+        let (ca_cert, ca_key) = self.self_signed_files();
         let cert = self.file("old.crt");
         let key = self.file("authority.key");
         let request = self.file("old.csr");

@@ -8,8 +8,7 @@
 #![allow(clippy::missing_panics_doc)]
 
 /// How long to wait for something that must happen. It's generous, because a slow machine shouldn't fail a test.
-// RENAME: TEST_TIMEOUT
-pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(300);
+pub const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 
 pub mod actor;
 pub mod authority;

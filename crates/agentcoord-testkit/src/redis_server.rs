@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::PATIENCE;
+use crate::TEST_TIMEOUT;
 use crate::authority::Authority;
 use crate::port::Port;
 
@@ -212,8 +212,7 @@ impl RedisServer {
     }
 
     /// Copies the data that's currently on disk, as a backup would.
-    // RENAME: back_up
-    pub fn keep_copy(&self) {
+    pub fn back_up(&self) {
         let from = self.data_dir();
         let to = self.dir.path().join(BACKUP_DIR);
         // Either directory may be missing. If the data directory is, there's nothing to copy.
@@ -226,8 +225,7 @@ impl RedisServer {
     }
 
     /// Restarts the server with the copied data.
-    // RENAME: restart_from_backup
-    pub fn restart_from_copy(&mut self) {
+    pub fn restart_from_backup(&mut self) {
         self.kill9();
         self.remove_data();
         let copy = self.dir.path().join(BACKUP_DIR);
@@ -347,7 +345,7 @@ fn wait_until_ready(dir: &TempDir, child: &mut Child) -> bool {
 
 fn send_command(socket: &Path, words: &[&str]) -> std::io::Result<String> {
     let mut stream = UnixStream::connect(socket)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TEST_TIMEOUT))?;
     let mut request = format!("*{}\r\n", words.len());
     for word in words {
         request.push_str(&format!("${}\r\n{word}\r\n", word.len()));

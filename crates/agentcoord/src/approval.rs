@@ -12,7 +12,7 @@ use agentcoord_core::{Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::Asked;
-use crate::session::{CoordinationClient, Pending};
+use crate::session::{BuilderFuture, CoordinationClient};
 
 /// The outcome of an approval request. A timeout is never reported as a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,7 +127,7 @@ impl ApprovalBuilder<'_> {
 
 impl<'a> IntoFuture for ApprovalBuilder<'a> {
     type Output = Result<Approval>;
-    type IntoFuture = Pending<'a, Approval>;
+    type IntoFuture = BuilderFuture<'a, Approval>;
 
     fn into_future(self) -> Self::IntoFuture {
         let Self { client, request } = self;
@@ -217,10 +217,13 @@ impl Approval {
     #[boxed]
     async fn wait_for_verdict(&self, deadline: Option<Instant>) -> Result<Consumed> {
         let connection = self.client.connection();
-        let mut closing = self.client.closing();
+        let mut closing = self.client.close_signal();
 
         let verdict = connection.unreported_verdict(self.client.actor(), &self.asked, deadline);
-        closing.or(verdict).await.unwrap_or_else(|| Err(closing.error()))
+        closing
+            .run_until_closed(verdict)
+            .await
+            .unwrap_or_else(|| Err(closing.error()))
     }
 
     /// Cancels the request. Any calls that are waiting for it return [`Decision::Cancelled`].

@@ -11,7 +11,7 @@ use agentcoord_core::{Error, Result};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
-use crate::session::{Closing, CoordinationClient, Pending};
+use crate::session::{BuilderFuture, CloseSignal, CoordinationClient};
 use crate::updates::Updates;
 
 /// The number of messages that a stream fetches at a time.
@@ -59,7 +59,7 @@ impl CoordinationClient {
     #[must_use]
     pub fn mailbox(&self) -> Updates<Mail> {
         let mailbox = Mailbox {
-            client: self.patient(),
+            client: self.retrying_forever(),
             reader: self.principal(),
             ready: VecDeque::new(),
             last_delivered: None,
@@ -78,7 +78,7 @@ impl CoordinationClient {
 
         let feed = ThreadFeed {
             connection: self.connection().clone(),
-            closing: self.closing(),
+            closing: self.close_signal(),
             key: thread.key,
             after,
             ready: VecDeque::new(),
@@ -106,7 +106,7 @@ impl ThreadBuilder<'_> {
     /// `ada` and `@ada` both refer to the agent with that name, or to a role if there's no such agent. `human:eve`
     /// refers to a person, and `@human` to any person.
     pub fn to(mut self, recipient: &str) -> Self {
-        self.request.to.push(address::plain(recipient));
+        self.request.to.push(address::normalize(recipient));
         self
     }
 
@@ -137,7 +137,7 @@ impl ThreadBuilder<'_> {
 
 impl<'a> IntoFuture for ThreadBuilder<'a> {
     type Output = Result<Posted>;
-    type IntoFuture = Pending<'a, Posted>;
+    type IntoFuture = BuilderFuture<'a, Posted>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.client.run(self.request.seal()))
@@ -156,7 +156,7 @@ pub struct ReplyBuilder<'a> {
 impl ReplyBuilder<'_> {
     /// Adds a recipient in addition to the thread's participants. See [`ThreadBuilder::to`] for the format.
     pub fn to(mut self, recipient: &str) -> Self {
-        self.request.to.push(address::plain(recipient));
+        self.request.to.push(address::normalize(recipient));
         self
     }
 
@@ -175,7 +175,7 @@ impl ReplyBuilder<'_> {
 
 impl<'a> IntoFuture for ReplyBuilder<'a> {
     type Output = Result<Posted>;
-    type IntoFuture = Pending<'a, Posted>;
+    type IntoFuture = BuilderFuture<'a, Posted>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.client.run(self.request.seal()))
@@ -200,9 +200,9 @@ impl Mailbox {
         }
 
         if self.ready.is_empty() {
-            let mut closing = self.client.closing();
+            let mut closing = self.client.close_signal();
             let read = self.client.connection().inbox(&self.reader, PAGE_SIZE, None);
-            let page = closing.or(read).await.ok_or_else(|| closing.error())??;
+            let page = closing.run_until_closed(read).await.ok_or_else(|| closing.error())??;
             self.ready.extend(page.items);
         }
 
@@ -218,7 +218,7 @@ impl Mailbox {
 /// The state behind a thread's message stream, which delivers each message once.
 struct ThreadFeed {
     connection: Connection,
-    closing: Closing,
+    closing: CloseSignal,
     key: String,
     after: u64,
     ready: VecDeque<Message>,
@@ -237,7 +237,7 @@ impl ThreadFeed {
                 self.connection
                     .messages_after(&self.key, self.after, PAGE_SIZE, should_wait)
             };
-            let messages = match self.closing.or(read(true)).await {
+            let messages = match self.closing.run_until_closed(read(true)).await {
                 Some(messages) => messages?,
                 None => read(false).await?,
             };

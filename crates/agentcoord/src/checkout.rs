@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
-use agentcoord_fs::open::read_named;
+use agentcoord_fs::open::read_user_file;
 use agentcoord_fs::{notes, relocation};
 
 /// The file that holds the ID, relative to the checkout's private directory.
@@ -62,7 +62,7 @@ pub(crate) fn follow_gitfile(dot_git: &Path) -> Option<PathBuf> {
 
 /// Reads a file that only contains a path or an ID.
 pub(crate) fn read_small_file(path: &Path) -> Option<String> {
-    let bytes = read_named(path, MAX_SMALL_FILE_BYTES).ok()?;
+    let bytes = read_user_file(path, MAX_SMALL_FILE_BYTES).ok()?;
     String::from_utf8(bytes).ok()
 }
 

@@ -12,7 +12,7 @@ use agentcoord_core::{Error, Result, boxed};
 
 use crate::connection::Connection;
 use crate::engine::Opened;
-use crate::session::{Closing, CoordinationClient};
+use crate::session::{CloseSignal, CoordinationClient};
 use crate::updates::Updates;
 
 /// The number of events to read at a time.
@@ -51,10 +51,6 @@ pub enum StreamItem {
     },
 }
 
-/// The old name of [`StreamItem`].
-#[deprecated(note = "renamed to `StreamItem`")]
-pub type Live = StreamItem;
-
 /// A stream of a workspace's events.
 pub struct EventStream {
     connection: Connection,
@@ -84,11 +80,11 @@ impl CoordinationClient {
         let mut events = self.connection().events(since);
         events.begin().await?;
 
-        let next = |(mut events, mut closing): (EventStream, Closing)| async move {
+        let next = |(mut events, mut closing): (EventStream, CloseSignal)| async move {
             let item = events.next_until_closed(&mut closing).await;
             (item, (events, closing))
         };
-        Ok(Updates::new((events, self.closing()), next))
+        Ok(Updates::new((events, self.close_signal()), next))
     }
 }
 
@@ -136,8 +132,8 @@ impl EventStream {
     }
 
     /// Like [`EventStream::next`], but once the session is closed, it only returns what's already in the log.
-    async fn next_until_closed(&mut self, closing: &mut Closing) -> Result<StreamItem> {
-        if let Some(next) = closing.or(self.next()).await {
+    async fn next_until_closed(&mut self, closing: &mut CloseSignal) -> Result<StreamItem> {
+        if let Some(next) = closing.run_until_closed(self.next()).await {
             return next;
         }
 
@@ -168,7 +164,7 @@ impl EventStream {
     #[boxed]
     async fn try_advance(&mut self, wait: bool) -> Result<()> {
         // A backend that has been replaced may simply go quiet, so its follower can't be relied on to notice.
-        let mut switches = self.connection.engine().switches();
+        let mut switches = self.connection.engine().watch_switches();
         let opened = self.connection.opened().await?;
 
         let outcome = tokio::select! {
@@ -178,7 +174,7 @@ impl EventStream {
 
         if let Err(error) = &outcome {
             // Measure the outage from now, since time spent waiting for events says nothing about the backend's health.
-            self.connection.has_failed(&opened, error, Instant::now()).await;
+            self.connection.report_failure(&opened, error, Instant::now()).await;
         }
         outcome
     }
@@ -203,7 +199,7 @@ impl EventStream {
         };
 
         let events = follower.next(after, PAGE_SIZE).await?;
-        if events.is_empty() && self.connection.has_moved_on(opened) {
+        if events.is_empty() && self.connection.is_outdated(opened) {
             return Err(Error::Fenced {
                 epoch: opened.epoch,
                 reason: "another backend or epoch is now in use".to_owned(),

@@ -153,13 +153,15 @@ pub use task::{
 pub use temporary::TempWorkspace;
 pub use updates::Updates;
 #[doc(hidden)]
-pub use worker::{ClaimOver, Handled};
+pub use worker::{ClaimLost, HandlerResult};
 pub use worker::{Worker, WorkerSummary};
 
-// Old names, which have to keep compiling.
+// Old names, which have to keep compiling. The enums are re-exported, because variants can't be imported through a
+// deprecated type alias.
 #[allow(deprecated)]
-#[rustfmt::skip]
-pub use {engine::Style, events::Live, worker::Worked};
+pub use worker::Worked;
+#[cfg_attr(not(document_internals), doc(hidden))]
+pub use {engine::ProcessLifetime as Style, events::StreamItem as Live};
 
 // The components, and the values that they take and return.
 #[doc(no_inline)]

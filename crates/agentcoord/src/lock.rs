@@ -17,10 +17,10 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
-use crate::connection::{Cancellation, News, SAFETY};
+use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
 use crate::lock_paths::lock_paths;
 use crate::path_like::{PathLike, paths_to_strings};
-use crate::session::{CoordinationClient, Pending, Standing, TakenHere, waits};
+use crate::session::{BuilderFuture, CoordinationClient, HeldLockEntry, Standing, timeout_millis};
 
 impl CoordinationClient {
     /// Locks a file. Await the builder to acquire the lock. If it's already held, this fails immediately, unless you
@@ -54,7 +54,7 @@ impl CoordinationClient {
 
         let mut session = self.standing();
         let lock_changed = async {
-            let mut news = News::about(Some(&lock.ticket), self.connection());
+            let mut news = TicketWatcher::new(Some(&lock.ticket), self.connection());
             loop {
                 match self.is_lock_held(lock).await {
                     Ok(false) => return Standing::Ended,
@@ -63,7 +63,7 @@ impl CoordinationClient {
                     Ok(true) | Err(_) => {}
                 }
                 tokio::select! {
-                    () = news.next(SAFETY) => {}
+                    () = news.wait(RECHECK_INTERVAL) => {}
                     _ = session.changed() => {}
                 }
             }
@@ -208,7 +208,7 @@ impl LockBuilder {
         request.lane = lane.guard(NEXT_GUARD_ID.fetch_add(1, Ordering::Relaxed));
         request.intent.clone_from(&self.intent);
         request.ttl = self.ttl.map(millis);
-        request.wait = waits(self.wait);
+        request.wait = timeout_millis(self.wait);
         request.mode = self.mode;
         Ok(request)
     }
@@ -219,7 +219,7 @@ impl LockBuilder {
 
         // Wait for dropped guards to release their locks, so that this request isn't refused because of one of them.
         tokio::select! {
-            () = connection.cancellations().all_over() => {}
+            () = connection.cancellations().wait_until_empty() => {}
             () = self.client.lost() => {}
             () = tokio::time::sleep(self.wait.max(connection.config().patience)) => {
                 return Err(Error::unavailable("timed out releasing locks that were dropped earlier"));
@@ -234,7 +234,10 @@ impl LockBuilder {
             outcome => return Err(self.to_error(&request.paths, outcome)),
         };
 
-        let taken = self.client.taken().add(grant.paths.clone(), self.mode, self.caller);
+        let taken = self
+            .client
+            .held_locks()
+            .add(grant.paths.clone(), self.mode, self.caller);
         Ok(FileLock {
             client: self.client,
             lane: request.lane,
@@ -252,10 +255,10 @@ impl LockBuilder {
         tokio::pin!(reply);
         tokio::select! {
             reply = &mut reply => return reply,
-            () = tokio::time::sleep(SAFETY) => {}
+            () = tokio::time::sleep(RECHECK_INTERVAL) => {}
         }
 
-        if let Some((path, at)) = self.client.taken().blocking(paths, self.mode) {
+        if let Some((path, at)) = self.client.held_locks().find_conflict(paths, self.mode) {
             tracing::warn!(
                 "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \
                  the second through the first, with lock.lock_file(..)",
@@ -272,10 +275,10 @@ impl LockBuilder {
                 .first()
                 .map(|conflict| (conflict.path.to_string(), conflict.name.clone())),
             Acquire::Deadlock { cycle } => return Error::Deadlock { cycle },
-            _ if self.client.is_lost() => return self.client.lost_session(),
+            _ if self.client.is_lost() => return self.client.stale_session_error(),
             // The wait has timed out.
             _ => {
-                let own_lock = self.client.taken().blocking(paths, self.mode);
+                let own_lock = self.client.held_locks().find_conflict(paths, self.mode);
                 own_lock.map(|(path, _)| (path.to_string(), format!("{} (your own session)", self.client.name())))
             }
         };
@@ -305,7 +308,7 @@ fn current_lane() -> Result<Lane> {
 
 impl IntoFuture for LockBuilder {
     type Output = Result<FileLock>;
-    type IntoFuture = Pending<'static, FileLock>;
+    type IntoFuture = BuilderFuture<'static, FileLock>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.acquire())
@@ -321,7 +324,7 @@ pub struct FileLock {
     grant: Grant,
     deadline: Option<Instant>,
     is_released: bool,
-    _taken: TakenHere,
+    _taken: HeldLockEntry,
 }
 
 impl fmt::Debug for FileLock {

@@ -18,5 +18,5 @@ pub fn write(path: &Path, text: &str) -> Result<()> {
 
 fn open(path: &Path, options: &mut OpenOptions) -> Result<File> {
     files::create_private_directories(path.parent().unwrap_or(path))?;
-    files::open_followed(options.create(true), path)
+    files::open_following_links(options.create(true), path)
 }

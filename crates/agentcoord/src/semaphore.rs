@@ -16,7 +16,7 @@ use futures_util::future::select_all;
 use tokio::time::Instant;
 
 use crate::lock::{FileLock, LockBuilder};
-use crate::session::{CoordinationClient, Pending};
+use crate::session::{BuilderFuture, CoordinationClient};
 
 const MAX_PERMITS: usize = 64;
 
@@ -213,7 +213,7 @@ fn none_if_held(outcome: Result<FileLock>) -> Result<Option<FileLock>> {
 
 impl IntoFuture for PermitBuilder {
     type Output = Result<Permit>;
-    type IntoFuture = Pending<'static, Permit>;
+    type IntoFuture = BuilderFuture<'static, Permit>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.acquire())

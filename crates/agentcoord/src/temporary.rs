@@ -45,6 +45,6 @@ impl TempWorkspace {
         CoordinationClient::session(name)
             .dir(self.path())
             .state_dir(self.path().join(".state"))
-            .keeping(Arc::clone(&self.dir))
+            .with_temp_dir(Arc::clone(&self.dir))
     }
 }

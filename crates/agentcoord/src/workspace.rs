@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::{Error, Result};
-use agentcoord_fs::file_owner::{foreign_owner, is_safe};
+use agentcoord_fs::file_owner::{foreign_owner, is_safe_directory};
 use agentcoord_fs::{StateDir, relocation};
 use agentcoord_system::files::real;
 
@@ -80,7 +80,7 @@ impl Workspace {
     fn new(root: &Path, git_dir: Option<PathBuf>, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
         let state_dir = match (&git_dir, state_home) {
             (Some(git), home) => match home.filter(|home| home.is_absolute()) {
-                Some(home) => relocation::place(&git.join(STATE_DIR_NAME), &home.join(STATE_DIR_NAME)),
+                Some(home) => relocation::locate_state_dir(&git.join(STATE_DIR_NAME), &home.join(STATE_DIR_NAME)),
                 None => git.join(STATE_DIR_NAME),
             },
             (None, Some(home)) => {
@@ -103,7 +103,7 @@ impl Workspace {
     /// Returns whether the state directory is writable, or can be created.
     #[must_use]
     pub fn can_keep_state(&self) -> bool {
-        StateDir::can_be_at(&self.state_dir)
+        StateDir::is_usable_path(&self.state_dir)
     }
 
     /// Resolves all symlinks in a path, which doesn't have to exist yet. Returns `None` if the result is outside both
@@ -119,8 +119,7 @@ impl Workspace {
 
 /// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it. Returns its
 /// path, along with the path that it would normally have in the git directory.
-// RENAME: create_relocated_state_dir
-pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
+pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
     let Some(home) = state_dir.parent().filter(|home| home.ends_with(STATE_DIR_NAME)) else {
         return Ok(None);
     };
@@ -129,11 +128,11 @@ pub(crate) fn settle(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, P
     };
 
     let default_dir = git_dir.join(STATE_DIR_NAME);
-    if relocation::place(&default_dir, home) != state_dir {
+    if relocation::locate_state_dir(&default_dir, home) != state_dir {
         return Ok(None);
     }
 
-    let relocated_dir = relocation::settle(&default_dir, home)?;
+    let relocated_dir = relocation::prepare_state_dir(&default_dir, home)?;
     Ok(Some((relocated_dir, default_dir)))
 }
 
@@ -186,7 +185,7 @@ fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
             Error::invalid("dir", part.display().to_string(), allowed)
         })?;
 
-        if let Some(uid) = owner.filter(|_| !is_safe(root)) {
+        if let Some(uid) = owner.filter(|_| !is_safe_directory(root)) {
             let reason = format!(
                 "{} belongs to another user (uid {uid}); to trust this repository, run: git config --global --add \
                  safe.directory {}",

@@ -19,7 +19,7 @@ const LIMITS: &str = "
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// How long a hook waits for a blocked edit to be logged.
--hooks/src/handler/outcomes.rs RECORDING_TIMEOUT; // ms
+-hooks/src/context/outcomes.rs RECORDING_TIMEOUT; // ms
 /// Maximum characters of an agent's command that other agents and people can see.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
 /// Maximum characters of an agent's prompt that other agents and people can see.

@@ -98,7 +98,7 @@ fn read_command(mut input: impl BufRead) -> io::Result<(WatchedCommand, Option<B
 
 fn parent_process() -> Option<ProcessIdentity> {
     let (pid, _) = process::ancestors().next()?;
-    process::of(pid)
+    process::identify(pid)
 }
 
 fn describe_grant(permit: &Permit, waited: Duration, usage_before: SlotUsage) -> Grant {

@@ -42,7 +42,7 @@ impl WatchedCommand {
     /// A process that the caller has just started, even if the system hides its details.
     #[must_use]
     pub fn child(pid: u32) -> Self {
-        Self::Process(process::of(pid).unwrap_or_else(|| hidden_process(pid)))
+        Self::Process(process::identify(pid).unwrap_or_else(|| hidden_process(pid)))
     }
 
     /// Whether this process is the command or one of its descendants, and so already has a slot.

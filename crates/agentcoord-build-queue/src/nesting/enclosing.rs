@@ -77,5 +77,5 @@ impl BuildQueue<'_> {
 }
 
 fn is_ancestor(candidate: &ProcessIdentity) -> bool {
-    process::ancestors().any(|(pid, _)| process::of(pid).as_ref() == Some(candidate))
+    process::ancestors().any(|(pid, _)| process::identify(pid).as_ref() == Some(candidate))
 }

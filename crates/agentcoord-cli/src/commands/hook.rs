@@ -18,7 +18,7 @@ use agentcoord_hooks::{
     CallLog, CallSource, Cancellation, Event, EventError, HookOptions, TRIAL_MERGE_FLAG, Watchdog, handle_event,
     response_if_abandoned, run_trial_merge,
 };
-use agentcoord_system::signals::leave_terminal;
+use agentcoord_system::signals::detach_from_terminal;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -162,7 +162,7 @@ fn handle_stdin_with_time_limit(integration: &'static Integration, call: HookCal
 /// A coding agent cancels a hook by sending it a signal, or by closing its stdout.
 fn watch_for_cancellation() -> io::Result<Cancellation> {
     // Codex kills a hook's whole process group. Outside that group, we live long enough to withdraw the approval.
-    leave_terminal();
+    detach_from_terminal();
 
     let mut stop = StopConditions::for_output().map_err(|error| io::Error::other(error.message))?;
     Ok(Box::pin(async move {

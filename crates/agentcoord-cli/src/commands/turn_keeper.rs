@@ -4,8 +4,8 @@ use std::io::{BufReader, stdin};
 use std::time::Duration;
 
 use agentcoord_build_queue::{BuildOwner, BuildQueue, SlotRequest};
-use agentcoord_system::signals::leave_terminal;
-use agentcoord_system::terminal::reader_gone;
+use agentcoord_system::signals::detach_from_terminal;
+use agentcoord_system::terminal::wait_for_stdout_close;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -30,14 +30,14 @@ pub(crate) struct Args {
 /// Waits for a slot, and holds it while the command named on stdin runs.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     // Signals that are sent to the terminal or to the command's process group mustn't stop the keeper.
-    leave_terminal();
+    detach_from_terminal();
 
     let request = SlotRequest {
         name: &args.name,
         intent: &args.intent,
         max_wait: Duration::from_millis(args.max_wait_ms),
     };
-    let caller_gone = wait_in_thread("agentcoord-caller", reader_gone)?;
+    let caller_gone = wait_in_thread("agentcoord-caller", wait_for_stdout_close)?;
     let on_built = async |owner: &BuildOwner, held| record_kept_build(context, owner, held).await;
 
     BuildQueue::new(context.settings())

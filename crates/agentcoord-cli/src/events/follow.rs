@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::{EventStream, Live};
+use agentcoord::{EventStream, StreamItem};
 
 use super::detail::Detail;
 use super::formatter::EventFormatter;
@@ -52,7 +52,7 @@ pub(crate) async fn print_events(
 }
 
 /// Waits for the next item in a stream, even through an outage.
-pub(crate) async fn next_event(context: &Context, stream: &mut EventStream) -> Result<Live, CliError> {
+pub(crate) async fn next_event(context: &Context, stream: &mut EventStream) -> Result<StreamItem, CliError> {
     retry_while_unavailable(context, async || Ok(stream.next().await?)).await
 }
 

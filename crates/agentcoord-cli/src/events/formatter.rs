@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use agentcoord::Live;
+use agentcoord::StreamItem;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::record::Event;
 use agentcoord::core::store::Backend;
@@ -96,14 +96,14 @@ impl<'a> EventFormatter<'a> {
     }
 
     /// Formats an item as a line of output.
-    pub(crate) async fn format(&mut self, item: Live) -> Result<Line, CliError> {
+    pub(crate) async fn format(&mut self, item: StreamItem) -> Result<Line, CliError> {
         let format = self.context.options().format;
 
         let text = match item {
-            Live::Event(event) => return self.format_event(&event, format).await,
-            Live::Gap { from, to } => format_missing_range("gap", from, to, format),
-            Live::Lost { from, to } => format_missing_range("lost", from, to, format),
-            Live::Ahead { since, last } => format_unknown_start(since, last, format),
+            StreamItem::Event(event) => return self.format_event(&event, format).await,
+            StreamItem::Gap { from, to } => format_missing_range("gap", from, to, format),
+            StreamItem::Lost { from, to } => format_missing_range("lost", from, to, format),
+            StreamItem::Ahead { since, last } => format_unknown_start(since, last, format),
         };
         Ok(Line {
             text,
@@ -113,7 +113,7 @@ impl<'a> EventFormatter<'a> {
 
     /// Formats an item for output that can't take a line back. People see a refusal the first time, and again if it's
     /// repeated so often that the event log stops counting.
-    pub(super) async fn format_for_stream(&mut self, item: Live) -> Result<String, CliError> {
+    pub(super) async fn format_for_stream(&mut self, item: StreamItem) -> Result<String, CliError> {
         let Line { text, refusal, .. } = self.format(item).await?;
 
         if let Some((who, repeats)) = refusal

@@ -73,14 +73,14 @@ pub(crate) async fn supervise_with_pid(
 
 /// Starts a command in its own process group.
 pub(crate) fn spawn_in_own_group(command: &mut Command) -> io::Result<Child> {
-    signals::apart(command.as_std_mut());
+    signals::in_new_group(command.as_std_mut());
     spawn(command)
 }
 
 fn spawn(command: &mut Command) -> io::Result<Child> {
     let child = command.spawn()?;
     if let Some(pid) = child.id() {
-        signals::hold_group(pid);
+        signals::track_group(pid);
     }
     Ok(child)
 }
@@ -120,14 +120,14 @@ async fn wait_for_exit(mut child: Child, caught: &mut Signals, stop: impl Future
 
 /// Whether the terminal has already sent this signal to the command, which is in our process group.
 fn is_sent_by_terminal(signal: Signal) -> bool {
-    matches!(signal, Signal::INT | Signal::QUIT) && terminal::has_keys() == Some(true)
+    matches!(signal, Signal::INT | Signal::QUIT) && terminal::is_foreground() == Some(true)
 }
 
 impl From<ExitStatus> for Exit {
     fn from(status: ExitStatus) -> Self {
         let to_byte = |number: i32| u8::try_from(number).unwrap_or(1);
 
-        match (status.code(), signals::that_ended(status)) {
+        match (status.code(), signals::exit_signal(status)) {
             (_, Some(signal)) => Self::Signal(to_byte(signal)),
             (Some(code), None) => Self::Code(to_byte(code)),
             (None, None) => Self::Failed,

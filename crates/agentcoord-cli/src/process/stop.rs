@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::pin::Pin;
 
-use agentcoord_system::terminal::{Keys, reader_gone};
+use agentcoord_system::terminal::{Keys, wait_for_stdout_close};
 
 use super::signals::Signals;
 use super::threads::wait_in_thread;
@@ -22,7 +22,7 @@ pub(crate) struct StopConditions {
 impl StopConditions {
     /// Stops on a signal, or when nobody is reading stdout anymore.
     pub(crate) fn for_output() -> Result<Self, CliError> {
-        let stdout_closed = wait_in_thread("agentcoord-stdout", reader_gone)?;
+        let stdout_closed = wait_in_thread("agentcoord-stdout", wait_for_stdout_close)?;
 
         Ok(Self {
             signals: Signals::catch_termination()?,

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ impl Chromium {
             "args": ["--headless=new", "--no-sandbox"],
             "mobileEmulation": {"deviceMetrics": {"width": width, "height": height, "pixelRatio": scale}},
         });
-        let patience = u64::try_from(PATIENCE.as_millis()).unwrap();
+        let patience = u64::try_from(TEST_TIMEOUT.as_millis()).unwrap();
         let timeouts = json!({"implicit": patience, "script": patience});
         let wanted = json!({"alwaysMatch": {"goog:chromeOptions": options, "timeouts": timeouts}});
         let session = browser.call("", &json!({"capabilities": wanted}));

@@ -1,6 +1,6 @@
 //! Two terminals compete for one file, on both engines.
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
@@ -122,7 +122,7 @@ fn claim_under_a_lock_that_ends_meanwhile_gives_its_task_back() {
     let token = direct.data(&["locks", "acquire", "src/a.rs"])["token"].to_string();
     proxy.cut_requests(Requests::containing("/description"));
     let claiming = std::thread::spawn(move || far.flag("--fence").flag(&token).run(&["tasks", "claim"]));
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     direct.data(&["locks", "release", "src/a.rs"]);
     let said = claiming.join().unwrap();
     assert!(said.exit != 0, "{}", said.stdout);

@@ -4,7 +4,7 @@ use agentcoord::core::agent::{Register, SessionKind, UpdateAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
-use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 
 use crate::terminal::{Repository, Transcript};
 
@@ -19,7 +19,7 @@ const AREAS: [&str; 5] = [
 pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
     let mut config = Config::new(repository.root(), repository.root().join(".git/agentcoord"));
     config.backend = BackendChoice::Files;
-    let connection = Connection::open(config, Style::OneShot).await?;
+    let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
     let mut sessions = Vec::new();
     for n in 0..200 {
         let role = ["Engineer", "Reviewer", "Tester"][n % 3];

@@ -134,7 +134,7 @@ fn process_that_ignores_signals_ends_with_its_agent() {
     let script = "trap 'sleep 600 & echo $!' TERM; echo $$; while :; do sleep 1; done";
     let mut running = person.start(&["run", "--name", "worker", "--", "sh", "-c", script]);
     let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
-    let mut next = || agentcoord::process::of(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
+    let mut next = || agentcoord::process::identify(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
     let command = next();
     let evicting = person.start(&["agents", "evict", "worker", "--kill", "-m", "it hangs"]);
     for process in [command, next()] {

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::Value;
 
 use crate::conversation::{Conversation, told};
@@ -18,7 +18,7 @@ fn heard(agent: &Conversation) -> String {
         if answer != Value::Null {
             return told(&answer).to_owned();
         }
-        assert!(begin.elapsed() < PATIENCE, "nothing was said");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "nothing was said");
     }
 }
 

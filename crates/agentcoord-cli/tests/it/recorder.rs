@@ -4,7 +4,7 @@ use std::path::Path;
 
 use agentcoord::core::op::Actor;
 use agentcoord::outcome::{self, Outcome};
-use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use tokio::runtime::{Builder, Runtime};
 
 pub(crate) struct Recorder {
@@ -23,7 +23,9 @@ impl Recorder {
         configure(&mut config);
 
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        let connection = runtime.block_on(Connection::open(config, Style::OneShot)).unwrap();
+        let connection = runtime
+            .block_on(Connection::open(config, ProcessLifetime::OneShot))
+            .unwrap();
         Self { connection, runtime }
     }
 

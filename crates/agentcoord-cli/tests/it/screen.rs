@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::time::Instant;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use pty_process::Size;
 use pty_process::blocking::{Command, Pty};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -69,7 +69,7 @@ impl Screen {
 
     /// Waits until the screen fulfils a condition, and returns its text.
     pub(crate) fn until(&mut self, condition: impl Fn(&str) -> bool) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let text = self.text();
             if !self.emulator.callbacks().is_begun && condition(&text) {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 
 use crate::terminal::{Repository, Terminal, configure};
@@ -117,7 +117,7 @@ impl Agent {
             child: command.spawn().unwrap(),
             socket,
         };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         while !agent.socket.exists() {
             assert!(Instant::now() < deadline, "ssh-agent listens");
             std::thread::yield_now();

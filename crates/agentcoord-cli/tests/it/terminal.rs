@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Instant;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -194,7 +194,7 @@ impl Terminal {
 
     /// Repeats a command until its data fulfil a condition.
     pub(crate) fn until(&self, words: &[&str], condition: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let data = self.data(words);
             if condition(&data) {

@@ -1,6 +1,6 @@
 //! Pruning and sealing in a workspace that has no leader.
 
-use agentcoord::{Config, Connection, Style, Workspace};
+use agentcoord::{Config, Connection, ProcessLifetime, Workspace};
 use serde_json::{Value, json};
 
 use crate::conversation::Conversation;
@@ -54,7 +54,11 @@ async fn library_keeps_what_a_command_was_configured_to_keep() {
     let workspace = Workspace::discover(&repository.root(), None).unwrap();
     let mut config = Config::new(workspace.root, workspace.state_dir);
     config.retention.keep = 0;
-    Connection::open(config, Style::OneShot).await.unwrap().upkeep().await;
+    Connection::open(config, ProcessLifetime::OneShot)
+        .await
+        .unwrap()
+        .upkeep()
+        .await;
 
     assert_eq!(progress(&terminal.data(&["status"])), (1, 1));
 }

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Lines};
 use std::process::ChildStdout;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, test_kill_process};
 use serde_json::{Value, json};
@@ -42,7 +42,7 @@ pub(crate) fn lines(running: &mut Running) -> Lines<BufReader<ChildStdout>> {
 /// Waits until a process has ended.
 pub(crate) fn until_gone(pid: &str) {
     let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + TEST_TIMEOUT;
     while test_kill_process(pid).is_ok() {
         assert!(std::time::Instant::now() < deadline, "process {pid:?} is still there");
         std::thread::yield_now();

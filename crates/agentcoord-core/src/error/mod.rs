@@ -399,8 +399,7 @@ string_enum! {
 
 impl Policy {
     /// Builds a refusal that names the value that broke the rule.
-    // RENAME: refuse_value
-    pub(crate) fn about(self, what: &str) -> Refusal {
+    pub(crate) fn refuse_value(self, what: &str) -> Refusal {
         Refusal::Policy {
             policy: self,
             about: Some(what.to_owned()),

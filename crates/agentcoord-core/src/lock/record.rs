@@ -1,6 +1,6 @@
 //! Stored records for locks.
 
-use super::{LockMode, LockPath, Look, ONLOOKING};
+use super::{LockMode, LockPath, Look, WATCHER_KIND};
 use crate::ids::{Id, Ticket, Token};
 use crate::table::{Counts, Entry, Record, Table, index, record};
 use crate::time::{LeaseMs, WallMs};
@@ -47,7 +47,7 @@ impl Record for LockRecord {
     const TABLE: Table = Table::Lock;
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
-        let kind = self.mode.holding();
+        let kind = self.mode.holder_kind();
         let number = self.number.0;
         for path in &self.paths {
             out.push(index::path(path.as_str(), kind, number, key));
@@ -138,9 +138,9 @@ impl Record for LockTicketRecord {
         if self.is_queued() {
             out.push(index::waits(&self.owner, key));
             let kind = if self.acquires() {
-                self.mode.waiting()
+                self.mode.waiter_kind()
             } else {
-                ONLOOKING
+                WATCHER_KIND
             };
             for path in &self.paths {
                 out.push(index::path(path.as_str(), kind, self.seq, key));

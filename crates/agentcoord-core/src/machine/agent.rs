@@ -12,7 +12,7 @@ use crate::machine::session::{end_session, mark_ended, release_holdings};
 use crate::machine::step::{Step, StepResult, stale_session};
 use crate::machine::{audit, lock};
 use crate::op::Actor;
-use crate::owner::{Owner, lineage};
+use crate::owner::{Owner, ancestors_and_self};
 use crate::record::{AgentRecord, InboxRecord, KeyRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
@@ -188,7 +188,7 @@ fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<(String, Ag
     let owner = lock::resolve_owner(step, id, &session, &parent.lane)?;
 
     // The new session adds one part to this path.
-    if lineage(&owner).count() == limits::OWNER_DEPTH {
+    if ancestors_and_self(&owner).count() == limits::OWNER_DEPTH {
         return Err(Policy::TooDeep.into());
     }
 
@@ -358,7 +358,7 @@ fn list_session_tree(step: &mut Step<'_>, agent: &str) -> StepResult<Vec<String>
         };
 
         let limit = limits::WORK_PER_STEP - sessions.len();
-        for descendant in step.scan(&index::below("tree", &record.owner(&id)), limit)? {
+        for descendant in step.scan(&index::owner_and_descendants("tree", &record.owner(&id)), limit)? {
             // A session below may act for the same agent, in which case it's found twice.
             if !sessions.iter().any(|session| session == descendant.key()) {
                 sessions.push(descendant.key().to_owned());
@@ -380,7 +380,7 @@ pub(super) fn leave(step: &mut Step<'_>, request: LeaveAgent) -> StepResult<Beat
     };
 
     // The snooze gets its own record, because the agent resets `busy_until` and may start another session.
-    step.put_key_record(Some(KeyRecord::of_leave(&key)), key, String::new(), request.time)?;
+    step.put_key_record(Some(KeyRecord::snooze_key(&key)), key, String::new(), request.time)?;
 
     // This is the only field that earlier releases read.
     session.busy_until = Some(step.now + request.time);

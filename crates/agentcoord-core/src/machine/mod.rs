@@ -24,17 +24,17 @@ use crate::op::{Answer, Call, Verb, decode, encode};
 use crate::time::Reading;
 use crate::verbs::with_all_verbs;
 
-pub(crate) use lock::{overlapping, overlapping_holders};
+pub(crate) use lock::{overlapping_holder_ranges, overlapping_ranges};
 use reap::reap;
 use rows::Rows;
-pub use step::Stepped;
+pub use step::StepOutput;
 use step::{EncodeAnswer, Step, StepError, StepResult};
 
 /// Runs a call as a single step. The caller owns the transaction, and should commit it if this returns `Ok` and roll it
 /// back otherwise.
 ///
 /// A refusal is also an `Ok` reply, but none of the verb's changes are written.
-pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<Stepped> {
+pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<StepOutput> {
     macro_rules! dispatch {
         ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
             match call.verb {
@@ -58,7 +58,7 @@ fn run_step(
     call: &Call,
     reading: &Reading,
     apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
-) -> Result<Stepped> {
+) -> Result<StepOutput> {
     let refusal = match try_step(rows, call, reading, apply_rule) {
         Ok(output) => return Ok(output),
         Err(StepError::Failed(error)) => return Err(error),
@@ -77,7 +77,7 @@ fn run_step(
             StepError::Refused(refusal) => refusal.into(),
         });
     }
-    Ok(Stepped {
+    Ok(StepOutput {
         answer,
         wakes: Vec::new(),
     })
@@ -88,12 +88,12 @@ fn try_step(
     call: &Call,
     reading: &Reading,
     apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
-) -> StepResult<Stepped> {
+) -> StepResult<StepOutput> {
     let mut step = Step::begin(rows, call, reading)?;
 
     // A retry gets the original reply even if its session or lock has since expired, so this check comes first.
     if let Some(answer) = step.replay()? {
-        return Ok(Stepped {
+        return Ok(StepOutput {
             answer,
             wakes: Vec::new(),
         });
@@ -112,7 +112,7 @@ fn try_step(
 }
 
 /// Makes a refusal permanent, so that an earlier copy of the request that arrives late is refused too.
-fn store_refusal(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> StepResult<Stepped> {
+fn store_refusal(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> StepResult<StepOutput> {
     // The refused step changed records in memory, so it can't be committed.
     let mut step = Step::begin(rows, call, reading)?;
 

@@ -1,7 +1,7 @@
 //! Ends sessions, and hands over what they held, a bounded amount per step.
 
 use crate::agent::SessionKind;
-use crate::engine::end_of;
+use crate::engine::session_end_topic;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::{lock, task};
@@ -20,7 +20,7 @@ pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     }
 
     let last_heartbeat = step.last_heartbeat(key)?;
-    if let Some(session) = session.clone().looked_at(last_heartbeat, &step.state.clock) {
+    if let Some(session) = session.clone().check_heartbeat(last_heartbeat, &step.state.clock) {
         return step.put(key, &session);
     }
 
@@ -53,7 +53,7 @@ pub(super) fn mark_ended(
     if let Some(client) = &session.client {
         // Someone else may have ended the session. Its process must not carry on as if it still had its locks and
         // tasks.
-        step.wake(end_of(key, client));
+        step.wake(session_end_topic(key, client));
     }
     Ok(session)
 }

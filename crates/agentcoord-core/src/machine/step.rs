@@ -13,7 +13,7 @@ mod sessions;
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 
 pub(crate) use self::commit::EncodeAnswer;
-pub use self::commit::Stepped;
+pub use self::commit::StepOutput;
 pub(crate) use self::sessions::{SessionActor, stale_session};
 use crate::error::{Error, Policy, Refusal, Result};
 use crate::ids::{Id, Token};

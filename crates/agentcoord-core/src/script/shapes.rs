@@ -2,7 +2,7 @@
 //! unrolled, because looping over field names would be several times slower.
 
 use crate::record::with_all_records;
-use crate::table::{Record, head};
+use crate::table::{Record, array_header};
 
 /// Generates the code that fills in the prelude's `shapes` table. Each kind of record gets `read`, `copy` and `pack`.
 /// `read` has a variant for the usual number of stored fields and one for any number, and each takes the position where
@@ -60,6 +60,9 @@ fn table_constructor(fields: &[&str], prefix: &str) -> String {
 }
 
 fn pack_expression(fields: &[&str]) -> String {
-    let header: String = head(fields.len()).iter().map(|byte| format!("\\{byte:03}")).collect();
+    let header: String = array_header(fields.len())
+        .iter()
+        .map(|byte| format!("\\{byte:03}"))
+        .collect();
     format!("'{header}' .. cmsgpack.pack(r.{})", fields.join(", r."))
 }

@@ -357,7 +357,7 @@ impl Store {
 
     /// Reads when each agent's snooze ends. That time may already have passed.
     async fn read_snoozes(&self, agents: &[String]) -> Result<BTreeMap<String, LeaseMs>> {
-        let keys: Vec<String> = agents.iter().map(|agent| KeyRecord::of_leave(agent)).collect();
+        let keys: Vec<String> = agents.iter().map(|agent| KeyRecord::snooze_key(agent)).collect();
         let snoozes = self.get_all::<KeyRecord>(&keys).await?.into_iter().flatten();
         Ok(snoozes.map(|snooze| (snooze.key, snooze.expires)).collect())
     }

@@ -88,7 +88,7 @@ impl Store {
     /// are skipped, but the rest may still include some that don't match.
     ///
     /// # Behavior
-    /// - `a_search_reads_what_its_labels_leave`.
+    /// - `audit_search_filters_by_label`.
     ///
     /// # Errors
     /// `Corrupt` if an entry is missing or unreadable.
@@ -105,7 +105,7 @@ impl Store {
     /// none.
     ///
     /// # Behavior
-    /// - `a_search_passes_over_the_runs_that_their_summaries_exclude`.
+    /// - `audit_search_skips_runs_by_their_summaries`.
     pub async fn last_sought(&self, mut last: u64, filter: &Sought) -> Result<u64> {
         while last > 0 && *filter != Sought::default() {
             let entries = self

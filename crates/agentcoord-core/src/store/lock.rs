@@ -46,7 +46,7 @@ impl Store {
     pub(super) async fn overlapping_holders(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
         let scans = paths
             .iter()
-            .flat_map(crate::machine::overlapping_holders)
+            .flat_map(crate::machine::overlapping_holder_ranges)
             .map(|range| self.scan_all(range));
         let entries: Vec<Entry> = try_join_all(scans)
             .await?
@@ -131,7 +131,7 @@ impl FileLocks for Store {
     }
 
     async fn around(&self, path: &LockPath) -> Result<Vec<(LockPath, PathState)>> {
-        let scans = crate::machine::overlapping(path)
+        let scans = crate::machine::overlapping_ranges(path)
             .into_iter()
             .map(|range| self.scan_all(range));
         self.read_path_states(&try_join_all(scans).await?.concat()).await

@@ -162,7 +162,7 @@ impl Store {
     /// Looks up what was created under each idempotency key, in the order given. An unused key yields `None`.
     pub async fn task_keys(&self, keys: &[&str]) -> Result<Vec<Option<KeyRecord>>> {
         let (_, clock) = self.now().await?;
-        let keys: Vec<String> = keys.iter().map(|key| KeyRecord::of_task(key)).collect();
+        let keys: Vec<String> = keys.iter().map(|key| KeyRecord::task_key(key)).collect();
         let records = self.get_all::<KeyRecord>(&keys).await?;
         // An expired key is free, even while its record is still stored.
         Ok(records

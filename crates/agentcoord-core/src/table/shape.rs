@@ -20,8 +20,7 @@ pub trait Shape {
 }
 
 /// Returns the header of a MessagePack array with this many values.
-// RENAME: array_header
-pub(crate) fn head(length: usize) -> Vec<u8> {
+pub(crate) fn array_header(length: usize) -> Vec<u8> {
     match u8::try_from(length) {
         // Use the short form, as MessagePack libraries do. Rust and Lua must store the same bytes.
         Ok(length @ 0..16) => vec![0x90 | length],
@@ -37,7 +36,7 @@ pub(crate) struct RecordEncoder(pub(crate) Vec<u8>);
 
 impl RecordEncoder {
     pub(crate) fn new(length: usize) -> Self {
-        Self(head(length))
+        Self(array_header(length))
     }
 
     // One copy for each field type, instead of one for each field of each record.

@@ -14,7 +14,7 @@ use crate::op::Verb;
 /// If another agent has claimed the task, it loses the claim and the attempt doesn't count.
 ///
 /// # Behavior
-/// - `a_person_gives_a_task_to_another_agent_or_back`.
+/// - `person_can_reassign_or_requeue_a_task`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AssignTask {
     /// The task's ID, as the user typed it.

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::ids::{IdPrefix, RequestNo, Ticket, Token};
 use crate::limits;
 use crate::op::{Verb, decode};
-use crate::table::head;
+use crate::table::array_header;
 use crate::time::LeaseMs;
 
 pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Option<u64>) -> Result<()> {
@@ -28,7 +28,7 @@ pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Opt
 /// - `a_task_is_passed_over_a_bounded_number_of_times`, so that none starves.
 /// - `a_claim_takes_the_best_task_when_all_files_are_in_use`, and only examines a bounded number of tasks.
 /// - `claim_by_id_names_the_owner_when_taken`.
-/// - `a_claim_that_missed_its_task_asks_again`: it doesn't keep tasks from others, or miss any that arrived in the
+/// - `claim_recovers_from_a_missed_offer`: it doesn't keep tasks from others, or miss any that arrived in the
 ///   meantime.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimTask {
@@ -125,7 +125,7 @@ pub struct ClaimedTask {
 impl ClaimedTask {
     /// Decodes a reply's extra data: the time, followed by the tasks in the order they were claimed.
     pub fn read(more: &[u8]) -> Result<Vec<Self>> {
-        let (now, tasks): (LeaseMs, Vec<TaskRecord>) = decode(&[&head(2)[..], more].concat(), "claimed tasks")?;
+        let (now, tasks): (LeaseMs, Vec<TaskRecord>) = decode(&[&array_header(2)[..], more].concat(), "claimed tasks")?;
         Ok(tasks.into_iter().map(|task| Self { now, task }).collect())
     }
 

@@ -67,7 +67,7 @@ impl Verb for FailTask {
 /// earlier releases delete a task that others are waiting for.
 ///
 /// # Behavior
-/// - `stall_counter_starts_anew_after_a_redrive`.
+/// - `redrive_resets_the_crash_count`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedriveTask {
     /// The task's ID, as the user typed it.

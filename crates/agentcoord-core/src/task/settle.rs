@@ -12,7 +12,7 @@ use crate::op::Verb;
 /// Completes a task that no agent has started, because its work was done elsewhere.
 ///
 /// # Behavior
-/// - `a_settled_task_releases_what_waits_for_it`.
+/// - `settled_task_unblocks_its_dependents`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettleTask {
     /// The task's ID, as the user typed it.

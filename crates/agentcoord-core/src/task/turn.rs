@@ -14,12 +14,12 @@ use crate::op::{Blob, Verb};
 ///
 /// # Behavior
 /// - `a_turn_ends_and_claims_tasks_in_one_step`, and repeating it returns the original reply.
-/// - `a_refused_end_changes_nothing_and_stops_no_other`: each task gets its own result.
-/// - `a_turn_without_an_end_that_counts_claims_nothing`.
+/// - `refused_outcome_does_not_affect_the_batch`: each task gets its own result.
+/// - `turn_with_only_stale_outcomes_claims_nothing`.
 /// - `a_turn_claims_the_best_tasks_in_order`, at most as many as it asks for. It never waits.
 /// - `tasks_of_one_turn_touch_different_files`, where possible, because a process may work on all of them at once.
-/// - `an_end_counts_though_the_claim_of_its_turn_is_too_complex`: in that case, nothing is claimed.
-/// - `a_search_for_many_tasks_counts_each_that_it_reads`, so a turn for fewer tasks can succeed.
+/// - `outcome_is_recorded_if_the_next_claim_is_too_complex`: in that case, nothing is claimed.
+/// - `batch_claim_counts_every_task_it_reads`, so a turn for fewer tasks can succeed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnTasks {
     /// The tasks to finish, in order. There can be at most [`limits::TURN`].

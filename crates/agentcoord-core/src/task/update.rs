@@ -15,7 +15,7 @@ use crate::{check, limits};
 ///
 /// # Behavior
 /// - `an_updated_task_keeps_its_claim_and_its_place`.
-/// - `a_task_that_gets_a_tag_goes_to_the_agent_that_waits_for_it`.
+/// - `retagged_task_goes_to_a_waiting_agent`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTask {
     /// The task's ID, as the user typed it.

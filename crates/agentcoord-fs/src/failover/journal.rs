@@ -60,33 +60,27 @@ struct WriterState {
 
 /// The result of [`Journal::record_reply`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: RecordOutcome
-pub enum Noted {
+pub enum RecordOutcome {
     /// The events are stored on this host, along with all earlier ones.
-    // RENAME: Stored
-    Kept,
+    Stored,
     /// The events are held in memory, because earlier ones are missing, starting at this number. Another reply or a
     /// read will supply them.
-    // RENAME: OutOfOrder
-    Early(Csn),
+    OutOfOrder(Csn),
     /// The events belong to a past epoch.
-    // RENAME: StaleEpoch
-    Over,
+    StaleEpoch,
 }
 
 /// The slot of a process that has exited.
 #[derive(Debug)]
-// RENAME: OrphanedSlot
-pub struct Orphaned {
+pub struct OrphanedSlot {
     slot: Slot,
     epoch: Epoch,
 }
 
-impl Orphaned {
+impl OrphanedSlot {
     /// Returns the requests in this epoch that the process never got a reply to.
     #[must_use]
-    // RENAME: in_doubt_requests
-    pub fn requests(&self) -> Vec<InDoubtRequest> {
+    pub fn in_doubt_requests(&self) -> Vec<InDoubtRequest> {
         self.slot.in_doubt(self.epoch)
     }
 
@@ -94,14 +88,12 @@ impl Orphaned {
     ///
     /// # Errors
     /// `Unavailable`, in which case the requests will be found again.
-    // RENAME: mark_resolved
-    pub fn settled(&mut self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
+    pub fn mark_resolved(&mut self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         self.slot.resolve(self.epoch, in_doubt, csn)
     }
 
     /// Removes records that belong to earlier epochs or are already in the replica.
-    // RENAME: prune
-    pub fn tidy(mut self, replica: Csn) {
+    pub fn prune(mut self, replica: Csn) {
         self.slot.truncate_before(self.epoch);
         self.slot.truncate_replicated(replica);
     }
@@ -132,20 +124,18 @@ impl Journal {
 
     /// Returns the non-empty slots of processes that have exited. Each slot stays locked until it's dropped.
     #[must_use]
-    // RENAME: orphaned_slots
-    pub fn orphaned(&self, epoch: Epoch) -> Vec<Orphaned> {
+    pub fn orphaned_slots(&self, epoch: Epoch) -> Vec<OrphanedSlot> {
         let own = self.inner.writer.lock().slot.number();
         Slot::lock_orphaned(self.inner.namespace.files(), own)
             .into_iter()
             .filter(|slot| slot.bytes() > 0)
-            .map(|slot| Orphaned { slot, epoch })
+            .map(|slot| OrphanedSlot { slot, epoch })
             .collect()
     }
 
     /// Starts journaling an epoch in which Redis is active. `replica` is the replica's last event. Records from earlier
     /// epochs are deleted, because they've already been dealt with.
-    // RENAME: begin_epoch
-    pub fn begin(&self, epoch: Epoch, replica: Csn) {
+    pub fn begin_epoch(&self, epoch: Epoch, replica: Csn) {
         let mut writer = self.inner.writer.lock();
         if writer.epoch < epoch {
             writer.slot.truncate_before(epoch);
@@ -159,16 +149,14 @@ impl Journal {
     }
 
     /// Records that a request's caller has stopped waiting. If there's been no reply, the request is now in doubt.
-    // RENAME: abandon_request
-    pub fn give_up(&self, client: &Id, request: RequestNo) {
+    pub fn abandon_request(&self, client: &Id, request: RequestNo) {
         self.inner.writer.lock().slot.abandon(client, request);
     }
 
     /// Returns this epoch's requests that have neither a reply nor a waiting caller, including any left by the slot's
     /// previous owner.
     #[must_use]
-    // RENAME: in_doubt_requests
-    pub fn in_doubt(&self) -> Vec<InDoubtRequest> {
+    pub fn in_doubt_requests(&self) -> Vec<InDoubtRequest> {
         let writer = self.inner.writer.lock();
         writer.slot.in_doubt(writer.epoch)
     }
@@ -177,8 +165,7 @@ impl Journal {
     ///
     /// # Errors
     /// `Unavailable`, in which case the requests remain in doubt.
-    // RENAME: mark_resolved
-    pub fn settled(&self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
+    pub fn mark_resolved(&self, in_doubt: &[InDoubtRequest], csn: Csn) -> Result<()> {
         let mut writer = self.inner.writer.lock();
         let epoch = writer.epoch;
         writer.slot.resolve(epoch, in_doubt, csn)
@@ -190,8 +177,7 @@ impl Journal {
     /// is active. Once a failover starts reading the journals, an event can land in one that it has already read, which
     /// would leave a gap before the later events in this journal.
     #[must_use]
-    // RENAME: high_watermark
-    pub fn known(&self, epoch: Epoch) -> Csn {
+    pub fn high_watermark(&self, epoch: Epoch) -> Csn {
         let shared = self.inner.watermarks.get(Watermark::Known, epoch);
         let mut writer = self.inner.writer.lock();
 
@@ -202,7 +188,7 @@ impl Journal {
             // The mode word must be read after the watermark, and some processors could reorder the two reads.
             fence(Ordering::SeqCst);
 
-            let word = self.inner.namespace.word();
+            let word = self.inner.namespace.mode_word();
             if word.is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
                 writer.known = shared;
                 writer.append_buffered();
@@ -213,8 +199,7 @@ impl Journal {
 
     /// Returns whether the journal has grown so large that nothing seems to be updating the replica.
     #[must_use]
-    // RENAME: is_oversized
-    pub fn holds_much(&self) -> bool {
+    pub fn is_oversized(&self) -> bool {
         self.inner.writer.lock().slot.bytes() > MAX_JOURNAL_BYTES
     }
 
@@ -222,8 +207,7 @@ impl Journal {
     ///
     /// # Errors
     /// `Unavailable`, or `Fenced` if a later epoch has begun. Either way, don't send the request.
-    // RENAME: record_intent
-    pub fn intend(&self, epoch: Epoch, client: &Id, request: RequestNo, blobs: &[Blob]) -> Result<()> {
+    pub fn record_intent(&self, epoch: Epoch, client: &Id, request: RequestNo, blobs: &[Blob]) -> Result<()> {
         let record = Record::Intent {
             epoch,
             client: client.clone(),
@@ -249,11 +233,15 @@ impl Journal {
     ///
     /// # Errors
     /// `Unavailable`, in which case you must not act on the reply.
-    // RENAME: record_reply
-    pub fn note(&self, epoch: Epoch, answered: Option<(&Id, RequestNo)>, reply: WithLog<()>) -> Result<Noted> {
+    pub fn record_reply(
+        &self,
+        epoch: Epoch,
+        answered: Option<(&Id, RequestNo)>,
+        reply: WithLog<()>,
+    ) -> Result<RecordOutcome> {
         let mut writer = self.inner.writer.lock();
         if writer.epoch != epoch {
-            return Ok(Noted::Over);
+            return Ok(RecordOutcome::StaleEpoch);
         }
 
         let last = reply.events.last().map_or(reply.after, |logged| logged.csn);
@@ -271,7 +259,7 @@ impl Journal {
             }
             let missing = Csn(writer.known.0 + 1);
             writer.buffered.insert(reply.after, reply.events);
-            return Ok(Noted::Early(missing));
+            return Ok(RecordOutcome::OutOfOrder(missing));
         }
 
         let mut new_events = reply.events;
@@ -295,7 +283,7 @@ impl Journal {
 
         // The write must precede the next read of the mode word, and some processors could reorder the two.
         fence(Ordering::SeqCst);
-        Ok(Noted::Kept)
+        Ok(RecordOutcome::Stored)
     }
 
     /// Syncs the journal to disk, if acknowledged writes have to survive a power failure.
@@ -370,15 +358,14 @@ impl WriterState {
 
 /// The contents of all journals for one epoch.
 #[derive(Debug, Default)]
-// RENAME: JournalContents
-pub struct Found {
+pub struct JournalContents {
     /// Events by number.
     pub events: BTreeMap<Csn, Logged>,
     /// Blobs by name, from both answered and unanswered requests.
     pub blobs: HashMap<String, Vec<u8>>,
 }
 
-impl Found {
+impl JournalContents {
     /// Returns the number of the last event, or 0 if there are no events.
     #[must_use]
     pub fn last(&self) -> Csn {
@@ -390,11 +377,11 @@ impl Found {
 ///
 /// # Errors
 /// `Unavailable` if a journal can't be read.
-pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
+pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<JournalContents> {
     // Pairs with the fence in `record_reply`: either we see an event, or its writer sees the new mode word.
     fence(Ordering::SeqCst);
 
-    let mut contents = Found::default();
+    let mut contents = JournalContents::default();
     for record in slot::read_all(namespace.files())? {
         if record.epoch() != epoch {
             continue;
@@ -415,8 +402,7 @@ pub fn read_all(namespace: &Namespace, epoch: Epoch) -> Result<Found> {
 
 /// Returns the last journaled event of an epoch, for status output. The true value may be higher.
 #[must_use]
-// RENAME: high_watermark
-pub fn known(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
+pub fn high_watermark(namespace: &Namespace, epoch: Epoch) -> Option<Csn> {
     Watermarks::open(&namespace.files().watermarks)
         .ok()?
         .get(Watermark::Known, epoch)

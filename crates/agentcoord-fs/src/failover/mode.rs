@@ -12,7 +12,7 @@ use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result, failpoint};
 use agentcoord_system::locks::LockFile;
 
-use super::journal::Found;
+use super::journal::JournalContents;
 use super::replica;
 use crate::error::Fault;
 use crate::namespace::Namespace;
@@ -28,13 +28,11 @@ pub struct ModeLock {
 
 /// The result of a failover.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: FailoverOutcome
-pub struct Installed {
+pub struct FailoverOutcome {
     /// The mode row that's now in effect.
     pub row: ModeRow,
     /// The number of events that were in the journals but not yet in the replica.
-    // RENAME: replayed_events
-    pub carried: usize,
+    pub replayed_events: usize,
 }
 
 impl ModeLock {
@@ -57,9 +55,8 @@ impl ModeLock {
     }
 
     /// Returns the database's mode row, or `None` if there's no database.
-    // RENAME: read_row
-    pub fn row(&self) -> Result<Option<ModeRow>> {
-        let row = self.namespace.row()?;
+    pub fn read_row(&self) -> Result<Option<ModeRow>> {
+        let row = self.namespace.mode_row()?;
         if !self.namespace.database().exists()? {
             self.namespace.database().delete_log()?;
         }
@@ -103,9 +100,9 @@ impl ModeLock {
     /// Returns `None` if the word names a later epoch that has been active, because that means the database was
     /// restored from a backup.
     pub fn publish(&self) -> Result<Option<ModeRow>> {
-        let Some(row) = self.row()? else { return Ok(None) };
+        let Some(row) = self.read_row()? else { return Ok(None) };
 
-        let word = self.namespace.word();
+        let word = self.namespace.mode_word();
         if word.is_some_and(|word| word.phase == Phase::Serving && word.epoch > row.epoch) {
             return Ok(None);
         }
@@ -123,20 +120,27 @@ impl ModeLock {
     /// # Errors
     /// `Unavailable`, naming the gap, if an event is missing from the journals. SQLite doesn't take over in that case,
     /// because later events have been acknowledged.
-    // RENAME: complete_failover
-    pub fn install(&self, journaled: Found, reading: &Reading, audit: &str) -> Result<Installed> {
+    pub fn complete_failover(
+        &self,
+        journaled: JournalContents,
+        reading: &Reading,
+        audit: &str,
+    ) -> Result<FailoverOutcome> {
         let installed = self.namespace.database().write_durably("fail over to SQLite", |txn| {
             let preparing = mode_row::read(txn)?.ok_or(Fault::NoMode)?;
             let Some(serving) = preparing.finish_failover() else {
-                return Ok(Installed {
+                return Ok(FailoverOutcome {
                     row: preparing,
-                    carried: 0,
+                    replayed_events: 0,
                 });
             };
 
-            let carried = replica::complete_failover(txn, serving.epoch, journaled, reading, audit)?;
+            let replayed_events = replica::complete_failover(txn, serving.epoch, journaled, reading, audit)?;
             mode_row::write(txn, &serving)?;
-            Ok(Installed { row: serving, carried })
+            Ok(FailoverOutcome {
+                row: serving,
+                replayed_events,
+            })
         })?;
         failpoint::reached("failover/installed");
 

@@ -27,11 +27,11 @@ impl ModeWatch {
         let path = &namespace.files().mode;
         let (waker, mut listener) = signals::listen(path)?;
         let namespace = namespace.clone();
-        let mut seen = namespace.word();
+        let mut seen = namespace.mode_word();
 
         let thread = move || {
             while listener.wait(Some(FALLBACK_POLL_INTERVAL)).is_some() {
-                let word = namespace.word();
+                let word = namespace.mode_word();
                 if word != seen {
                     seen = word;
                     on_change();

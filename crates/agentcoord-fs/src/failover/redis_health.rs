@@ -12,11 +12,9 @@ use crate::open;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RedisHealth {
     /// The time of the last check, in milliseconds on the boot clock.
-    // RENAME: checked_at
-    pub looked: u64,
+    pub checked_at: u64,
     /// When Redis became healthy, or `None` if it was unhealthy.
-    // RENAME: healthy_since
-    pub since: Option<u64>,
+    pub healthy_since: Option<u64>,
 }
 
 impl RedisHealth {
@@ -30,16 +28,16 @@ impl RedisHealth {
         }
 
         Some(Self {
-            looked: words.next()?.parse().ok()?,
-            since: words.next().and_then(|word| word.parse().ok()),
+            checked_at: words.next()?.parse().ok()?,
+            healthy_since: words.next().and_then(|word| word.parse().ok()),
         })
     }
 
     /// Saves the health for the next command.
     pub fn write(self, namespace: &Namespace, now: &Reading) -> Result<()> {
         let path = &namespace.files().redis_health;
-        let since = self.since.map(|since| since.to_string()).unwrap_or_default();
-        let text = format!("{} {} {since}\n", now.boot_id, self.looked);
+        let since = self.healthy_since.map(|since| since.to_string()).unwrap_or_default();
+        let text = format!("{} {} {since}\n", now.boot_id, self.checked_at);
 
         let file = open::file(path)?;
         file.set_len(0)
@@ -66,8 +64,11 @@ mod tests {
         };
         assert_eq!(RedisHealth::read(&namespace, &now), None);
 
-        for since in [None, Some(5)] {
-            let health = RedisHealth { looked: 7, since };
+        for healthy_since in [None, Some(5)] {
+            let health = RedisHealth {
+                checked_at: 7,
+                healthy_since,
+            };
             health.write(&namespace, &now).expect("writable");
             assert_eq!(RedisHealth::read(&namespace, &now), Some(health));
         }

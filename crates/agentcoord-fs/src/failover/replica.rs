@@ -17,7 +17,7 @@ use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result, audit::AppendAudit, failpoint};
 use rusqlite::{Connection, Transaction};
 
-use super::journal::{self, Found};
+use super::journal::{self, JournalContents};
 use super::watermarks::{Watermark, Watermarks};
 use crate::namespace::Namespace;
 use crate::sqlite::connection::Durability;
@@ -50,8 +50,7 @@ impl Replica {
     ///
     /// # Errors
     /// `Fenced` if that epoch is over, and otherwise `Corrupt` or `Unavailable`. Nothing is written on error.
-    // RENAME: load_snapshot
-    pub fn begin_anew(&mut self, epoch: Epoch, snapshot: Snapshot) -> Result<()> {
+    pub fn load_snapshot(&mut self, epoch: Epoch, snapshot: Snapshot) -> Result<()> {
         self.namespace
             .database()
             .write(&mut self.conn, "load the snapshot", |txn| {
@@ -129,7 +128,7 @@ fn apply_all(txn: &Transaction<'_>, events: &[Logged], blobs: &HashMap<String, V
 pub(super) fn complete_failover(
     txn: &Transaction<'_>,
     epoch: Epoch,
-    journaled: Found,
+    journaled: JournalContents,
     reading: &Reading,
     audit: &str,
 ) -> Result<usize> {

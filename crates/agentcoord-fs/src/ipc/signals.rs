@@ -63,7 +63,7 @@ impl Signals {
             }
 
             others_may_wait = true;
-            if let Some(Channel::Client(client)) = Channel::of(topic)
+            if let Some(Channel::Client(client)) = Channel::from_topic(topic)
                 && !self.waiters.is_symlink()
                 && let Ok(Some(file)) = open::existing_writable_file(&client_wake_file(&self.waiters, &client))
             {

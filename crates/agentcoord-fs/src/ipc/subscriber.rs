@@ -46,7 +46,7 @@ impl Subscriber {
 
     /// Delivers a topic if the client has subscribed to its channel, and returns whether it has.
     pub(crate) fn deliver(&self, topic: &str) -> bool {
-        let is_subscribed = Channel::of(topic).is_some_and(|channel| self.channels.lock().contains(&channel));
+        let is_subscribed = Channel::from_topic(topic).is_some_and(|channel| self.channels.lock().contains(&channel));
         if is_subscribed {
             self.wake(Wake::Topic(topic.to_owned()));
         }
@@ -68,5 +68,5 @@ pub(super) fn deliver_locally(database: FileId, topic: &str) -> bool {
     }
 
     // A client belongs to one process.
-    !is_delivered || !matches!(Channel::of(topic), Some(Channel::Client(_)))
+    !is_delivered || !matches!(Channel::from_topic(topic), Some(Channel::Client(_)))
 }

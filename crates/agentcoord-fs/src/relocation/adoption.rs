@@ -104,8 +104,7 @@ fn remove(path: &Path) -> Result<()> {
 ///
 /// # Errors
 /// `Unavailable` on I/O errors.
-// RENAME: block_older_releases
-pub fn refuse_older(default_dir: &Path, namespace: &Namespace) -> Result<()> {
+pub fn block_older_releases(default_dir: &Path, namespace: &Namespace) -> Result<()> {
     let old = Files::new(layout::namespace_dir(default_dir, namespace.name())?);
     if old.database.exists() || !open::is_foreign(default_dir) {
         return Ok(());
@@ -181,7 +180,7 @@ mod tests {
 
             let moved = open(new.path());
             assert_eq!(
-                (moved.row().unwrap(), moved.word()),
+                (moved.mode_row().unwrap(), moved.mode_word()),
                 (Some(row.clone()), Some(row.word())),
                 "{point}"
             );
@@ -189,7 +188,7 @@ mod tests {
                 assert_eq!(fs::read_to_string(new.path().join(file)).unwrap(), file, "{point}");
             }
             assert!(
-                namespace.row().is_err() && namespace.word().is_none(),
+                namespace.mode_row().is_err() && namespace.mode_word().is_none(),
                 "{point}: a running process must notice the move"
             );
 

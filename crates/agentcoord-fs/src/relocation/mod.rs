@@ -21,7 +21,7 @@ use agentcoord_core::Result;
 use agentcoord_core::op::sha256;
 use agentcoord_system::files::{read_pointer, replace, write_pointer};
 
-pub use self::adoption::refuse_older;
+pub use self::adoption::block_older_releases;
 use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::state_dir::{StateDir, host_id};
@@ -38,15 +38,13 @@ pub fn is_foreign(path: &Path) -> bool {
 
 /// Returns where a relocated state directory would normally be in its repository, or `None` if it wasn't relocated.
 #[must_use]
-// RENAME: default_location
-pub fn beside(state_dir: &Path) -> Option<PathBuf> {
+pub fn default_location(state_dir: &Path) -> Option<PathBuf> {
     read_pointer(&layout::repository_link(state_dir)).ok()
 }
 
 /// Returns a repository's state directory, which is either `default_dir` or under `home`. Nothing is changed on disk.
 #[must_use]
-// RENAME: locate_state_dir
-pub fn place(default_dir: &Path, home: &Path) -> PathBuf {
+pub fn locate_state_dir(default_dir: &Path, home: &Path) -> PathBuf {
     let mut recorded = recorded_names(default_dir).into_iter().map(|name| home.join(name));
     if let Some(dir) = recorded.find(|dir| belongs_to(dir, default_dir)) {
         return dir;
@@ -66,7 +64,7 @@ pub fn place(default_dir: &Path, home: &Path) -> PathBuf {
     // An earlier repository at the same path may have left its state behind.
     (0..)
         .map(|number| home.join(generate_name(default_dir, number)))
-        .find(|dir| beside(dir).is_none())
+        .find(|dir| default_location(dir).is_none())
         .unwrap_or_else(|| default_dir.to_owned())
 }
 
@@ -75,29 +73,28 @@ pub fn place(default_dir: &Path, home: &Path) -> PathBuf {
 /// # Errors
 /// `Unavailable` on I/O errors, or if another process is busy with the state. The state stays intact, and the next call
 /// picks up where this one stopped.
-// RENAME: prepare_state_dir
-pub fn settle(default_dir: &Path, home: &Path) -> Result<PathBuf> {
+pub fn prepare_state_dir(default_dir: &Path, home: &Path) -> Result<PathBuf> {
     let is_ready = |dir: &Path| {
-        let link = beside(dir);
+        let link = default_location(dir);
         dir.parent() != Some(home) || link.is_some_and(|known| known == default_dir || known.exists())
     };
 
-    let dir = place(default_dir, home);
+    let dir = locate_state_dir(default_dir, home);
     // If the directory can't hold any state, the caller will find out why when it opens it.
-    if is_ready(&dir) || !StateDir::can_be_at(home) {
+    if is_ready(&dir) || !StateDir::is_usable_path(home) {
         return Ok(dir);
     }
 
     open::ensure_private_directory(home)?;
     let _lock = file_lock::lock_directory(home)?;
     // Another process may have just done this, possibly through a different path to the repository.
-    let dir = place(default_dir, home);
+    let dir = locate_state_dir(default_dir, home);
     if is_ready(&dir) {
         return Ok(dir);
     }
 
     open::ensure_private_directory(&dir)?;
-    if beside(&dir).is_none() {
+    if default_location(&dir).is_none() {
         adoption::adopt(default_dir, &dir)?;
     }
     record_name(default_dir, &dir)?;
@@ -118,7 +115,7 @@ fn generate_name(default_dir: &Path, number: u32) -> String {
 /// Returns whether a state directory belongs to a repository, even if the repository has moved.
 fn belongs_to(dir: &Path, default_dir: &Path) -> bool {
     let is_same = |known: &Path| known == default_dir || !known.exists() || open::is_same_directory(known, default_dir);
-    beside(dir).is_some_and(|known| is_same(&known))
+    default_location(dir).is_some_and(|known| is_same(&known))
 }
 
 /// Returns the names of a repository's state directories on all machines.

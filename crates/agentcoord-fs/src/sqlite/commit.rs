@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord_core::ids::RequestNo;
-use agentcoord_core::machine::{self, Stepped};
+use agentcoord_core::machine::{self, StepOutput};
 use agentcoord_core::mode::{ModeEngine, ModeRow};
 use agentcoord_core::op::Call;
 use agentcoord_core::time::Clock;
@@ -106,7 +106,7 @@ impl Committer {
         // The row cannot change while this transaction is open.
         let mode = mode_row::read(conn).map_err(|e| e.to_string());
 
-        let mut batch: Vec<(RequestNo, T, Result<Stepped>)> = Vec::new();
+        let mut batch: Vec<(RequestNo, T, Result<StepOutput>)> = Vec::new();
         while let Some((call, caller)) = next() {
             let run = if batch.is_empty() { run_first } else { run_in_savepoint };
             let stepped = check_epoch(&mode, &call).and_then(|()| run(conn, &mut rows, &call, &*self.clock));
@@ -180,11 +180,16 @@ fn check_epoch(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()
 
 /// Runs a commit's first request, which is usually the only one. Rolling back the transaction is enough to undo it, so
 /// this skips the savepoint, which would copy every modified page.
-fn run_first(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
+fn run_first(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<StepOutput> {
     machine::run(rows, call, &clock.read()).inspect_err(|_| roll_back(conn))
 }
 
-fn run_in_savepoint(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &dyn Clock) -> Result<Stepped> {
+fn run_in_savepoint(
+    conn: &Connection,
+    rows: &mut SqliteRows<'_>,
+    call: &Call,
+    clock: &dyn Clock,
+) -> Result<StepOutput> {
     let saved = rows.save();
     execute(conn, "SAVEPOINT step").map_err(Fault::sqlite("start a write transaction"))?;
     let stepped = machine::run(rows, call, &clock.read());

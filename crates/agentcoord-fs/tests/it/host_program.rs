@@ -12,7 +12,7 @@ use agentcoord_fs::process::Liveness;
 use agentcoord_fs::sessions::{self, LeaderLock, SessionLock};
 use agentcoord_fs::{ModeLock, Namespace, StateDir};
 use agentcoord_system::sqlite::vfs;
-use agentcoord_testkit::{PATIENCE, disturbance};
+use agentcoord_testkit::{TEST_TIMEOUT, disturbance};
 use rusqlite::{Connection, OpenFlags};
 
 use crate::fixture::{Agent, NAMESPACE, Store, lock, open, run};
@@ -26,7 +26,7 @@ fn database_in(dir: &Path) -> PathBuf {
 
 fn connect(path: &Path) -> Connection {
     let connection = Connection::open_with_flags_and_vfs(path, OpenFlags::default(), vfs()).unwrap();
-    connection.busy_timeout(PATIENCE).unwrap();
+    connection.busy_timeout(TEST_TIMEOUT).unwrap();
     connection
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn increment(dir: &Path, is_stock: bool) {
         } else {
             connect(&path)
         };
-        connection.busy_timeout(PATIENCE).unwrap();
+        connection.busy_timeout(TEST_TIMEOUT).unwrap();
         connection
             .execute_batch("PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 3; BEGIN IMMEDIATE")
             .unwrap();
@@ -162,14 +162,14 @@ fn forked_child_neither_releases_nor_keeps_its_parents_locks() {
 
     assert_eq!(ask(&mut stock, "BEGIN IMMEDIATE"), "database is locked");
     assert_eq!(sessions::liveness(&store.namespace, &session), Liveness::Alive);
-    assert!(LeaderLock::take_if_free(&store.namespace).is_none());
+    assert!(LeaderLock::try_take(&store.namespace).is_none());
 
     // This returns once the child has closed its output, which is after `fork` has returned there.
     parent.kill();
 
     assert_eq!(ask(&mut stock, "BEGIN IMMEDIATE"), "done");
     assert_eq!(sessions::liveness(&store.namespace, &session), Liveness::Dead);
-    assert!(LeaderLock::take_if_free(&store.namespace).is_some());
+    assert!(LeaderLock::try_take(&store.namespace).is_some());
     assert!(ModeLock::take(&store.namespace).is_ok());
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn fork_while_busy(dir: &Path) {
         let fork = |_| unsafe {
             let child = libc::fork();
             if child == 0 {
-                libc::alarm(PATIENCE.as_secs().try_into().unwrap());
+                libc::alarm(TEST_TIMEOUT.as_secs().try_into().unwrap());
                 let is_refused = inherited.execute_batch("BEGIN IMMEDIATE").is_err();
                 libc::_exit(i32::from(!(is_refused && read())));
             }
@@ -246,7 +246,7 @@ fn database_opens_again_once_the_users_of_a_deleted_log_are_gone() {
 
     drop(namespace);
 
-    assert!(open(dir.path()).row().unwrap().is_some());
+    assert!(open(dir.path()).mode_row().unwrap().is_some());
 }
 
 #[test]

@@ -12,7 +12,10 @@ use crate::fixture::{Agent, EPOCH, Store, open, run, tasks};
 #[test]
 fn row_and_word_are_read_back_as_written() {
     let store = Store::without_mode();
-    assert_eq!((store.namespace.word(), store.namespace.row().unwrap()), (None, None));
+    assert_eq!(
+        (store.namespace.mode_word(), store.namespace.mode_row().unwrap()),
+        (None, None)
+    );
 
     let row = ModeRow {
         phase: Phase::Returning,
@@ -30,10 +33,10 @@ fn row_and_word_are_read_back_as_written() {
     ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
 
     let other = open(store.dir.path());
-    assert_eq!(other.row().unwrap().as_ref(), Some(&row));
-    assert_eq!(other.word(), Some(row.word()));
+    assert_eq!(other.mode_row().unwrap().as_ref(), Some(&row));
+    assert_eq!(other.mode_word(), Some(row.word()));
     // A handle that was opened earlier sees the change as well.
-    assert_eq!(store.namespace.word(), Some(row.word()));
+    assert_eq!(store.namespace.mode_word(), Some(row.word()));
 }
 
 #[test]
@@ -50,23 +53,26 @@ fn epoch_never_decreases() {
             .is_err()
     );
 
-    assert_eq!(lock.row().unwrap(), Some(ModeRow::serving(EPOCH, ModeEngine::Files)));
+    assert_eq!(
+        lock.read_row().unwrap(),
+        Some(ModeRow::serving(EPOCH, ModeEngine::Files))
+    );
 }
 
 #[test]
 fn torn_word_is_ignored_until_it_is_republished() {
     let store = Store::new();
-    let word = store.namespace.word();
+    let word = store.namespace.mode_word();
     let file = std::fs::OpenOptions::new()
         .write(true)
         .open(store.file("mode"))
         .unwrap();
 
     file.write_all_at(&[9], 0).unwrap();
-    assert_eq!(store.namespace.word(), None);
+    assert_eq!(store.namespace.mode_word(), None);
 
     assert!(ModeLock::take(&store.namespace).unwrap().publish().unwrap().is_some());
-    assert_eq!(store.namespace.word(), word);
+    assert_eq!(store.namespace.mode_word(), word);
 }
 
 #[test]
@@ -79,13 +85,13 @@ fn stale_word_does_not_admit_steps_and_is_repaired_by_publishing() {
         let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
         conn.execute("UPDATE mode SET epoch = epoch + 1, engine = 'redis'", [])
             .unwrap();
-        assert_eq!(store.namespace.word().map(|word| word.epoch), Some(EPOCH));
+        assert_eq!(store.namespace.mode_word().map(|word| word.epoch), Some(EPOCH));
 
         let error = agent.run(tasks(["late".to_owned()])).await.unwrap_err();
         assert!(matches!(error, Error::Fenced { epoch: EPOCH, .. }), "{error:?}");
 
         let row = ModeLock::take(&store.namespace).unwrap().publish().unwrap().unwrap();
-        assert_eq!(store.namespace.word(), Some(row.word()));
+        assert_eq!(store.namespace.mode_word(), Some(row.word()));
     });
 }
 

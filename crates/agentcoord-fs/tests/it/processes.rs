@@ -211,7 +211,7 @@ fn killed_processes_neither_lose_acknowledged_writes_nor_block_others() {
 pub(crate) fn initialize_namespace(dir: &Path) {
     let namespace = open(dir);
     let mode = ModeLock::take(&namespace).unwrap();
-    if mode.row().unwrap().is_none() {
+    if mode.read_row().unwrap().is_none() {
         mode.write(&ModeRow::serving(EPOCH, ModeEngine::Files)).unwrap();
         send_to_parent("initialized");
     }
@@ -224,7 +224,7 @@ fn concurrent_processes_initialize_a_namespace_once() {
         let peers: Vec<_> = (0..6).map(|_| Peer::start("initializer", dir.path())).collect();
         let initialized: Vec<_> = peers.into_iter().flat_map(Peer::finish).collect();
         assert_eq!(initialized, ["initialized"]);
-        assert!(open(dir.path()).word().is_some());
+        assert!(open(dir.path()).mode_word().is_some());
     }
 }
 

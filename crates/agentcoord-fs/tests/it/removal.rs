@@ -33,7 +33,7 @@ async fn steps_fail_after_a_purge() {
     let wakes = FsWakes::new(&store.namespace, Arc::new(drop));
     assert!(wakes.subscribe(&Channel::Client(ann.client)).await.is_err());
     assert!(!store.namespace.directory().exists());
-    assert_eq!(store.namespace.word(), None);
+    assert_eq!(store.namespace.mode_word(), None);
     assert!(ModeLock::take(&store.namespace).is_err());
     assert_eq!(state_dir.namespaces().unwrap(), Vec::<String>::new());
 }
@@ -93,7 +93,7 @@ fn removed_directory_is_noticed_by_the_next_step() {
         std::fs::remove_dir_all(store.dir.path().join("namespaces")).unwrap();
         let error = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
         assert!(matches!(error, agentcoord_core::Error::Unavailable { .. }), "{error:?}");
-        assert_eq!(store.namespace.word(), None);
-        assert!(store.namespace.row().is_err());
+        assert_eq!(store.namespace.mode_word(), None);
+        assert!(store.namespace.mode_row().is_err());
     });
 }

@@ -84,21 +84,21 @@ fn moved_directory_keeps_its_data_but_a_copy_starts_empty() {
 
     let opened = StateDir::open(&first).unwrap();
     let id = opened.host_id().clone();
-    let name = opened.own_namespace(None).unwrap();
+    let name = opened.default_namespace(None).unwrap();
     drop(Namespace::open(&opened, &name).unwrap());
     assert_eq!(StateDir::open(&first).unwrap().host_id(), &id);
 
     std::fs::rename(&first, &moved).unwrap();
     let opened = StateDir::open(&moved).unwrap();
     assert_eq!((opened.host_id(), opened.copied_from()), (&id, None));
-    assert_eq!(opened.own_namespace(None).unwrap(), name);
+    assert_eq!(opened.default_namespace(None).unwrap(), name);
 
     copy_all(&moved, &copy);
     let copied = StateDir::open(&copy).unwrap();
     assert_ne!(copied.host_id(), &id);
     assert_eq!(copied.copied_from(), Some(real(&moved).unwrap().as_path()));
     assert_eq!(copied.namespaces().unwrap(), Vec::<String>::new());
-    assert_ne!(copied.own_namespace(None).unwrap(), name);
+    assert_ne!(copied.default_namespace(None).unwrap(), name);
 
     let again = StateDir::open(&copy).unwrap();
     assert_eq!((again.host_id(), again.copied_from()), (copied.host_id(), None));

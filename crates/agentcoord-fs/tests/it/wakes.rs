@@ -7,7 +7,7 @@ use agentcoord_core::engine::{Channel, Wake, Wakes};
 use agentcoord_core::lock::{Acquire, ConfirmLock, FileLocks, LockPath};
 use agentcoord_core::table::Table;
 use agentcoord_fs::FsWakes;
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::fixture::{Agent, Store, engine, lock, open, run};
@@ -45,7 +45,7 @@ fn new_wakes(store: &Store) -> (FsWakes, UnboundedReceiver<Wake>) {
 }
 
 async fn next_wake(woken: &mut UnboundedReceiver<Wake>) -> Wake {
-    tokio::time::timeout(PATIENCE, woken.recv())
+    tokio::time::timeout(TEST_TIMEOUT, woken.recv())
         .await
         .expect("a wake-up")
         .unwrap()

@@ -1,7 +1,7 @@
 //! What the report lists as finished, landed, failed and prevented.
 
 use agentcoord::outcome::{LandingResult, Outcome};
-use agentcoord_testkit::actor::{queued, strings};
+use agentcoord_testkit::actor::{expect_queued, strings};
 
 use super::team::{MINUTE, Team, assert_time, landed, landing, landing_result, record, refusal};
 use crate::report::{CollisionKind, FailureKind, Report};
@@ -98,7 +98,7 @@ async fn landing_is_interrupted_once_its_process_is_gone() {
     record(&lander, Outcome::LandingStarted(landing("work", None))).await;
     assert_eq!(failures(&team.report().await), []);
 
-    team.outlive_sessions().await;
+    team.expire_sessions().await;
     assert_eq!(failures(&team.report().await), [(FailureKind::Interrupted, false)]);
 
     record(&lander, landing_result(landing("work", None), landed(), 0)).await;
@@ -117,10 +117,10 @@ async fn repeated_refusals_are_one_collision_and_internal_locks_are_none() {
         ben.hold(&[other_file]).await;
     }
     team.minutes(1).await;
-    queued(ben.lock(&["a.rs", "z.rs"]).await);
+    expect_queued(ben.lock(&["a.rs", "z.rs"]).await);
     for internal in ["@check", "@git/index", "@git/worktrees/w/index", "@land/main"] {
         ada.hold(&[internal]).await;
-        queued(ben.lock(&[internal]).await);
+        expect_queued(ben.lock(&[internal]).await);
     }
     team.minutes(1).await;
 

@@ -8,7 +8,7 @@ use agentcoord::core::lock::Acquire;
 use agentcoord::core::task::ClaimRef;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::LandingResult;
-use agentcoord_testkit::actor::{Player, claimed, granted, strings};
+use agentcoord_testkit::actor::{TestClient, expect_claimed, expect_granted, strings};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 
@@ -19,7 +19,7 @@ const FILES: [&str; 2] = ["a.rs", "b.rs"];
 
 /// What an agent is doing right now.
 struct Agent {
-    player: Player,
+    player: TestClient,
     claim: Option<(ClaimRef, WallMs)>,
     lock: Option<(&'static str, Token)>,
     queued: Option<(&'static str, Ticket)>,
@@ -129,7 +129,7 @@ impl Simulation {
     }
 
     async fn pass(&mut self, millis: u64) {
-        self.team.pass(millis).await;
+        self.team.advance(millis).await;
 
         for agent in &self.agents {
             let who = format!("agent:{}", agent.player.name());
@@ -152,7 +152,7 @@ impl Simulation {
 
         let Some((claim, claimed_at)) = agent.claim.take() else {
             let id = player.create_titled("Work").await;
-            agent.claim = Some((claimed(player.claim_id(&id).await.expect("claimed")), now));
+            agent.claim = Some((expect_claimed(player.claim_id(&id).await.expect("claimed")), now));
             return;
         };
 
@@ -200,7 +200,7 @@ impl Simulation {
                         agent.queued = Some((file, ticket));
                         self.tally.lock_waits += 1;
                     }
-                    other => agent.lock = Some((file, granted(other).number)),
+                    other => agent.lock = Some((file, expect_granted(other).number)),
                 }
             }
         }
@@ -219,7 +219,7 @@ impl Simulation {
         if let Some(index) = self.waiter_for(file) {
             let agent = &mut self.agents[index];
             let (_, ticket) = agent.queued.take().expect("it's waiting");
-            agent.lock = Some((file, granted(agent.player.confirm_lock(&ticket).await).number));
+            agent.lock = Some((file, expect_granted(agent.player.confirm_lock(&ticket).await).number));
         }
     }
 

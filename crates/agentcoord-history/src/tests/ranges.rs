@@ -1,7 +1,7 @@
 //! Where a range begins, and what it costs to read one.
 
 use agentcoord::activity::Activity;
-use agentcoord_testkit::actor::{granted, queued};
+use agentcoord_testkit::actor::{expect_granted, expect_queued};
 use agentcoord_testkit::size;
 
 use super::team::{MINUTE, Team, assert_time, set_activity};
@@ -25,14 +25,14 @@ async fn work_that_began_before_the_range_counts_from_its_start() {
     ada.create_titled("Parse").await;
     let claim = ada.claim().await;
     let lock = ada.hold(&["a.rs"]).await.number;
-    let ticket = queued(ben.lock(&["a.rs"]).await);
+    let ticket = expect_queued(ben.lock(&["a.rs"]).await);
     team.minutes(10).await;
 
     let since = team.now();
     team.minutes(2).await;
     ada.complete(&claim).await.expect("completed");
     ada.release(lock).await.expect("released");
-    granted(ben.confirm_lock(&ticket).await);
+    expect_granted(ben.confirm_lock(&ticket).await);
     team.minutes(1).await;
 
     let report = team.report_since(since).await;
@@ -58,7 +58,7 @@ async fn work_that_began_thousands_of_events_ago_is_still_found() {
     }
     set_activity(&agents[2], Activity::Idle).await;
     agents[3].hold(&["a.rs"]).await;
-    queued(agents[4].lock(&["a.rs"]).await);
+    expect_queued(agents[4].lock(&["a.rs"]).await);
     team.log_noise(2_100).await;
     team.minutes(1).await;
 
@@ -93,7 +93,7 @@ async fn cost_follows_the_range_and_not_the_history() {
         for agent in agents.iter().cycle().take(tasks_per_round) {
             agent.create_titled("Resize").await;
             let claim = agent.claim().await;
-            team.pass(10).await;
+            team.advance(10).await;
             agent.complete(&claim).await.expect("completed");
         }
         team.log_noise(events_per_round - 3 * tasks_per_round).await;

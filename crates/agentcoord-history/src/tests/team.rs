@@ -9,7 +9,7 @@ use agentcoord::core::ids::Token;
 use agentcoord::core::limits;
 use agentcoord::core::time::{Clock, WallMs};
 use agentcoord::outcome::{Landing, LandingResult, Outcome, Record, Refusal};
-use agentcoord_testkit::actor::{Player, Scene, registration, strings};
+use agentcoord_testkit::actor::{Scene, TestClient, registration, strings};
 use agentcoord_testkit::harness::{Harness, MemoryHarness};
 
 use crate::History;
@@ -42,11 +42,11 @@ impl Team {
     }
 
     pub(super) async fn minutes(&self, minutes: u64) {
-        self.pass(minutes * MINUTE).await;
+        self.advance(minutes * MINUTE).await;
     }
 
     /// Registers an agent that works from a shell, as coding agents do.
-    pub(super) async fn join(&self, name: &str) -> Player {
+    pub(super) async fn join(&self, name: &str) -> TestClient {
         self.agent_as(shell(name)).await
     }
 
@@ -79,26 +79,26 @@ pub(super) fn shell(name: &str) -> Register {
     }
 }
 
-pub(super) async fn set_activity(agent: &Player, activity: Activity<'_>) {
+pub(super) async fn set_activity(agent: &TestClient, activity: Activity<'_>) {
     let update = UpdateAgent {
         status: Some(activity.to_status()),
         ..UpdateAgent::default()
     };
-    agent.ask(update).await.expect("accepted");
+    agent.run(update).await.expect("accepted");
 }
 
-pub(super) async fn record(agent: &Player, outcome: Outcome) {
+pub(super) async fn record(agent: &TestClient, outcome: Outcome) {
     let who = format!("agent:{}", agent.name());
     send(agent, serde_json::to_string(&Record { who, outcome }).expect("encodes")).await;
 }
 
-async fn send(player: &Player, text: String) {
+async fn send(player: &TestClient, text: String) {
     let request = RecordOutcome {
         subject: player.name().to_owned(),
         text,
         fold: false,
     };
-    player.ask(request).await.expect("accepted");
+    player.run(request).await.expect("accepted");
 }
 
 pub(super) fn refusal(path: &str, holder: &str, lock: Token) -> Outcome {

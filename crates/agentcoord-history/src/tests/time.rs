@@ -6,7 +6,7 @@ use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::task::DelegateTask;
 use agentcoord::outcome::Outcome;
-use agentcoord_testkit::actor::{Player, queued, registration, waiting};
+use agentcoord_testkit::actor::{TestClient, expect_queued, expect_waiting, registration};
 
 use super::team::{MINUTE, Team, assert_time, landed, landing, landing_result, record, refusal, set_activity, shell};
 use crate::report::WaitCause;
@@ -66,14 +66,14 @@ async fn worker_counts_as_working_for_as_long_as_its_heartbeats_arrive() {
     worker.hold(&["a.rs"]).await;
 
     for _ in 0..60 {
-        team.pass(10_000).await;
-        worker.beat().await;
+        team.advance(10_000).await;
+        worker.heartbeat().await;
     }
     assert_time(&team.report().await, "worker", 10, &[]);
 
     team.minutes(60).await;
     let before_noticing = team.report().await.agents;
-    team.outlive_sessions().await;
+    team.expire_sessions().await;
 
     assert_eq!(team.report().await.agents, before_noticing);
     assert!((9 * MINUTE..=10 * MINUTE).contains(&before_noticing[0].working));
@@ -109,7 +109,7 @@ async fn subagent_has_its_own_time_and_keeps_its_parent_working() {
         team.minutes(10).await;
         set_activity(&explorer, Activity::Working).await;
     }
-    explorer.leave().await;
+    explorer.deregister().await;
     team.minutes(1).await;
 
     let report = team.report().await;
@@ -128,8 +128,8 @@ async fn killed_command_does_not_make_its_agent_idle() {
         ..registration("ada")
     };
     team.agent_as(command).await;
-    team.outlive_sessions().await;
-    team.outlive_sessions().await;
+    team.expire_sessions().await;
+    team.expire_sessions().await;
 
     assert_time(&team.report().await, "ada", 1, &[]);
 }
@@ -191,8 +191,8 @@ async fn worker_with_fifty_tasks_only_waits_once_none_of_them_can_continue() {
         ada.create_titled("Resize").await;
         claims.push(worker.claim().await);
     }
-    waiting(worker.wait_claim(&[]).await);
-    queued(worker.lock(&["a.rs"]).await);
+    expect_waiting(worker.wait_claim(&[]).await);
+    expect_queued(worker.lock(&["a.rs"]).await);
     team.minutes(5).await;
 
     for claim in &claims[1..] {
@@ -241,7 +241,7 @@ async fn task_that_the_merge_queue_holds_is_not_work_even_if_its_landing_is_inte
     let first = landing("first", Some(&ada.create_titled("First").await));
     ada.create_titled("Second").await;
     let claim = ada.claim().await;
-    let delegate = |to: &Player, lease| DelegateTask {
+    let delegate = |to: &TestClient, lease| DelegateTask {
         key: claim.key.clone(),
         token: claim.token,
         to: to.session().clone(),
@@ -249,7 +249,7 @@ async fn task_that_the_merge_queue_holds_is_not_work_even_if_its_landing_is_inte
         note: None,
     };
 
-    ada.ask(delegate(&queue, None)).await.expect("delegated");
+    ada.run(delegate(&queue, None)).await.expect("delegated");
     record(&ada, Outcome::LandingStarted(first.clone())).await;
     let second_claim = ada.claim().await;
     team.minutes(3).await;
@@ -260,7 +260,7 @@ async fn task_that_the_merge_queue_holds_is_not_work_even_if_its_landing_is_inte
     team.minutes(20).await;
     assert_time(&team.report().await, "ada", 3, &[]);
 
-    queue.ask(delegate(&ada, Some(60 * MINUTE))).await.expect("given back");
+    queue.run(delegate(&ada, Some(60 * MINUTE))).await.expect("given back");
     team.minutes(2).await;
     assert_time(&team.report().await, "ada", 5, &[]);
 }
@@ -273,12 +273,12 @@ async fn pruned_agent_and_its_tasks_stay_in_the_report() {
     let claim = ada.claim().await;
     team.minutes(3).await;
     ada.complete(&claim).await.expect("completed");
-    ada.leave().await;
+    ada.deregister().await;
     team.minutes(1).await;
     let before = team.report().await;
 
     let prune = PruneHistory { older_than: 1, keep: 0 };
-    let pruned = team.system().await.ask(prune).await.expect("accepted");
+    let pruned = team.system().await.run(prune).await.expect("accepted");
 
     assert_eq!((pruned.agents, pruned.tasks), (1, 1));
     assert_eq!(team.report().await, before);

@@ -107,7 +107,7 @@ fn spawn_trial_merge(executable: &Path, pair_file: &Path) {
         .stderr(Stdio::null());
 
     // Codex kills a hook's whole process group.
-    signals::apart(&mut command);
+    signals::in_new_group(&mut command);
 
     if let Err(error) = signals::in_background(&mut command).spawn() {
         // The next change will start another one.

@@ -10,7 +10,7 @@ use agentcoord::core::record::{Image, TaskRecord};
 use agentcoord::core::store::Backend;
 use agentcoord::core::table::{Keyed, Table};
 use agentcoord::core::task::{SettleTask, TaskStatus};
-use agentcoord::{Config, Connection, Store, Style};
+use agentcoord::{Config, Connection, ProcessLifetime, Store};
 use tempfile::TempDir;
 
 use super::{Notes, read};
@@ -35,7 +35,9 @@ impl Workspace {
         let config = Config::new(root.path(), root.path().join("state"));
 
         Self {
-            connection: Connection::open(config, Style::OneShot).await.expect("a connection"),
+            connection: Connection::open(config, ProcessLifetime::OneShot)
+                .await
+                .expect("a connection"),
             root,
             notes: Notes::default(),
             phases: Phases::InOrder,

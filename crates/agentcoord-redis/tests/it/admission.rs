@@ -9,7 +9,7 @@ use agentcoord_core::ids::Epoch;
 use agentcoord_core::lock::{Acquire, AcquireLock};
 use agentcoord_core::op::{Actor, answer};
 use agentcoord_core::{Error, Result};
-use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, raise};
+use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, raise_epoch};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
@@ -66,7 +66,7 @@ async fn open_connection_is_fenced_when_the_epoch_is_raised() {
         run: client.admission.run_id.clone(),
         ..expected.clone()
     };
-    let meta = raise(
+    let meta = raise_epoch(
         &server.url(),
         &client.namespace,
         &expected,

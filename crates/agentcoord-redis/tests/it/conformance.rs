@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::time::Clock;
-use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, found, server_info};
+use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
 use agentcoord_testkit::clock::ManualClock;
 use agentcoord_testkit::harness::{Harness, block_on};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -52,7 +52,7 @@ impl Harness for RedisHarness {
         let url = RedisUrl::parse(&server.url()).unwrap();
 
         let meta = Meta::new(Epoch(1), Id::random().to_string(), "1", "owner");
-        let meta = found(&url, NAMESPACE, &meta, DEADLINES).await.unwrap();
+        let meta = create_namespace(&url, NAMESPACE, &meta, DEADLINES).await.unwrap();
         let run_id = server_info(&url, NAMESPACE, DEADLINES).await.unwrap().run_id;
         let admission = Admission {
             run_id,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use agentcoord_core::engine::{Engine, Feed};
 use agentcoord_redis::{RedisFeed, RedisUrl};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::server::{Client, Server};
 
@@ -12,7 +12,7 @@ use crate::server::{Client, Server};
 async fn wait_for_blocked_clients(server: &Server, count: usize) {
     let expected = format!("blocked_clients:{count}");
     let poll = async { while !server.run::<String>(&["INFO", "clients"]).await.contains(&expected) {} };
-    tokio::time::timeout(PATIENCE, poll).await.expect(&expected);
+    tokio::time::timeout(TEST_TIMEOUT, poll).await.expect(&expected);
 }
 
 #[tokio::test]

@@ -6,8 +6,11 @@ use agentcoord_core::Error;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::record::{PulseRecord, Shape};
 use agentcoord_core::table::Table;
-use agentcoord_redis::{Deadlines, FailbackWriter, Meta, Role, close, found, raise, reopen, server_info};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_redis::{
+    Deadlines, FailbackWriter, Meta, Role, close_namespace, create_namespace, raise_epoch, reopen_namespace,
+    server_info,
+};
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::server::{Client, Server, acquire, expect_unavailable};
 
@@ -22,8 +25,16 @@ async fn second_creator_gets_the_existing_namespace() {
 
     let ours = Meta::new(Epoch(5), "ours", "1", "/home/ann");
     let theirs = Meta::new(Epoch(6), "theirs", "1", "/home/bob");
-    assert_eq!(found(&server.url(), "shop", &ours, deadlines).await.unwrap(), ours);
-    assert_eq!(found(&server.url(), "shop", &theirs, deadlines).await.unwrap(), ours);
+    assert_eq!(
+        create_namespace(&server.url(), "shop", &ours, deadlines).await.unwrap(),
+        ours
+    );
+    assert_eq!(
+        create_namespace(&server.url(), "shop", &theirs, deadlines)
+            .await
+            .unwrap(),
+        ours
+    );
     assert_eq!(
         server_info(&server.url(), "shop", deadlines).await.unwrap().meta,
         Some(ours)
@@ -37,7 +48,7 @@ async fn epoch_is_raised_by_compare_and_swap_and_never_lowered() {
     let deadlines = Deadlines::default();
 
     let meta = Meta::new(Epoch(5), "ours", "1", "ann");
-    found(&server.url(), "shop", &meta, deadlines).await.unwrap();
+    create_namespace(&server.url(), "shop", &meta, deadlines).await.unwrap();
     let run = server_info(&server.url(), "shop", deadlines).await.unwrap().run_id;
     let try_raise = async |instance: &str, from, to| {
         let expected = Meta::new(Epoch(from), instance, "1", "ann");
@@ -46,7 +57,7 @@ async fn epoch_is_raised_by_compare_and_swap_and_never_lowered() {
             run: run.clone(),
             ..expected.clone()
         };
-        raise(&server.url(), "shop", &expected, &desired, deadlines)
+        raise_epoch(&server.url(), "shop", &expected, &desired, deadlines)
             .await
             .unwrap()
             .epoch
@@ -67,7 +78,7 @@ async fn raising_the_epoch_does_not_create_a_missing_namespace() {
         epoch: Epoch(2),
         ..expected.clone()
     };
-    let raised = raise(&server.url(), "shop", &expected, &desired, Deadlines::default()).await;
+    let raised = raise_epoch(&server.url(), "shop", &expected, &desired, Deadlines::default()).await;
     assert!(expect_unavailable(raised).contains("does not exist"));
     assert_eq!(server.run::<u64>(&["DBSIZE"]).await, 0);
 }
@@ -89,7 +100,7 @@ async fn closed_namespace_rejects_steps_and_reopens_only_for_the_same_attempt() 
     };
 
     FailbackWriter::begin(&url, name, 99, deadlines).await.unwrap();
-    let closed = close(&url, name, &later, 3, deadlines).await.unwrap();
+    let closed = close_namespace(&url, name, &later, 3, deadlines).await.unwrap();
     assert_eq!((closed.closed, closed.epoch), (true, later.epoch));
 
     // A delayed request from the previous epoch arrives.
@@ -101,12 +112,17 @@ async fn closed_namespace_rejects_steps_and_reopens_only_for_the_same_attempt() 
         ..later.clone()
     };
     for (attempt, meta) in [(4, &later), (3, &restarted)] {
-        assert!(reopen(&url, name, meta, attempt, deadlines).await.unwrap().closed);
+        assert!(
+            reopen_namespace(&url, name, meta, attempt, deadlines)
+                .await
+                .unwrap()
+                .closed
+        );
     }
-    let opened = reopen(&url, name, &later, 3, deadlines).await.unwrap();
+    let opened = reopen_namespace(&url, name, &later, 3, deadlines).await.unwrap();
     assert_eq!(opened, later);
     assert!(
-        !reopen(&url, name, &later, 3, deadlines).await.unwrap().closed,
+        !reopen_namespace(&url, name, &later, 3, deadlines).await.unwrap().closed,
         "reopening should be safe to retry"
     );
 }
@@ -125,22 +141,30 @@ async fn generation_flushed_midway_is_not_opened() {
 
     let writer = FailbackWriter::begin(&url, "shop", 99, deadlines).await.unwrap();
     writer
-        .records(Table::Pulse, &[("before".to_owned(), heartbeat_record())])
+        .write_records(Table::Pulse, &[("before".to_owned(), heartbeat_record())])
         .await
         .unwrap();
 
     let () = server.run(&["FLUSHALL"]).await;
     assert!(
-        close(&url, "shop", &desired, 1, deadlines).await.unwrap().closed,
+        close_namespace(&url, "shop", &desired, 1, deadlines)
+            .await
+            .unwrap()
+            .closed,
         "an empty namespace can be closed"
     );
 
     writer
-        .records(Table::Pulse, &[("after".to_owned(), heartbeat_record())])
+        .write_records(Table::Pulse, &[("after".to_owned(), heartbeat_record())])
         .await
         .unwrap();
-    writer.state(b"the state").await.unwrap();
-    assert!(reopen(&url, "shop", &desired, 1, deadlines).await.unwrap().closed);
+    writer.write_state(b"the state").await.unwrap();
+    assert!(
+        reopen_namespace(&url, "shop", &desired, 1, deadlines)
+            .await
+            .unwrap()
+            .closed
+    );
 }
 
 #[tokio::test]
@@ -158,7 +182,7 @@ async fn failback_write_times_out_if_the_server_hangs() {
     // The pause outlasts every timeout. The server accepts connections but doesn't respond.
     let () = server.run(&["CLIENT", "PAUSE", "60000", "ALL"]).await;
     let changes = [(Table::Pulse, "one".to_owned(), Some(heartbeat_record()))];
-    let result = tokio::time::timeout(PATIENCE, writer.changes(&changes))
+    let result = tokio::time::timeout(TEST_TIMEOUT, writer.write_changes(&changes))
         .await
         .expect("the write should time out");
     assert!(matches!(result, Err(Error::Unavailable { .. })), "{result:?}");
@@ -174,7 +198,9 @@ async fn only_an_empty_or_older_namespace_owned_by_this_host_is_closed() {
     let deadlines = Deadlines::default();
 
     let existing = Meta::new(Epoch(7), "lineage", "1", "ann");
-    found(&server.url(), "shop", &existing, deadlines).await.unwrap();
+    create_namespace(&server.url(), "shop", &existing, deadlines)
+        .await
+        .unwrap();
 
     for mismatched in [
         Meta::new(Epoch(7), "lineage", "2", "ann"),
@@ -182,10 +208,14 @@ async fn only_an_empty_or_older_namespace_owned_by_this_host_is_closed() {
         Meta::new(Epoch(9), "another", "2", "ann"),
         Meta::new(Epoch(9), "lineage", "2", "bob"),
     ] {
-        let actual = close(&server.url(), "shop", &mismatched, 1, deadlines).await.unwrap();
+        let actual = close_namespace(&server.url(), "shop", &mismatched, 1, deadlines)
+            .await
+            .unwrap();
         assert_eq!(actual, existing, "{mismatched:?}");
     }
 
-    let empty = close(&server.url(), "empty", &existing, 1, deadlines).await.unwrap();
+    let empty = close_namespace(&server.url(), "empty", &existing, 1, deadlines)
+        .await
+        .unwrap();
     assert!(empty.closed && empty.instance == existing.instance);
 }

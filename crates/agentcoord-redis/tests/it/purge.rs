@@ -5,7 +5,7 @@ use agentcoord_core::agent::Deregister;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{CreateTasks, NewTask};
-use agentcoord_redis::{Closing, Deadlines, Meta, purge, retire, server_info};
+use agentcoord_redis::{Deadlines, Meta, RetireOutcome, purge_namespace, retire_namespace, server_info};
 
 use crate::server::{Client, Server, acquire, expect_unavailable, register};
 
@@ -54,10 +54,10 @@ async fn purge_deletes_every_generation_but_not_other_namespaces() {
     let neighbor_keys = list_keys(&server, &neighbor).await.len();
 
     let meta = read_meta(&server, &client).await;
-    let outcome = retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(outcome.unwrap(), Closing::Closed(3));
+    let outcome = retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(outcome.unwrap(), RetireOutcome::Closed(3));
 
-    let deleted = purge(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
+    let deleted = purge_namespace(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
         .await
         .unwrap();
     assert!(deleted > 700, "{deleted}");
@@ -74,8 +74,9 @@ async fn namespace_with_a_live_session_is_not_closed() {
     let (ann, _) = client.register("ann").await;
 
     let meta = read_meta(&server, &client).await;
-    let try_retire = async || retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(try_retire().await.unwrap(), Closing::Lived(1));
+    let try_retire =
+        async || retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(try_retire().await.unwrap(), RetireOutcome::HasSessions(1));
 
     let _granted = client.send(&ann, acquire("a")).await.unwrap();
 
@@ -83,8 +84,8 @@ async fn namespace_with_a_live_session_is_not_closed() {
         instance: "another instance".to_owned(),
         ..meta.clone()
     };
-    let outcome = retire(&server.url(), &client.namespace, &other, true, Deadlines::default()).await;
-    assert_eq!(outcome.unwrap(), Closing::Changed);
+    let outcome = retire_namespace(&server.url(), &client.namespace, &other, true, Deadlines::default()).await;
+    assert_eq!(outcome.unwrap(), RetireOutcome::Changed);
     let _granted = client.send(&ann, acquire("b")).await.unwrap();
 }
 
@@ -94,8 +95,9 @@ async fn retired_namespace_rejects_reads_and_writes_until_it_is_purged() {
     let client = create_large_namespace(&server).await;
 
     let meta = read_meta(&server, &client).await;
-    let try_retire = async || retire(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
-    assert_eq!(try_retire().await.unwrap(), Closing::Closed(3));
+    let try_retire =
+        async || retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    assert_eq!(try_retire().await.unwrap(), RetireOutcome::Closed(3));
 
     // Suppose that the deletion is interrupted here. New requests are refused, and the next attempt finishes the job.
     let error = client.send(&Actor::System, register("bob")).await.unwrap_err();
@@ -113,9 +115,9 @@ async fn retired_namespace_rejects_reads_and_writes_until_it_is_purged() {
 
     let newcomer = Client::open(&server, &client.namespace, client.admission.clone());
     assert!(matches!(newcomer.engine.admit().await, Err(Error::Fenced { .. })));
-    assert_eq!(try_retire().await.unwrap(), Closing::Closed(0));
+    assert_eq!(try_retire().await.unwrap(), RetireOutcome::Closed(0));
 
-    purge(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
+    purge_namespace(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
         .await
         .unwrap();
     assert_eq!(server.run::<usize>(&["DBSIZE"]).await, 0);

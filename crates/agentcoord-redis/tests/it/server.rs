@@ -14,8 +14,8 @@ use agentcoord_core::lock::{AcquireLock, LockPath, ReleaseLock};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::time::{Clock, Reading};
 use agentcoord_core::{Error, Result};
-use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, found, server_info};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
+use agentcoord_testkit::TEST_TIMEOUT;
 
 /// A running server.
 pub(crate) struct Server {
@@ -55,7 +55,7 @@ impl Server {
     }
 
     async fn wait_until_ready(&mut self) -> bool {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         while Instant::now() < deadline && self.child.try_wait().unwrap().is_none() {
             if server_info(&self.url(), "any", Deadlines::default()).await.is_ok() {
                 return true;
@@ -164,7 +164,9 @@ impl Client {
     pub(crate) async fn create_at(url: RedisUrl) -> Self {
         let namespace = format!("ns-{}", Id::random());
         let meta = Meta::new(Epoch(7), Id::random().to_string(), "1", "owner");
-        let meta = found(&url, &namespace, &meta, Deadlines::default()).await.unwrap();
+        let meta = create_namespace(&url, &namespace, &meta, Deadlines::default())
+            .await
+            .unwrap();
 
         let run_id = server_info(&url, &namespace, Deadlines::default())
             .await

@@ -24,7 +24,7 @@ async fn failed_conversion_can_be_retried_immediately() {
     }
 
     for _ in 0..2 {
-        let is_deleted = upgrade::forget_earlier(&url, "shop", deadlines).await.unwrap();
+        let is_deleted = upgrade::delete_leftovers(&url, "shop", deadlines).await.unwrap();
         assert!(
             !is_deleted,
             "the namespace is closed, so nothing in it is known to be left over"

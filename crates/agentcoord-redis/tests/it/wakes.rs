@@ -7,7 +7,7 @@ use agentcoord_core::engine::{Channel, Engine, Wake, Wakes};
 use agentcoord_core::lock::Acquire;
 use agentcoord_core::op::Actor;
 use agentcoord_redis::{RedisEngine, RedisUrl};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::server::{Client, Server, acquire, expect_unavailable, release};
@@ -19,13 +19,15 @@ async fn connect_waiter(server: &Server, client: &Client) -> (RedisEngine, Unbou
 async fn connect_waiter_at(url: RedisUrl, client: &Client) -> (RedisEngine, UnboundedReceiver<Wake>) {
     let (sender, receiver) = unbounded_channel();
     let other = Client::open_at(url, &client.namespace, client.admission.clone());
-    let engine = other.engine.waking(Arc::new(move |wake| drop(sender.send(wake))));
+    let engine = other
+        .engine
+        .with_wake_sink(Arc::new(move |wake| drop(sender.send(wake))));
     engine.admit().await.unwrap();
     (engine, receiver)
 }
 
 async fn next_wake(receiver: &mut UnboundedReceiver<Wake>) -> Wake {
-    tokio::time::timeout(PATIENCE, receiver.recv())
+    tokio::time::timeout(TEST_TIMEOUT, receiver.recv())
         .await
         .expect("a wake-up")
         .expect("an open channel")

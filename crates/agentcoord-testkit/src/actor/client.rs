@@ -17,13 +17,12 @@ use agentcoord_core::task::{
     ReleaseTask, TaskChanged, TaskQueue, WithdrawTask,
 };
 
-use super::outcomes::{claimed, granted};
+use super::outcomes::{expect_claimed, expect_granted};
 use super::requests::{consume_request, id_prefix, lock_request, strings, vote};
 
 /// One client: an agent's process, a person's command line, or AgentCoord itself.
 #[derive(Debug)]
-// RENAME: TestClient
-pub struct Player {
+pub struct TestClient {
     store: Store,
     client: Id,
     next: AtomicU64,
@@ -32,7 +31,7 @@ pub struct Player {
     agent: String,
 }
 
-impl Player {
+impl TestClient {
     pub(super) fn new(engine: Arc<dyn Engine>, actor: Actor, name: &str) -> Self {
         let store = Store::new(engine);
         Self {
@@ -118,23 +117,20 @@ impl Player {
     }
 
     /// Sends a new operation.
-    // RENAME: run
-    pub async fn ask<V: Verb>(&self, body: V) -> Result<V::Reply> {
+    pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
         self.send(&self.op(body)).await
     }
 
     /// Sends a heartbeat without progress.
-    // RENAME: heartbeat
-    pub async fn beat(&self) {
-        self.ask(Heartbeat { progress: false })
+    pub async fn heartbeat(&self) {
+        self.run(Heartbeat { progress: false })
             .await
             .expect("a live session can send a heartbeat");
     }
 
     /// Ends the session and returns how many items were cleaned up.
-    // RENAME: deregister
-    pub async fn leave(&self) -> u64 {
-        self.ask(Deregister { reason: None })
+    pub async fn deregister(&self) -> u64 {
+        self.run(Deregister { reason: None })
             .await
             .expect("a live session can be ended")
             .settled
@@ -146,17 +142,17 @@ impl Player {
             wait: Some(0),
             ..lock_request(paths)
         };
-        self.ask(body).await.expect("the request is well-formed")
+        self.run(body).await.expect("the request is well-formed")
     }
 
     /// Requests locks, queueing if any path is taken.
     pub async fn lock(&self, paths: &[&str]) -> Acquire {
-        self.ask(lock_request(paths)).await.expect("the request is well-formed")
+        self.run(lock_request(paths)).await.expect("the request is well-formed")
     }
 
     /// Acquires paths that must be free.
     pub async fn hold(&self, paths: &[&str]) -> Grant {
-        granted(self.try_lock(paths).await)
+        expect_granted(self.try_lock(paths).await)
     }
 
     /// Acquires paths that must be free, for a lease of `ttl` milliseconds.
@@ -165,19 +161,19 @@ impl Player {
             ttl: Some(ttl),
             ..lock_request(paths)
         };
-        granted(self.ask(body).await.expect("the request is well-formed"))
+        expect_granted(self.run(body).await.expect("the request is well-formed"))
     }
 
     /// Waits until paths are free, without taking them.
     pub async fn wait_until_free(&self, paths: &[&str]) -> Acquire {
-        self.ask(WaitLock::from(lock_request(paths)))
+        self.run(WaitLock::from(lock_request(paths)))
             .await
             .expect("the request is well-formed")
     }
 
     /// Confirms an offered lock.
     pub async fn confirm_lock(&self, ticket: &Ticket) -> Acquire {
-        self.ask(ConfirmLock { ticket: ticket.clone() })
+        self.run(ConfirmLock { ticket: ticket.clone() })
             .await
             .expect("a live session may confirm")
     }
@@ -188,12 +184,12 @@ impl Player {
             number,
             paths: Vec::new(),
         };
-        self.ask(body).await
+        self.run(body).await
     }
 
     /// Withdraws a lock request.
     pub async fn withdraw_lock(&self, request: RequestNo) -> Released {
-        self.ask(WithdrawLock { request, confirm: None })
+        self.run(WithdrawLock { request, confirm: None })
             .await
             .expect("a withdrawal is accepted")
     }
@@ -201,7 +197,7 @@ impl Player {
     /// Creates a task and returns its key.
     pub async fn create(&self, task: NewTask) -> String {
         let mut created = self
-            .ask(CreateTasks::new(vec![task]))
+            .run(CreateTasks::new(vec![task]))
             .await
             .expect("the task is well-formed");
         created.items.remove(0).key
@@ -227,12 +223,12 @@ impl Player {
             wait: Some(0),
             ..ClaimTask::new(strings(tags))
         };
-        self.ask(body).await.expect("a live session may claim")
+        self.run(body).await.expect("a live session may claim")
     }
 
     /// Claims a task, waiting if none is available.
     pub async fn wait_claim(&self, tags: &[&str]) -> Claim {
-        self.ask(ClaimTask::new(strings(tags)))
+        self.run(ClaimTask::new(strings(tags)))
             .await
             .expect("a live session may claim")
     }
@@ -243,24 +239,24 @@ impl Player {
             id: Some(input.to_owned()),
             ..ClaimTask::new(Vec::new())
         };
-        self.ask(body).await
+        self.run(body).await
     }
 
     /// Claims the next task, which must exist.
     pub async fn claim(&self) -> ClaimRef {
-        claimed(self.try_claim(&[]).await)
+        expect_claimed(self.try_claim(&[]).await)
     }
 
     /// Confirms an offered task.
     pub async fn confirm_task(&self, ticket: &Ticket) -> Claim {
-        self.ask(ConfirmTask { ticket: ticket.clone() })
+        self.run(ConfirmTask { ticket: ticket.clone() })
             .await
             .expect("a live session may confirm")
     }
 
     /// Withdraws a claim and returns the key of the task that it released.
     pub async fn withdraw_task(&self, request: RequestNo) -> Option<String> {
-        self.ask(WithdrawTask { request, confirm: None })
+        self.run(WithdrawTask { request, confirm: None })
             .await
             .expect("a withdrawal is accepted")
             .key
@@ -269,7 +265,7 @@ impl Player {
     /// Completes a claimed task.
     pub async fn complete(&self, claim: &ClaimRef) -> Result<TaskChanged> {
         let task = TaskQueue::find(&self.store, &id_prefix(&claim.key)).await?;
-        self.ask(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None))
+        self.run(CompleteTask::new(claim.key.clone(), task.record.id, claim.token, None))
             .await
     }
 
@@ -277,7 +273,7 @@ impl Player {
     pub async fn fail(&self, claim: &ClaimRef, reason: &str, retry: bool) -> Result<TaskChanged> {
         let audit = r#"{"decision_type":"dead_letter"}"#.to_owned();
         let body = FailTask::new(claim.key.clone(), claim.token, reason.to_owned(), retry, audit);
-        self.ask(body).await
+        self.run(body).await
     }
 
     /// Cancels a task.
@@ -286,12 +282,12 @@ impl Player {
             key: key.to_owned(),
             reason: reason.map(str::to_owned),
         };
-        self.ask(body).await
+        self.run(body).await
     }
 
     /// Retries a finished task.
     pub async fn redrive(&self, key: &str) -> Result<TaskChanged> {
-        self.ask(RedriveTask { key: key.to_owned() }).await
+        self.run(RedriveTask { key: key.to_owned() }).await
     }
 
     /// Releases a claimed task.
@@ -300,27 +296,27 @@ impl Player {
             key: claim.key.clone(),
             token: claim.token,
         };
-        self.ask(body).await
+        self.run(body).await
     }
 
     /// Requests an approval and returns its key.
     pub async fn request(&self, body: RequestApproval) -> String {
-        self.ask(body.seal()).await.expect("the request is well-formed").key
+        self.run(body.seal()).await.expect("the request is well-formed").key
     }
 
     /// Votes to approve.
     pub async fn approve(&self, approval: &str) -> Result<ApprovalRef> {
-        self.ask(vote(approval, Verdict::Approve)).await
+        self.run(vote(approval, Verdict::Approve)).await
     }
 
     /// Votes to reject.
     pub async fn reject(&self, approval: &str) -> Result<ApprovalRef> {
-        self.ask(vote(approval, Verdict::Reject)).await
+        self.run(vote(approval, Verdict::Reject)).await
     }
 
     /// Fetches the verdict on this client's own approval request.
     pub async fn consume(&self, approval: &str) -> Consumed {
-        self.ask(consume_request(approval, None))
+        self.run(consume_request(approval, None))
             .await
             .expect("this client requested the approval")
     }

@@ -5,7 +5,9 @@ mod outcomes;
 mod requests;
 mod scene;
 
-pub use self::client::Player;
-pub use self::outcomes::{assert_invalid, assert_refused, claimed, expect_contended, granted, queued, waiting};
+pub use self::client::TestClient;
+pub use self::outcomes::{
+    assert_invalid, assert_refused, expect_claimed, expect_contended, expect_granted, expect_queued, expect_waiting,
+};
 pub use self::requests::{consume_request, id_prefix, lane, lock_path, lock_request, registration, strings, vote};
 pub use self::scene::Scene;

@@ -8,8 +8,7 @@ use agentcoord_core::task::{Claim, ClaimRef};
 use agentcoord_core::{Error, Result};
 
 /// Returns the lock from an acquire that's expected to have succeeded.
-// RENAME: expect_granted
-pub fn granted(outcome: Acquire) -> Grant {
+pub fn expect_granted(outcome: Acquire) -> Grant {
     match outcome {
         Acquire::Granted(lock) => lock,
         other => panic!("not granted: {other:?}"),
@@ -17,8 +16,7 @@ pub fn granted(outcome: Acquire) -> Grant {
 }
 
 /// Returns the ticket from an acquire that's expected to have queued.
-// RENAME: expect_queued
-pub fn queued(outcome: Acquire) -> Ticket {
+pub fn expect_queued(outcome: Acquire) -> Ticket {
     match outcome {
         Acquire::Queued { ticket, .. } => ticket,
         other => panic!("not queued: {other:?}"),
@@ -34,8 +32,7 @@ pub fn expect_contended(outcome: Acquire) -> Vec<Conflict> {
 }
 
 /// Returns the reference from a claim that's expected to have succeeded.
-// RENAME: expect_claimed
-pub fn claimed(outcome: Claim) -> ClaimRef {
+pub fn expect_claimed(outcome: Claim) -> ClaimRef {
     match outcome {
         Claim::Claimed(claim) => claim,
         other => panic!("not claimed: {other:?}"),
@@ -43,8 +40,7 @@ pub fn claimed(outcome: Claim) -> ClaimRef {
 }
 
 /// Returns the ticket from a claim that's expected to be waiting.
-// RENAME: expect_waiting
-pub fn waiting(outcome: Claim) -> Ticket {
+pub fn expect_waiting(outcome: Claim) -> Ticket {
     match outcome {
         Claim::Queued { ticket, .. } => ticket,
         other => panic!("not waiting: {other:?}"),

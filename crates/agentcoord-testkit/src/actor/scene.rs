@@ -12,7 +12,7 @@ use agentcoord_core::record::Event;
 use agentcoord_core::store::{Backend, Store};
 use agentcoord_core::task::{Task, TaskDetail, TaskQueue};
 
-use super::client::Player;
+use super::client::TestClient;
 use super::requests::{id_prefix, lock_path, registration, strings};
 use crate::clock::ManualClock;
 use crate::harness::Harness;
@@ -47,18 +47,16 @@ impl Scene {
     }
 
     /// Advances the clock.
-    // RENAME: advance
-    pub async fn pass(&self, ms: u64) {
+    pub async fn advance(&self, ms: u64) {
         self.harness.advance(Duration::from_millis(ms)).await;
     }
 
     /// Advances the clock by a session's TTL, as if other processes were using the backend in the meantime.
-    // RENAME: expire_sessions
-    pub async fn outlive_sessions(&self) {
+    pub async fn expire_sessions(&self) {
         for _ in 0..2 {
             // Advance in two stages, because a session only expires once a step has found it silent and another half of
             // its TTL has passed.
-            self.pass(limits::SESSION_TTL / 2).await;
+            self.advance(limits::SESSION_TTL / 2).await;
             self.settle().await;
         }
     }
@@ -69,22 +67,22 @@ impl Scene {
     }
 
     /// Connects a person.
-    pub async fn human(&self, name: &str) -> Player {
-        Player::new(self.harness.peer().await, Actor::Human(name.to_owned()), name)
+    pub async fn human(&self, name: &str) -> TestClient {
+        TestClient::new(self.harness.peer().await, Actor::Human(name.to_owned()), name)
     }
 
     /// Connects AgentCoord itself.
-    pub async fn system(&self) -> Player {
-        Player::new(self.harness.peer().await, Actor::System, "system")
+    pub async fn system(&self) -> TestClient {
+        TestClient::new(self.harness.peer().await, Actor::System, "system")
     }
 
     /// Registers an agent with its own connection.
-    pub async fn agent(&self, name: &str) -> Player {
+    pub async fn agent(&self, name: &str) -> TestClient {
         self.agent_as(registration(name)).await
     }
 
     /// Registers an agent with capabilities.
-    pub async fn capable_agent(&self, name: &str, capabilities: &[&str]) -> Player {
+    pub async fn capable_agent(&self, name: &str, capabilities: &[&str]) -> TestClient {
         let body = Register {
             capabilities: strings(capabilities),
             ..registration(name)
@@ -93,7 +91,7 @@ impl Scene {
     }
 
     /// Registers a child session for the same agent, as each `locks run` does.
-    pub async fn child_session(&self, parent: &Player) -> Player {
+    pub async fn child_session(&self, parent: &TestClient) -> TestClient {
         let body = Register {
             parent: Some(parent.owner()),
             ..registration(parent.name())
@@ -102,10 +100,10 @@ impl Scene {
     }
 
     /// Registers an agent with the given registration.
-    pub async fn agent_as(&self, body: impl Into<RegisterAgent>) -> Player {
+    pub async fn agent_as(&self, body: impl Into<RegisterAgent>) -> TestClient {
         let body = body.into();
-        let mut client = Player::new(self.harness.peer().await, Actor::System, &body.register.name);
-        let registered = client.ask(body).await.expect("a fresh registration is accepted");
+        let mut client = TestClient::new(self.harness.peer().await, Actor::System, &body.register.name);
+        let registered = client.run(body).await.expect("a fresh registration is accepted");
         client.become_session(&registered);
         client
     }
@@ -136,7 +134,7 @@ impl Scene {
             let tick = Tick {
                 most: limits::WORK_PER_STEP as u64,
             };
-            let ticked = system.ask(tick).await.expect("a tick is accepted");
+            let ticked = system.run(tick).await.expect("a tick is accepted");
             if ticked.next_in != Some(0) {
                 return;
             }

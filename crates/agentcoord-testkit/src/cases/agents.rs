@@ -7,8 +7,8 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{
-    Scene, assert_invalid, assert_refused, claimed, expect_contended, granted, lock_request, queued, registration,
-    waiting,
+    Scene, assert_invalid, assert_refused, expect_claimed, expect_contended, expect_granted, expect_queued,
+    expect_waiting, lock_request, registration,
 };
 use crate::assert_err;
 
@@ -34,7 +34,7 @@ pub async fn same_name_is_two_agents(scene: Scene) {
 pub async fn name_is_reused_after_its_session_ends(scene: Scene) {
     let one = scene.agent("ada").await;
     let two = scene.agent("ada").await;
-    one.leave().await;
+    one.deregister().await;
 
     let next = scene.agent("ada").await;
     assert_eq!((next.name(), next.agent()), ("ada", one.agent()));
@@ -59,7 +59,7 @@ pub async fn shell_agent_resumes_its_session(scene: Scene) {
         working_on: Some("locks".to_owned()),
         ..shell("tty-1")
     };
-    let again = first.ask(request).await.expect("accepted");
+    let again = first.run(request).await.expect("accepted");
     assert!(again.resumed);
     assert_eq!(again.session, *first.session());
 
@@ -71,12 +71,12 @@ pub async fn shell_agent_resumes_its_session(scene: Scene) {
     let other = scene.agent_as(shell("tty-2")).await;
     assert_ne!(other.session(), first.session());
 
-    first.leave().await;
+    first.deregister().await;
     let new = scene.agent_as(shell("tty-1")).await;
     assert_ne!(new.session(), first.session(), "an ended session can't be resumed");
     assert_eq!(new.agent(), first.agent());
 
-    new.leave().await;
+    new.deregister().await;
     let elsewhere = scene.agent_as(shell("tty-3")).await;
     assert_eq!(
         (elsewhere.name(), elsewhere.agent()),
@@ -98,17 +98,17 @@ pub async fn deregister_frees_locks_and_tasks(scene: Scene) {
     let eve = scene.agent("eve").await;
     ada.hold(&["a"]).await;
     eve.hold(&["b"]).await;
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
 
     let first = ada.create_titled("first").await;
     ada.create_titled("second").await;
     let claim = ada.claim().await;
     assert_eq!(claim.key, first);
 
-    let ticket = queued(bob.lock(&["a"]).await);
-    assert_eq!(ada.leave().await, 3);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
+    assert_eq!(ada.deregister().await, 3);
 
-    granted(bob.confirm_lock(&ticket).await);
+    expect_granted(bob.confirm_lock(&ticket).await);
     assert_eq!(bob.claim().await.key, first, "it's ahead of the second task");
     assert!(scene.waiters("b").await.is_empty());
 }
@@ -121,23 +121,23 @@ pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     let task = ada.create_titled("a task").await;
     let claim = ada.claim().await;
 
-    ada.leave().await;
+    ada.deregister().await;
     let again = bob.claim().await;
     let before = scene.csn().await;
 
     assert_err!(ada.release(held.number).await, Error::Stale { .. });
     assert_err!(
-        ada.ask(RenewLock {
+        ada.run(RenewLock {
             number: held.number,
             ttl: None
         })
         .await,
         Error::Stale { .. }
     );
-    assert_err!(ada.ask(lock_request(&["b"])).await, Error::Stale { .. });
+    assert_err!(ada.run(lock_request(&["b"])).await, Error::Stale { .. });
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
     assert_err!(ada.fail(&claim, "late", true).await, Error::Stale { .. });
-    assert_err!(ada.ask(Heartbeat { progress: false }).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat { progress: false }).await, Error::Stale { .. });
 
     assert_eq!(scene.csn().await, before);
     let task = scene.task(&task).await.record;
@@ -153,7 +153,7 @@ pub async fn session_with_many_locks_ends_in_bounded_steps(scene: Scene) {
         tokens.push(ada.hold(&[&format!("p{number:03}")]).await.token);
     }
 
-    assert_eq!(ada.leave().await, limits::WORK_PER_STEP as u64);
+    assert_eq!(ada.deregister().await, limits::WORK_PER_STEP as u64);
     for (number, token) in tokens.into_iter().enumerate() {
         assert!(
             !scene.is_current(&format!("p{number:03}"), token).await,
@@ -177,7 +177,7 @@ pub async fn child_session_ends_independently(scene: Scene) {
 
     let held = ada.hold(&["a"]).await;
     child.hold(&["a", "b"]).await;
-    child.leave().await;
+    child.deregister().await;
 
     assert!(scene.holders("b").await.is_empty());
     assert!(scene.is_current("a", held.token).await);
@@ -186,7 +186,7 @@ pub async fn child_session_ends_independently(scene: Scene) {
         parent: Some(child.owner()),
         ..registration("ada")
     };
-    assert_err!(ada.ask(orphan).await, Error::Stale { .. });
+    assert_err!(ada.run(orphan).await, Error::Stale { .. });
 }
 
 /// Checks that a session ID can be used only once.
@@ -196,7 +196,7 @@ pub async fn a_session_id_is_used_once(scene: Scene) {
         session: ada.session().clone(),
         ..registration("bob")
     };
-    assert_refused(scene.system().await.ask(body).await, "id_taken");
+    assert_refused(scene.system().await.run(body).await, "id_taken");
 }
 
 /// Checks that an agent can be looked up by its exact name, its ID, or a unique ID prefix.
@@ -220,17 +220,17 @@ pub async fn nothing_offered_to_an_ended_session_is_lost(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    queued(bob.lock(&["a"]).await);
-    waiting(bob.wait_claim(&[]).await);
-    let lock_ticket = queued(eve.lock(&["a"]).await);
-    let task_ticket = waiting(eve.wait_claim(&[]).await);
+    expect_queued(bob.lock(&["a"]).await);
+    expect_waiting(bob.wait_claim(&[]).await);
+    let lock_ticket = expect_queued(eve.lock(&["a"]).await);
+    let task_ticket = expect_waiting(eve.wait_claim(&[]).await);
 
     ada.release(held.number).await.expect("held");
     let task = ada.create_titled("a task").await;
-    bob.leave().await;
+    bob.deregister().await;
 
-    granted(eve.confirm_lock(&lock_ticket).await);
-    let claim = claimed(eve.confirm_task(&task_ticket).await);
+    expect_granted(eve.confirm_lock(&lock_ticket).await);
+    let claim = expect_claimed(eve.confirm_task(&task_ticket).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (task.as_str(), 1));
     assert_eq!(scene.task(&task).await.crashes, 0);
 }
@@ -292,10 +292,10 @@ pub async fn bad_registrations_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(system.ask(bad).await, field);
+        assert_invalid(system.run(bad).await, field);
     }
 
-    assert_invalid(system.ask(Tick { most: 0 }).await, "most");
+    assert_invalid(system.run(Tick { most: 0 }).await, "most");
     assert_eq!(scene.csn().await.0, 0);
     assert!(scene.store().agents().list(true).await.expect("readable").is_empty());
 }
@@ -312,8 +312,8 @@ pub async fn an_unknown_session_is_stale(scene: Scene) {
     client.become_session(&unregistered);
 
     let before = scene.csn().await;
-    assert_err!(client.ask(lock_request(&["a"])).await, Error::Stale { .. });
-    assert_err!(client.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(client.run(lock_request(&["a"])).await, Error::Stale { .. });
+    assert_err!(client.run(Heartbeat { progress: true }).await, Error::Stale { .. });
     assert_eq!(scene.csn().await, before);
 }
 
@@ -323,18 +323,18 @@ pub async fn reaped_agent_cannot_lock(scene: Scene) {
     let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
 
-    scene.pass(limits::SESSION_TTL / 2).await;
-    bob.beat().await;
-    scene.pass(limits::SESSION_TTL / 2 - 1).await;
-    bob.beat().await;
-    scene.pass(1).await;
+    scene.advance(limits::SESSION_TTL / 2).await;
+    bob.heartbeat().await;
+    scene.advance(limits::SESSION_TTL / 2 - 1).await;
+    bob.heartbeat().await;
+    scene.advance(1).await;
 
     for path in ["a", "b"] {
-        assert_err!(ada.ask(lock_request(&[path])).await, Error::Stale { .. });
+        assert_err!(ada.run(lock_request(&[path])).await, Error::Stale { .. });
     }
 
     bob.hold(&["a"]).await;
     let returned = scene.agent("ada").await;
     expect_contended(returned.try_lock(&["a"]).await);
-    assert_err!(ada.ask(lock_request(&["a"])).await, Error::Stale { .. });
+    assert_err!(ada.run(lock_request(&["a"])).await, Error::Stale { .. });
 }

@@ -21,11 +21,11 @@ pub async fn repeated_key_returns_the_same_approval(scene: Scene) {
         key: Some("release 7".to_owned()),
         ..deployment()
     };
-    let first = ada.ask(keyed().seal()).await.expect("accepted");
+    let first = ada.run(keyed().seal()).await.expect("accepted");
     assert!(!first.duplicate);
 
     scene.human("eve").await.approve(&first.key).await.expect("pending");
-    let again = ada.ask(keyed().seal()).await.expect("accepted");
+    let again = ada.run(keyed().seal()).await.expect("accepted");
     assert_eq!(
         (again.key.as_str(), again.duplicate, again.status),
         (first.key.as_str(), true, ApprovalStatus::Approved)
@@ -35,7 +35,7 @@ pub async fn repeated_key_returns_the_same_approval(scene: Scene) {
         description: "deploy version 8".to_owned(),
         ..keyed()
     };
-    assert_refused(ada.ask(other.seal()).await, "key_reused");
+    assert_refused(ada.run(other.seal()).await, "key_reused");
 }
 
 /// Checks that only people can vote. Agents can't, whatever their name, and neither can AgentCoord itself.
@@ -124,11 +124,11 @@ pub async fn a_decided_approval_stays_decided(scene: Scene) {
 
     assert_err!(trent.reject(&approval).await, Error::WrongState { actual, .. } if actual == "approved");
     assert_err!(
-        ada.ask(CancelApproval { approval: key }).await,
+        ada.run(CancelApproval { approval: key }).await,
         Error::WrongState { .. }
     );
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     scene.settle().await;
     let found = scene
         .store()
@@ -178,16 +178,16 @@ pub async fn only_the_requester_consumes_a_verdict(scene: Scene) {
     let outsiders = [&bob, &eve, &scene.human("ada").await, &scene.system().await];
     for outsider in outsiders {
         for key in [None, Some("release 8")] {
-            let result = outsider.ask(consume_request(&approval, key)).await;
+            let result = outsider.run(consume_request(&approval, key)).await;
             assert_refused(result, "not_requester");
         }
     }
 
     eve.approve(&approval).await.expect("pending");
-    assert_refused(bob.ask(consume_request(&approval, None)).await, "not_requester");
+    assert_refused(bob.run(consume_request(&approval, None)).await, "not_requester");
 
     let taken = bob
-        .ask(consume_request(&approval, Some("release 7")))
+        .run(consume_request(&approval, Some("release 7")))
         .await
         .expect("bob knows the key");
     assert!(taken.consumed);
@@ -195,7 +195,7 @@ pub async fn only_the_requester_consumes_a_verdict(scene: Scene) {
 
     let approval = ada.request(deployment()).await;
     eve.approve(&approval).await.expect("pending");
-    ada.leave().await;
+    ada.deregister().await;
     assert!(
         scene.agent("ada").await.consume(&approval).await.consumed,
         "ada again, in another session"
@@ -226,14 +226,14 @@ pub async fn approval_can_require_signatures(scene: Scene) {
         signature: signature.clone(),
         ..vote(&approval, Verdict::Approve)
     };
-    assert_invalid(eve.ask(without_digest).await, "digest");
+    assert_invalid(eve.run(without_digest).await, "digest");
 
     let request = CastVote {
         signature,
         digest,
         ..vote(&approval, Verdict::Approve)
     };
-    eve.ask(request).await.expect("signed");
+    eve.run(request).await.expect("signed");
     assert_eq!(
         ada.consume(&approval).await.votes[0].signature.as_deref(),
         Some("armor")
@@ -259,11 +259,11 @@ pub async fn expiry_is_not_rejection(scene: Scene) {
     };
     let approval = ada.request(request).await;
 
-    scene.pass(9_999).await;
+    scene.advance(9_999).await;
     assert_eq!(ada.consume(&approval).await.status, ApprovalStatus::Pending);
 
     let before = scene.csn().await;
-    scene.pass(1).await;
+    scene.advance(1).await;
     assert_eq!(ada.consume(&approval).await.status, ApprovalStatus::Expired);
     assert_eq!(scene.wakeups(before).await, [format!("approval/{approval}")]);
 
@@ -300,7 +300,7 @@ pub async fn clock_jump_does_not_expire_approvals(scene: Scene) {
     assert_eq!(ada.request(again).await, approval, "the key still refers to it");
 
     scene.set_wall_by(-FOUR_YEARS_MS).await;
-    scene.pass(10_000).await;
+    scene.advance(10_000).await;
     assert_eq!(ada.consume(&approval).await.status, ApprovalStatus::Expired);
 }
 
@@ -316,13 +316,13 @@ pub async fn late_vote_is_refused_despite_an_expiry_backlog(scene: Scene) {
         approvals.push(ada.request(request).await);
     }
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
 
     // Items that are due at the same time are processed in key order.
     let last = approvals.iter().max().expect("there are some");
     let late_vote = scene.human("eve").await.approve(last).await;
     assert_err!(late_vote, Error::WrongState { actual, .. } if actual == "expired");
-    let late_cancel = ada.ask(CancelApproval { approval: last.clone() }).await;
+    let late_cancel = ada.run(CancelApproval { approval: last.clone() }).await;
     assert_err!(late_cancel, Error::WrongState { actual, .. } if actual == "expired");
     assert_eq!(ada.consume(last).await.status, ApprovalStatus::Expired);
 
@@ -415,13 +415,13 @@ pub async fn a_vote_is_bound_to_the_content(scene: Scene) {
         digest: Some(other),
         ..vote(&approval, Verdict::Approve)
     };
-    assert_refused(eve.ask(wrong).await, "digest_mismatch");
+    assert_refused(eve.run(wrong).await, "digest_mismatch");
 
     let right = CastVote {
         digest: Some(shown.approval.record.digest),
         ..vote(&approval, Verdict::Approve)
     };
-    eve.ask(right).await.expect("the same content");
+    eve.run(right).await.expect("the same content");
 }
 
 /// Checks that only the requester can cancel an approval, which is then cancelled and not rejected.
@@ -433,11 +433,11 @@ pub async fn only_the_requester_cancels(scene: Scene) {
         approval: approval.clone(),
     };
 
-    assert_err!(bob.ask(cancel()).await, Error::Stale { owner: Some(owner), .. } if owner == "agent:ada");
-    assert_err!(scene.human("ada").await.ask(cancel()).await, Error::Stale { .. });
+    assert_err!(bob.run(cancel()).await, Error::Stale { owner: Some(owner), .. } if owner == "agent:ada");
+    assert_err!(scene.human("ada").await.run(cancel()).await, Error::Stale { .. });
 
     assert_eq!(
-        ada.ask(cancel()).await.expect("ada asked").status,
+        ada.run(cancel()).await.expect("ada asked").status,
         ApprovalStatus::Cancelled
     );
 
@@ -485,7 +485,7 @@ pub async fn an_approval_id_is_used_once(scene: Scene) {
         description: "deploy version 8".to_owned(),
         ..body
     };
-    assert_refused(ada.ask(again.seal()).await, "id_taken");
+    assert_refused(ada.run(again.seal()).await, "id_taken");
 }
 
 /// Checks that invalid input is refused before anything is written, with an error that names the field.
@@ -553,15 +553,15 @@ pub async fn bad_approval_requests_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(ada.ask(bad.seal()).await, field);
+        assert_invalid(ada.run(bad.seal()).await, field);
     }
 
-    assert_invalid(ada.ask(good).await, "digest");
+    assert_invalid(ada.run(good).await, "digest");
     let unexplained = CastVote {
         note: None,
         ..vote("01234567", Verdict::Reject)
     };
-    assert_invalid(scene.human("eve").await.ask(unexplained).await, "reason");
+    assert_invalid(scene.human("eve").await.run(unexplained).await, "reason");
 
     assert_eq!(scene.csn().await, before);
 }

@@ -9,7 +9,7 @@ use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
 use agentcoord_core::time::Clock;
 
-use crate::actor::{Player, Scene, assert_invalid, assert_refused};
+use crate::actor::{Scene, TestClient, assert_invalid, assert_refused};
 use crate::assert_err;
 
 /// Checks that simultaneous appends leave no gaps in the sequence, and every entry is stored once.
@@ -21,7 +21,7 @@ pub async fn audit_sequence_has_no_gaps(scene: Scene) {
             let mut seqs = Vec::new();
             for round in 0..8 {
                 let entry = format!(r#"{{"reason":"{number}/{round}"}}"#);
-                seqs.push(agent.ask(AppendAudit { entry }).await.expect("accepted").seq);
+                seqs.push(agent.run(AppendAudit { entry }).await.expect("accepted").seq);
             }
             seqs
         }));
@@ -47,7 +47,7 @@ pub async fn audit_entry_is_stored_verbatim(scene: Scene) {
     let person = scene.human("grace").await;
     let entry = "{\"b\": 1.50, \"a\" : [], \"n\": 9007199254740993, \"t\": \"\\u00e9 \u{1F980}\"}".to_owned();
 
-    let appended = person.ask(AppendAudit { entry: entry.clone() }).await;
+    let appended = person.run(AppendAudit { entry: entry.clone() }).await;
     assert_eq!(appended.expect("accepted").seq, 1);
 
     let page = scene.store().audit().read(0, 1).await.expect("readable");
@@ -64,7 +64,7 @@ pub async fn the_log_is_read_in_pages(scene: Scene) {
         let request = AppendAudit {
             entry: format!("{{\"n\":{number}}}"),
         };
-        person.ask(request).await.expect("accepted");
+        person.run(request).await.expect("accepted");
     }
 
     let first = scene.store().audit().read(0, 2).await.expect("readable");
@@ -79,19 +79,19 @@ pub async fn the_log_is_read_in_pages(scene: Scene) {
 /// Checks that a refused append leaves no gap.
 pub async fn a_refused_append_leaves_no_gap(scene: Scene) {
     let ada = scene.agent("ada").await;
-    assert_invalid(ada.ask(AppendAudit { entry: " ".to_owned() }).await, "entry");
+    assert_invalid(ada.run(AppendAudit { entry: " ".to_owned() }).await, "entry");
     let long = "x".repeat(limits::BLOB_BYTES + 1);
-    assert_invalid(ada.ask(AppendAudit { entry: long }).await, "entry");
+    assert_invalid(ada.run(AppendAudit { entry: long }).await, "entry");
 
-    ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
-    ada.leave().await;
+    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.deregister().await;
     assert_err!(
-        ada.ask(AppendAudit { entry: "{}".to_owned() }).await,
+        ada.run(AppendAudit { entry: "{}".to_owned() }).await,
         Error::Stale { .. }
     );
 
     let grace = scene.human("grace").await;
-    let appended = grace.ask(AppendAudit { entry: "{}".to_owned() }).await;
+    let appended = grace.run(AppendAudit { entry: "{}".to_owned() }).await;
     assert_eq!(appended.expect("accepted").seq, 2);
 }
 
@@ -103,21 +103,21 @@ pub async fn backend_timestamps_audit_entries(scene: Scene) {
         let request = AppendAudit {
             entry: "{\"time\":\"1970\"}".to_owned(),
         };
-        person.ask(request).await.expect("accepted");
+        person.run(request).await.expect("accepted");
         times.push(scene.clock().read().wall);
-        scene.pass(1_500).await;
+        scene.advance(1_500).await;
     }
 
     let page = scene.store().audit().read(0, 10).await.expect("readable");
     assert_eq!(page.items.iter().map(|entry| entry.at).collect::<Vec<_>>(), times);
 }
 
-async fn append_entries(person: &Player, count: u64) {
+async fn append_entries(person: &TestClient, count: u64) {
     for n in 0..count {
         let request = AppendAudit {
             entry: format!("{{\"n\":{n}}}"),
         };
-        person.ask(request).await.expect("accepted");
+        person.run(request).await.expect("accepted");
     }
 }
 
@@ -141,7 +141,7 @@ async fn compute_seals(scene: &Scene, head: &mut Head, last: u64) -> SealAudit {
         };
         *head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
-        labels.push_str(&label::of(&record.entry));
+        labels.push_str(&label::for_entry(&record.entry));
     }
 
     SealAudit { after, hashes, labels }
@@ -158,10 +158,10 @@ pub async fn seals_must_be_contiguous(scene: Scene) {
     let mut head = Head::START;
     for up_to in [2, limits::SEAL_RUN, last] {
         let body = compute_seals(&scene, &mut head, up_to).await;
-        assert_eq!(system.ask(body.clone()).await.expect("accepted").sealed, up_to);
+        assert_eq!(system.run(body.clone()).await.expect("accepted").sealed, up_to);
         let csn = scene.csn().await;
         assert_eq!(
-            system.ask(body).await.expect("an outcome").sealed,
+            system.run(body).await.expect("an outcome").sealed,
             up_to,
             "the same seals aren't accepted twice"
         );
@@ -183,7 +183,12 @@ pub async fn seals_must_be_contiguous(scene: Scene) {
         };
         recomputed = recomputed.then(record.at, &record.entry);
         assert_eq!(place.seal, Some(recomputed.hash), "seal {}", place.seq);
-        assert_eq!(place.label, Some(label::of(&record.entry)), "label {}", place.seq);
+        assert_eq!(
+            place.label,
+            Some(label::for_entry(&record.entry)),
+            "label {}",
+            place.seq
+        );
     }
     assert_eq!(recomputed, head);
 
@@ -194,16 +199,16 @@ pub async fn seals_must_be_contiguous(scene: Scene) {
     };
     let beyond = fake_seals(last, HASH_DIGITS, LABEL_DIGITS);
     assert_eq!(
-        system.ask(beyond).await.expect("an outcome").sealed,
+        system.run(beyond).await.expect("an outcome").sealed,
         last,
         "there is no such entry"
     );
 
     for (after, digits) in [(last, 0), (last, 63), (limits::SEAL_RUN - 1, 2 * HASH_DIGITS)] {
-        assert_invalid(system.ask(fake_seals(after, digits, 0)).await, "hashes");
+        assert_invalid(system.run(fake_seals(after, digits, 0)).await, "hashes");
     }
     for labels in [0, LABEL_DIGITS - 1, 2 * LABEL_DIGITS] {
-        assert_invalid(system.ask(fake_seals(last, HASH_DIGITS, labels)).await, "labels");
+        assert_invalid(system.run(fake_seals(last, HASH_DIGITS, labels)).await, "labels");
     }
 }
 
@@ -215,13 +220,13 @@ pub async fn audit_search_filters_by_label(scene: Scene) {
     for n in 1..=last {
         let agent = if n % 100 == 0 { "agent:ada" } else { "agent:bob" };
         let entry = format!(r#"{{"agent":"{agent}","decision_type":"design","n":{n}}}"#);
-        person.ask(AppendAudit { entry }).await.expect("accepted");
+        person.run(AppendAudit { entry }).await.expect("accepted");
     }
 
     let mut head = Head::START;
     for up_to in [limits::SEAL_RUN, last - 1] {
         let body = compute_seals(&scene, &mut head, up_to).await;
-        system.ask(body).await.expect("accepted");
+        system.run(body).await.expect("accepted");
     }
 
     for (author, kind, expected) in [
@@ -252,13 +257,13 @@ pub async fn audit_search_skips_runs_by_their_summaries(scene: Scene) {
         let kind = if n == 2 * RUN_LENGTH { "vote" } else { "design" };
         let time = format!("2026-01-31T12:0{}:00Z", u8::from(n == RUN_LENGTH));
         let entry = format!(r#"{{"time":"{time}","agent":"agent:{agent}","decision_type":"{kind}"}}"#);
-        person.ask(AppendAudit { entry }).await.expect("accepted");
+        person.run(AppendAudit { entry }).await.expect("accepted");
     }
 
     let mut head = Head::START;
     for up_to in [9, RUN_LENGTH, 2 * RUN_LENGTH, last] {
         let body = compute_seals(&scene, &mut head, up_to).await;
-        system.ask(body).await.expect("accepted");
+        system.run(body).await.expect("accepted");
     }
 
     for (from, since, author, kind, found) in [
@@ -292,7 +297,7 @@ pub async fn concurrent_seals_are_stored_once(scene: Scene) {
         let system = scene.system().await;
         let body = body.clone();
         handles.push(tokio::spawn(async move {
-            system.ask(body).await.expect("an outcome").sealed
+            system.run(body).await.expect("an outcome").sealed
         }));
     }
 
@@ -311,12 +316,12 @@ pub async fn concurrent_seals_are_stored_once(scene: Scene) {
 /// Checks that an agent cannot seal the log.
 pub async fn agents_do_not_seal(scene: Scene) {
     let ada = scene.agent("ada").await;
-    ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
     let mut head = Head::START;
     let body = compute_seals(&scene, &mut head, 1).await;
 
-    assert_refused(ada.ask(body.clone()).await, "sealed_by_no_agent");
+    assert_refused(ada.run(body.clone()).await, "sealed_by_no_agent");
     assert_eq!(read_extent(&scene).await, Extent { entries: 1, sealed: 0 });
 
-    assert_eq!(scene.human("grace").await.ask(body).await.expect("accepted").sealed, 1);
+    assert_eq!(scene.human("grace").await.run(body).await.expect("accepted").sealed, 1);
 }

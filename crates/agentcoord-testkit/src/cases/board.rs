@@ -15,7 +15,7 @@ use crate::assert_err;
 pub async fn concurrent_posts_are_all_kept(scene: Scene) {
     let ada = scene.agent("ada").await;
     let thread = ada
-        .ask(OpenThread::new("a question", None))
+        .run(OpenThread::new("a question", None))
         .await
         .expect("accepted")
         .thread;
@@ -27,7 +27,7 @@ pub async fn concurrent_posts_are_all_kept(scene: Scene) {
         handles.push(tokio::spawn(async move {
             for round in 0..10 {
                 agent
-                    .ask(PostMessage::new(&thread, &format!("{number}/{round}")))
+                    .run(PostMessage::new(&thread, &format!("{number}/{round}")))
                     .await
                     .expect("accepted");
             }
@@ -71,7 +71,7 @@ pub async fn thread_is_read_back_unchanged(scene: Scene) {
         link: Some("src/main.rs".to_owned()),
         ..OpenThread::new("How?", Some(text.clone()))
     };
-    let key = ada.ask(body).await.expect("accepted").thread;
+    let key = ada.run(body).await.expect("accepted").thread;
 
     let thread = scene.store().board().find(&id_prefix(&key)).await.expect("there");
     assert_eq!(
@@ -90,7 +90,7 @@ pub async fn thread_is_read_back_unchanged(scene: Scene) {
     );
 
     let grace = scene.human("grace").await;
-    let again = grace.ask(PostMessage::new(&key, "because")).await.expect("accepted");
+    let again = grace.run(PostMessage::new(&key, "because")).await.expect("accepted");
     assert_eq!(again.messages, 2);
 }
 
@@ -99,18 +99,18 @@ pub async fn thread_is_found_by_any_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("a question", None);
     let full_id = body.id.clone();
-    let key = ada.ask(body).await.expect("accepted").thread;
+    let key = ada.run(body).await.expect("accepted").thread;
 
     for input in [key.as_str(), &full_id.as_str()[..12], full_id.as_str()] {
         assert_eq!(
-            ada.ask(PostMessage::new(input, "hello")).await.expect("there").thread,
+            ada.run(PostMessage::new(input, "hello")).await.expect("there").thread,
             key
         );
     }
 
     let before = scene.csn().await;
     assert_err!(
-        ada.ask(PostMessage::new("0000000000", "hello")).await,
+        ada.run(PostMessage::new("0000000000", "hello")).await,
         Error::NotFound { .. }
     );
     assert_eq!(scene.csn().await, before);
@@ -136,7 +136,7 @@ pub async fn an_ambiguous_prefix_lists_the_candidates(scene: Scene) {
             id: full_id,
             ..OpenThread::new("a question", None)
         };
-        ada.ask(request).await.expect("accepted");
+        ada.run(request).await.expect("accepted");
     }
 
     let found = scene.store().board().find(&id_prefix("abcd")).await;
@@ -158,11 +158,11 @@ pub async fn threads_are_listed_urgent_then_newest(scene: Scene) {
             priority,
             ..OpenThread::new(title, None)
         };
-        keys.push(ada.ask(request).await.expect("accepted").thread);
+        keys.push(ada.run(request).await.expect("accepted").thread);
     }
 
     let resolve = UpdateThread::to(&keys[4], ThreadStatus::Resolved);
-    ada.ask(resolve).await.expect("there");
+    ada.run(resolve).await.expect("there");
 
     let list = async |statuses: Vec<ThreadStatus>, limit, cursor| {
         let filter = ThreadFilter {
@@ -192,20 +192,20 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
         tags: strings(&["api", "api", "docs"]),
         ..OpenThread::new("a question", None)
     };
-    let key = ada.ask(body).await.expect("accepted").thread;
+    let key = ada.run(body).await.expect("accepted").thread;
     let fetch = async || scene.store().board().find(&id_prefix(&key)).await.expect("there");
 
     let replied = PostMessage {
         status: Some(ThreadStatus::Resolved),
         ..PostMessage::new(&key, "because")
     };
-    assert_eq!(ada.ask(replied).await.expect("there").messages, 1);
+    assert_eq!(ada.run(replied).await.expect("there").messages, 1);
     assert_eq!(
         (fetch().await.status, fetch().await.resolved_at.is_some()),
         (ThreadStatus::Resolved, true)
     );
 
-    ada.ask(UpdateThread::to(&key, ThreadStatus::Active))
+    ada.run(UpdateThread::to(&key, ThreadStatus::Active))
         .await
         .expect("there");
     assert_eq!(
@@ -233,7 +233,7 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
         tags,
         ..Default::default()
     };
-    ada.ask(change).await.expect("there");
+    ada.run(change).await.expect("there");
     assert_eq!(
         (fetch().await.priority, fetch().await.status),
         (ThreadPriority::High, ThreadStatus::Active)
@@ -241,7 +241,7 @@ pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
     assert_eq!((tagged("api").await, tagged("ops").await), (0, 1));
 
     assert_err!(
-        ada.ask(UpdateThread::to("0000000000", ThreadStatus::Active)).await,
+        ada.run(UpdateThread::to("0000000000", ThreadStatus::Active)).await,
         Error::NotFound { .. }
     );
 }
@@ -256,7 +256,7 @@ pub async fn thread_filters_apply_to_every_page(scene: Scene) {
             ..OpenThread::new(format!("thread {number}"), None)
         };
         let author = if number == 4 { &bob } else { &ada };
-        author.ask(body).await.expect("accepted");
+        author.run(body).await.expect("accepted");
     }
 
     let filter = ThreadFilter {
@@ -297,24 +297,24 @@ pub async fn a_repeated_key_posts_once(scene: Scene) {
         key: Some("deploy".to_owned()),
         ..OpenThread::new("a question", Some("why?".to_owned()))
     };
-    let first = ada.ask(open().seal()).await.expect("accepted");
+    let first = ada.run(open().seal()).await.expect("accepted");
 
     let reply = || PostMessage {
         key: Some("deploy".to_owned()),
         ..PostMessage::new(&first.thread, "because")
     };
-    let replied = ada.ask(reply().seal()).await.expect("accepted");
-    ada.ask(PostMessage::new(&first.thread, "something else"))
+    let replied = ada.run(reply().seal()).await.expect("accepted");
+    ada.run(PostMessage::new(&first.thread, "something else"))
         .await
         .expect("accepted");
 
     let before = scene.csn().await;
-    let again = ada.ask(open().seal()).await.expect("accepted");
+    let again = ada.run(open().seal()).await.expect("accepted");
     assert_eq!(
         (again.thread, again.messages, again.duplicate),
         (first.thread.clone(), 1, true)
     );
-    let again = ada.ask(reply().seal()).await.expect("accepted");
+    let again = ada.run(reply().seal()).await.expect("accepted");
     assert_eq!(
         (again.messages, again.duplicate, replied.duplicate),
         (replied.messages, true, false)
@@ -326,8 +326,8 @@ pub async fn a_repeated_key_posts_once(scene: Scene) {
         title: "another".to_owned(),
         ..open()
     };
-    assert_refused(ada.ask(other.seal()).await, "key_reused");
-    assert_invalid(ada.ask(reply()).await, "digest");
+    assert_refused(ada.run(other.seal()).await, "key_reused");
+    assert_invalid(ada.run(reply()).await, "digest");
 }
 
 /// Checks that a search covers titles, tags and messages of open and resolved threads, ignores case, and returns each
@@ -335,7 +335,7 @@ pub async fn a_repeated_key_posts_once(scene: Scene) {
 pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
     let ada = scene.agent("ada").await;
     let title = ada
-        .ask(OpenThread::new("The Cache is cold", None))
+        .run(OpenThread::new("The Cache is cold", None))
         .await
         .expect("accepted")
         .thread;
@@ -344,22 +344,22 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
         tags,
         ..OpenThread::new("a tag", None)
     };
-    let tag = ada.ask(request).await.expect("accepted").thread;
+    let tag = ada.run(request).await.expect("accepted").thread;
     let text = ada
-        .ask(OpenThread::new("a text", Some("nothing here".to_owned())))
+        .run(OpenThread::new("a text", Some("nothing here".to_owned())))
         .await
         .expect("accepted")
         .thread;
-    ada.ask(PostMessage::new(&text, "line one\nwarm the CACHE first\nline three"))
+    ada.run(PostMessage::new(&text, "line one\nwarm the CACHE first\nline three"))
         .await
         .expect("accepted");
-    ada.ask(PostMessage::new(&text, "the cache again"))
+    ada.run(PostMessage::new(&text, "the cache again"))
         .await
         .expect("accepted");
-    ada.ask(OpenThread::new("none of it", Some("no".to_owned())))
+    ada.run(OpenThread::new("none of it", Some("no".to_owned())))
         .await
         .expect("accepted");
-    ada.ask(UpdateThread::to(&title, ThreadStatus::Resolved))
+    ada.run(UpdateThread::to(&title, ThreadStatus::Resolved))
         .await
         .expect("there");
 
@@ -403,11 +403,11 @@ pub async fn search_finds_titles_tags_and_texts(scene: Scene) {
 /// Checks that a search continues across pages when a thread has more messages than a single page scans.
 pub async fn search_resumes_inside_a_long_thread(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let key = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;
+    let key = ada.run(OpenThread::new("long", None)).await.expect("accepted").thread;
     for _ in 0..limits::MESSAGES_PER_LOOK + 10 {
-        ada.ask(PostMessage::new(&key, "hay")).await.expect("accepted");
+        ada.run(PostMessage::new(&key, "hay")).await.expect("accepted");
     }
-    ada.ask(PostMessage::new(&key, "a needle")).await.expect("accepted");
+    ada.run(PostMessage::new(&key, "a needle")).await.expect("accepted");
 
     let search = Search {
         text: "needle".to_owned(),
@@ -429,13 +429,13 @@ pub async fn search_resumes_inside_a_long_thread(scene: Scene) {
 pub async fn a_thread_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread::new("first", None);
-    ada.ask(body.clone()).await.expect("accepted");
+    ada.run(body.clone()).await.expect("accepted");
 
     let again = OpenThread {
         title: "second".to_owned(),
         ..body
     };
-    assert_refused(ada.ask(again).await, "id_taken");
+    assert_refused(ada.run(again).await, "id_taken");
 }
 
 /// Checks that invalid input is refused before anything is written, with an error that names the field.
@@ -495,13 +495,13 @@ pub async fn bad_posts_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(ada.ask(bad).await, field);
+        assert_invalid(ada.run(bad).await, field);
     }
 
-    assert_invalid(ada.ask(PostMessage::new("not hex", "x")).await, "thread");
-    assert_invalid(ada.ask(PostMessage::new("01234567", "")).await, "message");
+    assert_invalid(ada.run(PostMessage::new("not hex", "x")).await, "thread");
+    assert_invalid(ada.run(PostMessage::new("01234567", "")).await, "message");
     let long = "x".repeat(limits::BLOB_BYTES + 1);
-    assert_invalid(ada.ask(PostMessage::new("01234567", &long)).await, "message");
+    assert_invalid(ada.run(PostMessage::new("01234567", &long)).await, "message");
 
     assert_eq!(scene.csn().await, before);
 }

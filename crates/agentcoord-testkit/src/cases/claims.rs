@@ -5,14 +5,14 @@ use agentcoord_core::task::{Claim, CreateTasks, NewTask, TaskFilter};
 use agentcoord_core::{Error, limits};
 
 use super::tasks::{tagged_task, task_with_priority};
-use crate::actor::{Scene, claimed, strings};
+use crate::actor::{Scene, expect_claimed, strings};
 use crate::assert_err;
 
 /// Checks that concurrent claims give every task exactly one owner, and that no task is lost.
 pub async fn claim_is_exclusive(scene: Scene) {
     let grace = scene.human("grace").await;
     let tasks = (0..40).map(|n| NewTask::titled(format!("task {n}"))).collect();
-    grace.ask(CreateTasks::new(tasks)).await.expect("accepted");
+    grace.run(CreateTasks::new(tasks)).await.expect("accepted");
 
     let mut handles = Vec::new();
     for number in 0..4 {
@@ -71,7 +71,7 @@ pub async fn claim_takes_priority_then_age(scene: Scene) {
         ("high", 4),
     ] {
         keys.push(ada.create(task_with_priority(title, priority)).await);
-        scene.pass(5_000).await;
+        scene.advance(5_000).await;
     }
 
     let mut order = Vec::new();
@@ -106,14 +106,14 @@ pub async fn claim_matches_any_tag_and_all_requirements(scene: Scene) {
     let unqualified = plain.claim_id(&key).await;
     assert_err!(unqualified, Error::Refused { policy: "not_capable", reason, .. } if reason.contains("gpu"));
 
-    assert_eq!(claimed(capable.try_claim(&["docs", "slow"]).await).key, key);
+    assert_eq!(expect_claimed(capable.try_claim(&["docs", "slow"]).await).key, key);
 
     let untagged = capable.create_titled("untagged").await;
     assert!(
         matches!(capable.try_claim(&["backend"]).await, Claim::Nothing { .. }),
         "an untagged task doesn't match a tag"
     );
-    assert_eq!(claimed(plain.try_claim(&[]).await).key, untagged);
+    assert_eq!(expect_claimed(plain.try_claim(&[]).await).key, untagged);
 }
 
 /// Checks that claiming a task that's already taken returns the owner's name.
@@ -121,7 +121,7 @@ pub async fn claim_by_id_names_the_owner_when_taken(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let key = ada.create_titled("a task").await;
-    claimed(ada.claim_id(&key).await.expect("free"));
+    expect_claimed(ada.claim_id(&key).await.expect("free"));
 
     let before = scene.csn().await;
     assert_err!(bob.claim_id(&key).await, Error::Held { holder, .. } if holder.as_deref() == Some("ada"));
@@ -154,7 +154,7 @@ pub async fn task_listing_scans_bounded_pages(scene: Scene) {
         let tasks = (first..first + limits::CREATE_CHUNK)
             .map(|number| NewTask::titled(title(number)))
             .collect();
-        ada.ask(CreateTasks::new(tasks)).await.expect("accepted");
+        ada.run(CreateTasks::new(tasks)).await.expect("accepted");
     }
 
     let filter = TaskFilter {

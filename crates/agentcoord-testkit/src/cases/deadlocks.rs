@@ -4,7 +4,7 @@ use agentcoord_core::error::Waits;
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockMode};
 
-use crate::actor::{Player, Scene, expect_contended, granted, lane, lock_request, queued};
+use crate::actor::{Scene, TestClient, expect_contended, expect_granted, expect_queued, lane, lock_request};
 
 /// Returns the cycle from an acquire that's expected to have reported a deadlock.
 fn expect_deadlock(outcome: Acquire) -> Vec<Waits> {
@@ -18,12 +18,12 @@ fn agent_names(cycle: &[Waits]) -> Vec<&str> {
     cycle.iter().map(|w| w.name.as_str()).collect()
 }
 
-async fn lock_shared(client: &Player, paths: &[&str]) -> Acquire {
+async fn lock_shared(client: &TestClient, paths: &[&str]) -> Acquire {
     let request = AcquireLock {
         mode: LockMode::Shared,
         ..lock_request(paths)
     };
-    client.ask(request).await.expect("well-formed")
+    client.run(request).await.expect("well-formed")
 }
 
 /// Checks that a request that would cause a deadlock isn't queued, and that the response describes the cycle with its
@@ -38,13 +38,13 @@ pub async fn request_that_would_deadlock_is_refused(scene: Scene) {
         intent: Some("needs both".to_owned()),
         ..lock_request(&["b"])
     };
-    queued(ada.ask(waiting).await.expect("accepted"));
+    expect_queued(ada.run(waiting).await.expect("accepted"));
 
     let closing = AcquireLock {
         intent: Some("the other way round".to_owned()),
         ..lock_request(&["a"])
     };
-    let cycle = expect_deadlock(bob.ask(closing).await.expect("accepted"));
+    let cycle = expect_deadlock(bob.run(closing).await.expect("accepted"));
 
     assert_eq!(agent_names(&cycle), ["bob", "ada"]);
     assert_eq!((cycle[0].path.as_str(), cycle[1].path.as_str()), ("a", "b"));
@@ -61,13 +61,13 @@ pub async fn a_deadlock_is_found_in_either_order(scene: Scene) {
     let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     let held = bob.hold(&["b"]).await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
 
     assert_eq!(agent_names(&expect_deadlock(ada.lock(&["b"]).await)), ["ada", "bob"]);
 
     bob.release(held.number).await.expect("held");
     assert_eq!(
-        queued(bob.confirm_lock(&ticket).await),
+        expect_queued(bob.confirm_lock(&ticket).await),
         ticket,
         "the other agent is still waiting, with no deadlock"
     );
@@ -85,7 +85,7 @@ pub async fn long_deadlock_cycle_is_found(scene: Scene) {
         }
 
         for (number, agent) in agents.iter().enumerate().take(size - 1) {
-            queued(agent.lock(&[&format!("{size}/{}", number + 1)]).await);
+            expect_queued(agent.lock(&[&format!("{size}/{}", number + 1)]).await);
         }
 
         let cycle = expect_deadlock(agents[size - 1].lock(&[&format!("{size}/0")]).await);
@@ -101,15 +101,15 @@ pub async fn reader_deadlock_is_found(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     for reader in [&ada, &eve] {
-        granted(lock_shared(reader, &["a"]).await);
+        expect_granted(lock_shared(reader, &["a"]).await);
     }
     for reader in [&bob, &eve] {
-        granted(lock_shared(reader, &["b"]).await);
+        expect_granted(lock_shared(reader, &["b"]).await);
     }
 
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
     assert_eq!(agent_names(&expect_deadlock(bob.lock(&["a"]).await)), ["bob", "ada"]);
-    queued(lock_shared(&scene.agent("late").await, &["b"]).await);
+    expect_queued(lock_shared(&scene.agent("late").await, &["b"]).await);
 }
 
 /// Checks that a deadlock is detected when it involves an agent that holds nothing but is ahead in the queue.
@@ -120,8 +120,8 @@ pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
     bob.hold(&["x"]).await;
     eve.hold(&["b"]).await;
 
-    queued(ada.lock(&["a", "b"]).await);
-    queued(eve.lock(&["x"]).await);
+    expect_queued(ada.lock(&["a", "b"]).await);
+    expect_queued(eve.lock(&["x"]).await);
     assert_eq!(
         agent_names(&expect_deadlock(bob.lock(&["a"]).await)),
         ["bob", "ada", "eve"]
@@ -137,7 +137,7 @@ pub async fn a_deadlock_over_one_of_several_paths_is_found(scene: Scene) {
     bob.hold(&["b"]).await;
     eve.hold(&["e"]).await;
 
-    queued(bob.lock(&["a2", "e", "free"]).await);
+    expect_queued(bob.lock(&["a2", "e", "free"]).await);
     assert_eq!(
         agent_names(&expect_deadlock(ada.lock(&["b", "other"]).await)),
         ["ada", "bob"]
@@ -152,7 +152,7 @@ pub async fn a_deadlock_over_subtrees_is_found(scene: Scene) {
     ada.hold(&["src/"]).await;
     bob.hold(&["docs/guide/a"]).await;
 
-    queued(bob.lock(&["src/deep/b"]).await);
+    expect_queued(bob.lock(&["src/deep/b"]).await);
     assert_eq!(
         agent_names(&expect_deadlock(ada.lock(&["docs/"]).await)),
         ["ada", "bob"]
@@ -168,12 +168,12 @@ pub async fn lanes_in_one_process_can_deadlock(scene: Scene) {
         ..lock_request(&[path])
     };
 
-    granted(ada.ask(lane_request("one", "a")).await.expect("accepted"));
-    granted(ada.ask(lane_request("two", "b")).await.expect("accepted"));
-    granted(ada.ask(lane_request("one", "a")).await.expect("accepted"));
+    expect_granted(ada.run(lane_request("one", "a")).await.expect("accepted"));
+    expect_granted(ada.run(lane_request("two", "b")).await.expect("accepted"));
+    expect_granted(ada.run(lane_request("one", "a")).await.expect("accepted"));
 
-    queued(ada.ask(lane_request("one", "b")).await.expect("accepted"));
-    expect_deadlock(ada.ask(lane_request("two", "a")).await.expect("accepted"));
+    expect_queued(ada.run(lane_request("one", "b")).await.expect("accepted"));
+    expect_deadlock(ada.run(lane_request("two", "a")).await.expect("accepted"));
 }
 
 /// Checks that a chain of waits isn't a deadlock, and that every request is eventually granted.
@@ -185,14 +185,14 @@ pub async fn wait_chain_is_not_a_deadlock(scene: Scene) {
     let two = bob.hold(&["b"]).await;
     eve.hold(&["c"]).await;
 
-    let third = queued(eve.lock(&["b"]).await);
-    let second = queued(bob.lock(&["a"]).await);
-    queued(scene.agent("dan").await.lock(&["a", "b", "c"]).await);
+    let third = expect_queued(eve.lock(&["b"]).await);
+    let second = expect_queued(bob.lock(&["a"]).await);
+    expect_queued(scene.agent("dan").await.lock(&["a", "b", "c"]).await);
 
     ada.release(one.number).await.expect("held");
-    granted(bob.confirm_lock(&second).await);
+    expect_granted(bob.confirm_lock(&second).await);
     bob.release(two.number).await.expect("held");
-    granted(eve.confirm_lock(&third).await);
+    expect_granted(eve.confirm_lock(&third).await);
 }
 
 /// Checks that waiting behind another lane in the same process isn't a deadlock if that lane holds nothing.
@@ -206,23 +206,23 @@ pub async fn waiters_without_locks_do_not_deadlock(scene: Scene) {
         lane: lane("first"),
         ..lock_request(&["a", "b"])
     };
-    queued(bob.ask(request).await.expect("accepted"));
-    queued(eve.lock(&["b", "a"]).await);
+    expect_queued(bob.run(request).await.expect("accepted"));
+    expect_queued(eve.lock(&["b", "a"]).await);
     let request = AcquireLock {
         lane: lane("second"),
         ..lock_request(&["b"])
     };
-    queued(bob.ask(request).await.expect("accepted"));
+    expect_queued(bob.run(request).await.expect("accepted"));
 }
 
 /// Checks that shared locks do not wait for each other.
 pub async fn shared_locks_do_not_deadlock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    granted(lock_shared(&ada, &["a"]).await);
-    granted(lock_shared(&bob, &["b"]).await);
-    granted(lock_shared(&ada, &["b"]).await);
-    granted(lock_shared(&bob, &["a"]).await);
+    expect_granted(lock_shared(&ada, &["a"]).await);
+    expect_granted(lock_shared(&bob, &["b"]).await);
+    expect_granted(lock_shared(&ada, &["b"]).await);
+    expect_granted(lock_shared(&bob, &["a"]).await);
 }
 
 /// Checks that no deadlock is reported once a release or withdrawal has broken the cycle.
@@ -233,14 +233,14 @@ pub async fn broken_cycle_is_not_a_deadlock(scene: Scene) {
     bob.hold(&["b"]).await;
 
     let op = ada.op(lock_request(&["b"]));
-    queued(ada.send(&op).await.expect("accepted"));
+    expect_queued(ada.send(&op).await.expect("accepted"));
     expect_deadlock(bob.lock(&["a"]).await);
 
     ada.withdraw_lock(op.request).await;
-    queued(bob.lock(&["a"]).await);
+    expect_queued(bob.lock(&["a"]).await);
 
     ada.release(held.number).await.expect("held");
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
 }
 
 /// Checks that a cycle through an ended session is not a deadlock.
@@ -249,11 +249,11 @@ pub async fn ended_sessions_cannot_deadlock(scene: Scene) {
     let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
 
     for _ in 0..4 {
-        scene.pass(limits::SESSION_TTL / 4).await;
-        bob.beat().await;
+        scene.advance(limits::SESSION_TTL / 4).await;
+        bob.heartbeat().await;
     }
 
     match bob.lock(&["a"]).await {
@@ -269,7 +269,7 @@ pub async fn try_lock_never_reports_a_deadlock(scene: Scene) {
     ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
 
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
     expect_contended(bob.try_lock(&["a"]).await);
 }
 
@@ -286,13 +286,13 @@ pub async fn deadlock_is_found_behind_a_long_queue(scene: Scene) {
             lane: lane(&format!("{number}")),
             ..lock_request(&["hot"])
         };
-        queued(crowd.ask(body).await.expect("accepted"));
+        expect_queued(crowd.run(body).await.expect("accepted"));
     }
 
-    let ticket = queued(scene.agent("eve").await.lock(&["b"]).await);
+    let ticket = expect_queued(scene.agent("eve").await.lock(&["b"]).await);
     let waiting = bob.op(lock_request(&["hot"]));
     assert!(!ticket.as_str().is_empty());
-    queued(
+    expect_queued(
         bob.send(&waiting)
             .await
             .expect("no cycle, even though another agent is waiting for bob"),

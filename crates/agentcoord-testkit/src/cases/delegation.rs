@@ -5,10 +5,10 @@ use agentcoord_core::lock::AcquireLock;
 use agentcoord_core::owner::Lane;
 use agentcoord_core::task::{Claim, ClaimRef, DelegateTask, TaskStatus};
 
-use crate::actor::{Player, Scene, granted, lock_request};
+use crate::actor::{Scene, TestClient, expect_granted, lock_request};
 use crate::assert_err;
 
-fn delegate(claim: &ClaimRef, to: &Player, lease: Option<u64>) -> DelegateTask {
+fn delegate(claim: &ClaimRef, to: &TestClient, lease: Option<u64>) -> DelegateTask {
     DelegateTask {
         key: claim.key.clone(),
         token: claim.token,
@@ -29,13 +29,13 @@ pub async fn delegated_claim_outlives_the_session_that_made_it(scene: Scene) {
         lane: Lane::of_claim(&claim.key, claim.token),
         ..lock_request(&["a"])
     };
-    granted(ada.ask(lock).await.expect("free"));
+    expect_granted(ada.run(lock).await.expect("free"));
 
-    ada.ask(delegate(&claim, &queue, None)).await.expect("claimed");
+    ada.run(delegate(&claim, &queue, None)).await.expect("claimed");
 
     assert!(scene.holders("a").await.is_empty());
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
-    ada.leave().await;
+    ada.deregister().await;
     assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
 
     queue.complete(&claim).await.expect("delegated");
@@ -51,15 +51,15 @@ pub async fn delegated_claim_can_be_passed_back(scene: Scene) {
     let key = ada.create_titled("a task").await;
     let claim = ada.claim().await;
 
-    ada.ask(delegate(&claim, &ada, Some(1_000))).await.expect("claimed");
-    ada.ask(delegate(&claim, &queue, None)).await.expect("claimed");
-    scene.pass(2_000).await;
-    queue.ask(delegate(&claim, &ada, Some(1_000))).await.expect("delegated");
+    ada.run(delegate(&claim, &ada, Some(1_000))).await.expect("claimed");
+    ada.run(delegate(&claim, &queue, None)).await.expect("claimed");
+    scene.advance(2_000).await;
+    queue.run(delegate(&claim, &ada, Some(1_000))).await.expect("delegated");
 
     assert_eq!(scene.task(&key).await.session.as_ref(), Some(ada.session()));
     assert_err!(queue.complete(&claim).await, Error::Stale { .. });
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
@@ -71,9 +71,9 @@ pub async fn only_the_holder_delegates_and_only_to_a_live_session(scene: Scene) 
     ada.create_titled("a task").await;
     let claim = ada.claim().await;
 
-    assert_err!(bob.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
-    bob.leave().await;
-    assert_err!(ada.ask(delegate(&claim, &bob, None)).await, Error::Stale { .. });
+    assert_err!(bob.run(delegate(&claim, &bob, None)).await, Error::Stale { .. });
+    bob.deregister().await;
+    assert_err!(ada.run(delegate(&claim, &bob, None)).await, Error::Stale { .. });
 
     ada.complete(&claim).await.expect("still claimed");
 }

@@ -8,7 +8,7 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::time::Clock;
 
-use crate::actor::{Player, Scene, claimed, waiting};
+use crate::actor::{Scene, TestClient, expect_claimed, expect_waiting};
 use crate::assert_err;
 
 fn dependent_task(title: &str, depends_on: &[&str]) -> NewTask {
@@ -18,13 +18,13 @@ fn dependent_task(title: &str, depends_on: &[&str]) -> NewTask {
     }
 }
 
-async fn claim_and_complete(client: &Player, key: &str) {
-    let claim = claimed(client.claim_id(key).await.expect("pending"));
+async fn claim_and_complete(client: &TestClient, key: &str) {
+    let claim = expect_claimed(client.claim_id(key).await.expect("pending"));
     client.complete(&claim).await.expect("claimed");
 }
 
 /// Creates several copies of the given task, processes any deferred work, and returns their keys.
-async fn create_copies(scene: &Scene, client: &Player, count: usize, template: &NewTask) -> Vec<String> {
+async fn create_copies(scene: &Scene, client: &TestClient, count: usize, template: &NewTask) -> Vec<String> {
     let mut keys = Vec::new();
     while keys.len() < count {
         let chunk_size = (count - keys.len()).min(limits::CREATE_CHUNK);
@@ -34,7 +34,7 @@ async fn create_copies(scene: &Scene, client: &Player, count: usize, template: &
                 ..template.clone()
             })
             .collect();
-        let created = client.ask(CreateTasks::new(tasks)).await.expect("accepted");
+        let created = client.run(CreateTasks::new(tasks)).await.expect("accepted");
         keys.extend(created.items.into_iter().map(|item| item.key));
     }
 
@@ -80,7 +80,7 @@ pub async fn task_waits_for_its_dependencies(scene: Scene) {
 
     let claim = ada.claim().await;
     assert_eq!(claim.key, one);
-    let ticket = waiting(bob.wait_claim(&[]).await);
+    let ticket = expect_waiting(bob.wait_claim(&[]).await);
 
     let before = scene.csn().await;
     ada.complete(&claim).await.expect("claimed");
@@ -90,7 +90,7 @@ pub async fn task_waits_for_its_dependencies(scene: Scene) {
         "unblocked in the same step"
     );
 
-    assert_eq!(claimed(bob.confirm_task(&ticket).await).key, last);
+    assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).key, last);
 
     let listed = scene.detail(&last).await.depends_on;
     let done = |d: &Dependency| d.state == DependencyState::Done && d.status == Some(TaskStatus::Completed);
@@ -133,7 +133,7 @@ pub async fn dependencies_must_exist(scene: Scene) {
     let before = scene.csn().await;
 
     assert_err!(
-        ada.ask(CreateTasks::new(vec![dependent_task("x", &["0123456789"])]))
+        ada.run(CreateTasks::new(vec![dependent_task("x", &["0123456789"])]))
             .await,
         Error::NotFound { .. }
     );
@@ -144,14 +144,14 @@ pub async fn dependencies_must_exist(scene: Scene) {
         depends_on: vec![first.id.to_string()],
         ..first.clone()
     };
-    assert_err!(ada.ask(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
+    assert_err!(ada.run(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
 
     let early = NewTask {
         depends_on: vec![second.id.to_string()],
         ..first.clone()
     };
     assert_err!(
-        ada.ask(CreateTasks::new(vec![early, second.clone()])).await,
+        ada.run(CreateTasks::new(vec![early, second.clone()])).await,
         Error::NotFound { .. }
     );
     assert_eq!(scene.csn().await, before);
@@ -160,7 +160,7 @@ pub async fn dependencies_must_exist(scene: Scene) {
         depends_on: vec![first.id.to_string()],
         ..second
     };
-    let created = ada.ask(CreateTasks::new(vec![first, late])).await.expect("accepted");
+    let created = ada.run(CreateTasks::new(vec![first, late])).await.expect("accepted");
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Blocked);
 
     claim_and_complete(&ada, &created.items[0].key).await;
@@ -227,7 +227,7 @@ pub async fn settled_task_unblocks_its_dependents(scene: Scene) {
     };
 
     assert_eq!(
-        grace.ask(settle(&second)).await.expect("blocked").status,
+        grace.run(settle(&second)).await.expect("blocked").status,
         TaskStatus::Completed
     );
     let task = scene.task(&second).await;
@@ -237,10 +237,10 @@ pub async fn settled_task_unblocks_its_dependents(scene: Scene) {
 
     claim_and_complete(&ada, &first).await;
     assert_eq!(scene.task(&second).await.status, TaskStatus::Completed);
-    assert_err!(ada.ask(settle(&second)).await, Error::WrongState { .. });
+    assert_err!(ada.run(settle(&second)).await, Error::WrongState { .. });
 
-    claimed(ada.claim_id(&last).await.expect("pending"));
-    assert_err!(grace.ask(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
+    expect_claimed(ada.claim_id(&last).await.expect("pending"));
+    assert_err!(grace.run(settle(&last)).await, Error::WrongState { actual, .. } if actual == "claimed");
 }
 
 /// Checks that waking ends a snooze, and does nothing to a task in any other state.
@@ -248,19 +248,19 @@ pub async fn a_woken_task_can_be_claimed_at_once(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("first").await;
     let wake = || WakeTask { key: key.clone() };
-    assert_err!(ada.ask(wake()).await, Error::WrongState { .. });
+    assert_err!(ada.run(wake()).await, Error::WrongState { .. });
 
-    claimed(ada.claim_id(&key).await.expect("pending"));
+    expect_claimed(ada.claim_id(&key).await.expect("pending"));
     let snooze = SnoozeTask {
         key: key.clone(),
         token: scene.task(&key).await.token.expect("claimed"),
         delay: 3_600_000,
         reason: None,
     };
-    ada.ask(snooze).await.expect("claimed");
+    ada.run(snooze).await.expect("claimed");
 
-    assert_eq!(ada.ask(wake()).await.expect("scheduled").status, TaskStatus::Pending);
-    claimed(ada.claim_id(&key).await.expect("pending"));
+    assert_eq!(ada.run(wake()).await.expect("scheduled").status, TaskStatus::Pending);
+    expect_claimed(ada.claim_id(&key).await.expect("pending"));
 }
 
 /// Checks that a cancelled dependent stays cancelled until it's retried, even after its dependencies complete.
@@ -296,7 +296,7 @@ pub async fn unblocked_task_waits_for_its_start_time(scene: Scene) {
     claim_and_complete(&ada, &one).await;
     assert_eq!(scene.task(&last).await.status, TaskStatus::Scheduled);
 
-    scene.pass(10_000).await;
+    scene.advance(10_000).await;
     assert_eq!(ada.claim().await.key, last);
 }
 

@@ -7,7 +7,7 @@ use agentcoord_core::task::{
     Claim, ClaimTask, ConfirmTask, CreateTasks, NewTask, TaskFilter, TaskStatus, WithdrawTask,
 };
 
-use crate::actor::{Player, Scene, assert_refused, claimed, strings, waiting};
+use crate::actor::{Scene, TestClient, assert_refused, expect_claimed, expect_waiting, strings};
 use crate::assert_err;
 
 pub(super) fn task_with(title: &str, tags: &[&str], requires: &[&str]) -> NewTask {
@@ -43,10 +43,10 @@ pub(super) fn unclaimable_tasks() -> Vec<NewTask> {
     tasks
 }
 
-pub(super) async fn create_all(client: &Player, tasks: Vec<NewTask>) {
+pub(super) async fn create_all(client: &TestClient, tasks: Vec<NewTask>) {
     for chunk in tasks.chunks(limits::CREATE_CHUNK) {
         client
-            .ask(CreateTasks::new(chunk.to_vec()))
+            .run(CreateTasks::new(chunk.to_vec()))
             .await
             .expect("well-formed tasks");
     }
@@ -58,23 +58,23 @@ pub async fn claim_recovers_from_a_missed_offer(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let grace = scene.human("grace").await;
-    let ticket = waiting(ada.wait_claim(&["a", "b"]).await);
+    let ticket = expect_waiting(ada.wait_claim(&["a", "b"]).await);
     let first = grace.create(task_with("first", &["a"], &[])).await;
 
     // The only waiting claim is offered the first task, so the second one stays pending.
     let second = grace.create(task_with("second", &["b"], &[])).await;
 
-    scene.pass(limits::OFFER).await;
+    scene.advance(limits::OFFER).await;
     scene.settle().await;
     assert_eq!(
         scene.task(&first).await.status,
         TaskStatus::Pending,
         "a waiter that doesn't confirm gets no second offer"
     );
-    assert_eq!(claimed(bob.try_claim(&["a"]).await).key, first);
+    assert_eq!(expect_claimed(bob.try_claim(&["a"]).await).key, first);
 
     let before = scene.csn().await;
-    assert_eq!(claimed(ada.confirm_task(&ticket).await).key, second);
+    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, second);
     assert_eq!(scene.wakeups(before).await, Vec::<String>::new());
     assert_eq!(
         (scene.task(&first).await.crashes, scene.task(&second).await.attempt),
@@ -89,9 +89,9 @@ pub async fn task_goes_to_the_oldest_matching_claim(scene: Scene) {
     let capable = scene.capable_agent("able", &["gpu"]).await;
     let both = scene.capable_agent("both", &["gpu", "rust"]).await;
 
-    let anything = waiting(plain.wait_claim(&[]).await);
-    let second = waiting(both.wait_claim(&["a", "b"]).await);
-    let third = waiting(capable.wait_claim(&["b"]).await);
+    let anything = expect_waiting(plain.wait_claim(&[]).await);
+    let second = expect_waiting(both.wait_claim(&["a", "b"]).await);
+    let third = expect_waiting(capable.wait_claim(&["b"]).await);
 
     let grace = scene.human("grace").await;
     let before = scene.csn().await;
@@ -104,9 +104,9 @@ pub async fn task_goes_to_the_oldest_matching_claim(scene: Scene) {
         scene.wakeups(before).await,
         [second.as_str(), third.as_str(), anything.as_str()]
     );
-    assert_eq!(claimed(both.confirm_task(&second).await).key, gpu);
-    assert_eq!(claimed(capable.confirm_task(&third).await).key, more);
-    assert_eq!(claimed(plain.confirm_task(&anything).await).key, rest);
+    assert_eq!(expect_claimed(both.confirm_task(&second).await).key, gpu);
+    assert_eq!(expect_claimed(capable.confirm_task(&third).await).key, more);
+    assert_eq!(expect_claimed(plain.confirm_task(&anything).await).key, rest);
     assert_eq!(scene.task(&rust).await.status, TaskStatus::Pending);
 }
 
@@ -117,19 +117,19 @@ pub async fn dispatch_skips_many_dead_waiters(scene: Scene) {
     let eve = scene.agent("eve").await;
     let count = 2 * limits::WORK_PER_STEP + 5;
     for _ in 0..count {
-        waiting(dead.wait_claim(&[]).await);
+        expect_waiting(dead.wait_claim(&[]).await);
     }
-    let ticket = waiting(eve.wait_claim(&[]).await);
+    let ticket = expect_waiting(eve.wait_claim(&[]).await);
 
     for _ in 0..2 {
-        scene.pass(limits::SESSION_TTL / 2).await;
-        eve.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        eve.heartbeat().await;
     }
 
     let before = scene.csn().await;
     let key = scene.human("grace").await.create_titled("a task").await;
     scene.settle().await;
-    assert_eq!(claimed(eve.confirm_task(&ticket).await).key, key);
+    assert_eq!(expect_claimed(eve.confirm_task(&ticket).await).key, key);
 
     let events = scene.events(before).await;
     let max_images = events.iter().map(|event| event.images.len()).max().unwrap_or(0);
@@ -163,10 +163,10 @@ pub async fn claim_scans_only_eligible_tasks(scene: Scene) {
         wait: Some(0),
         ..ClaimTask::new(Vec::new())
     };
-    assert_refused(versatile.ask(body).await, "too_complex");
+    assert_refused(versatile.run(body).await, "too_complex");
 
     let key = plain.create(task_with("easy", &[], &["x1"])).await;
-    assert_eq!(claimed(capable.try_claim(&[]).await).key, key);
+    assert_eq!(expect_claimed(capable.try_claim(&[]).await).key, key);
 }
 
 /// Checks that a cursor into the pending tasks stays valid while tasks are claimed, created and released.
@@ -195,8 +195,8 @@ pub async fn task_cursor_survives_queue_changes(scene: Scene) {
     let (first, cursor) = page(3, None, &[]).await;
     assert_eq!(first, ["task 0", "task 1", "task 2"]);
 
-    let claim = claimed(ada.claim_id(&keys[3]).await.expect("pending"));
-    claimed(ada.claim_id(&keys[2]).await.expect("pending"));
+    let claim = expect_claimed(ada.claim_id(&keys[3]).await.expect("pending"));
+    expect_claimed(ada.claim_id(&keys[2]).await.expect("pending"));
     let new_task = NewTask {
         priority: 5,
         ..NewTask::titled("urgent")
@@ -226,7 +226,7 @@ pub async fn task_without_a_capable_agent_is_stranded(scene: Scene) {
     let both = capable.create(task_with("both", &[], &["gpu", "rust"])).await;
     assert!(!scene.task(&both).await.stranded);
 
-    capable.leave().await;
+    capable.deregister().await;
     assert!(scene.task(&both).await.stranded);
     assert!(scene.detail(&both).await.task.stranded);
 
@@ -243,7 +243,7 @@ pub async fn task_without_a_capable_agent_is_stranded(scene: Scene) {
     let other = scene.capable_agent("other", &["gpu", "python", "rust"]).await;
     assert!(!scene.task(&both).await.stranded);
 
-    scene.outlive_sessions().await;
+    scene.expire_sessions().await;
     assert!(scene.task(&both).await.stranded, "{} has gone silent", other.name());
 }
 
@@ -252,18 +252,18 @@ pub async fn withdrawn_confirm_releases_its_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let op = ada.op(ClaimTask::new(Vec::new()));
-    let ticket = waiting(ada.send(&op).await.expect("live"));
+    let ticket = expect_waiting(ada.send(&op).await.expect("live"));
     let key = bob.create_titled("a task").await;
 
     let confirm = ada.op(ConfirmTask { ticket });
-    claimed(ada.send(&confirm).await.expect("live"));
+    expect_claimed(ada.send(&confirm).await.expect("live"));
 
     let body = WithdrawTask {
         request: op.request,
         confirm: Some(confirm.request),
     };
     assert_eq!(
-        ada.ask(body).await.expect("accepted").key.as_deref(),
+        ada.run(body).await.expect("accepted").key.as_deref(),
         Some(key.as_str())
     );
     assert_eq!(bob.claim().await.key, key);
@@ -282,7 +282,7 @@ pub async fn only_one_of_two_namesakes_claims_a_task(scene: Scene) {
         neither => panic!("{neither:?}"),
     };
 
-    let claim = claimed(outcome);
+    let claim = expect_claimed(outcome);
     assert_err!(refusal, Error::Held { holder, .. } if holder.as_deref() == Some(winner.name()));
     assert_err!(loser.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == winner.name());
     winner.complete(&claim).await.expect("claimed");

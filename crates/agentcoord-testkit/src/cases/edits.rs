@@ -5,7 +5,7 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::op::Blob;
 use agentcoord_core::task::{EditTask, NewTask};
 
-use crate::actor::{Scene, claimed, strings, waiting};
+use crate::actor::{Scene, expect_claimed, expect_waiting, strings};
 use crate::assert_err;
 
 /// Checks that edits of different fields add up, and that a claimed task stays claimed.
@@ -23,9 +23,9 @@ pub async fn an_edit_changes_only_the_fields_it_was_given(scene: Scene) {
     let claim = ada.claim().await;
 
     let mut expected = scene.task(&key).await.record;
-    grace.ask(edit().title("Print")).await.expect("known");
-    grace.ask(edit().priority(5)).await.expect("known");
-    grace.ask(edit().tags(Vec::new())).await.expect("known");
+    grace.run(edit().title("Print")).await.expect("known");
+    grace.run(edit().priority(5)).await.expect("known");
+    grace.run(edit().tags(Vec::new())).await.expect("known");
     expected.title = "Print".to_owned();
     expected.priority = 5;
     expected.tags = Vec::new();
@@ -34,7 +34,7 @@ pub async fn an_edit_changes_only_the_fields_it_was_given(scene: Scene) {
 
     for description in [Some("two"), Some("two"), None] {
         let body = edit().description(description.map(str::to_owned));
-        grace.ask(body).await.expect("known");
+        grace.run(body).await.expect("known");
 
         let detail = scene.detail(&key).await;
         assert_eq!(detail.description.as_deref(), description);
@@ -59,7 +59,7 @@ pub async fn an_edited_priority_moves_a_task_in_the_queue(scene: Scene) {
 
     for key in [&keys[2], &keys[1]] {
         let id = scene.task(key).await.record.id;
-        ada.ask(EditTask::new(id).priority(5)).await.expect("known");
+        ada.run(EditTask::new(id).priority(5)).await.expect("known");
     }
 
     for key in [&keys[1], &keys[2], &keys[0]] {
@@ -72,12 +72,12 @@ pub async fn an_edited_tag_hands_the_task_to_a_waiting_agent(scene: Scene) {
     let ada = scene.agent("ada").await;
     let grace = scene.human("grace").await;
     let key = grace.create_titled("Parse").await;
-    let ticket = waiting(ada.wait_claim(&["bug"]).await);
+    let ticket = expect_waiting(ada.wait_claim(&["bug"]).await);
 
     let edit = EditTask::new(scene.task(&key).await.record.id).tags(strings(&["ui", "bug", "ui"]));
-    grace.ask(edit).await.expect("known");
+    grace.run(edit).await.expect("known");
 
-    assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
+    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
 /// Checks that one bad field stops the whole edit.
@@ -88,9 +88,9 @@ pub async fn an_invalid_edit_changes_nothing(scene: Scene) {
     let edit = || EditTask::new(before.id.clone()).title("Print");
 
     for bad in [edit().priority(6), edit().title(""), edit().tags(strings(&[""]))] {
-        assert_err!(ada.ask(bad).await, Error::Invalid { .. });
+        assert_err!(ada.run(bad).await, Error::Invalid { .. });
     }
-    assert_err!(ada.ask(EditTask::new(Id::random())).await, Error::NotFound { .. });
+    assert_err!(ada.run(EditTask::new(Id::random())).await, Error::NotFound { .. });
 
     assert_eq!(scene.task(&key).await.record, before);
 }

@@ -6,7 +6,9 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Player, Scene, assert_invalid, assert_refused, granted, lock_request, queued, registration};
+use crate::actor::{
+    Scene, TestClient, assert_invalid, assert_refused, expect_granted, expect_queued, lock_request, registration,
+};
 use crate::assert_err;
 
 fn evict_session(session: &Id) -> EvictAgent {
@@ -36,11 +38,14 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
     child.hold(&["b"]).await;
     let task = ada.create_titled("a task").await;
     let claim = ada.claim().await;
-    let tickets = [queued(bob.lock(&["a"]).await), queued(bob.lock(&["b"]).await)];
+    let tickets = [
+        expect_queued(bob.lock(&["a"]).await),
+        expect_queued(bob.lock(&["b"]).await),
+    ];
 
     let eve = scene.human("eve").await;
     let evicted = eve
-        .ask(evict_agent(ada.agent()))
+        .run(evict_agent(ada.agent()))
         .await
         .expect("people are allowed to do this");
 
@@ -49,14 +54,14 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
         (ada.agent(), 2, 3)
     );
     for ticket in &tickets {
-        granted(bob.confirm_lock(ticket).await);
+        expect_granted(bob.confirm_lock(ticket).await);
     }
     assert_eq!(scene.task(&task).await.status, TaskStatus::Pending);
 
     assert_err!(ada.release(held.number).await, Error::Stale { .. });
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
-    assert_err!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
-    assert_err!(child.ask(lock_request(&["c"])).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(child.run(lock_request(&["c"])).await, Error::Stale { .. });
 }
 
 /// Checks that evicting one session leaves the agent's other sessions alive.
@@ -68,13 +73,13 @@ pub async fn evicting_a_session_spares_the_others(scene: Scene) {
 
     let system = scene.system().await;
     system
-        .ask(evict_session(child.session()))
+        .run(evict_session(child.session()))
         .await
         .expect("the system is allowed to do this");
 
     assert_eq!(scene.holders("a").await, ["ada"]);
     assert!(scene.holders("b").await.is_empty());
-    ada.beat().await;
+    ada.heartbeat().await;
 }
 
 /// Checks that a client is woken immediately when its session is evicted or expires. A shell session has no client to
@@ -88,22 +93,22 @@ pub async fn client_is_woken_when_its_session_ends(scene: Scene) {
     };
     let eve = scene.agent_as(shell).await;
 
-    let topic = |client: &Player| format!("{}-{}", client.client(), client.session());
+    let topic = |client: &TestClient| format!("{}-{}", client.client(), client.session());
 
     let system = scene.system().await;
     let before = scene.csn().await;
     system
-        .ask(evict_session(ada.session()))
+        .run(evict_session(ada.session()))
         .await
         .expect("the system is allowed to do this");
     system
-        .ask(evict_session(eve.session()))
+        .run(evict_session(eve.session()))
         .await
         .expect("the system is allowed to do this");
     assert_eq!(scene.wakeups(before).await, [topic(&ada)]);
 
     let before = scene.csn().await;
-    scene.outlive_sessions().await;
+    scene.expire_sessions().await;
     scene.settle().await;
     assert_eq!(scene.wakeups(before).await, [topic(&bob)]);
 }
@@ -117,9 +122,9 @@ pub async fn agents_never_evict(scene: Scene) {
         evict_session(ada.session()),
         evict_agent(bob.agent()),
     ] {
-        assert_refused(ada.ask(body).await, "humans_only");
+        assert_refused(ada.run(body).await, "humans_only");
     }
-    bob.beat().await;
+    bob.heartbeat().await;
 }
 
 /// Checks that an evicted agent's record says who evicted it and why. A second eviction is refused, so only one audit
@@ -129,15 +134,15 @@ pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
     let bob = scene.agent("bob").await;
 
     let eve = scene.human("eve").await;
-    eve.ask(evict_session(ada.session()))
+    eve.run(evict_session(ada.session()))
         .await
         .expect("people are allowed to do this");
 
     let system = scene.system().await;
-    assert_err!(system.ask(evict_session(ada.session())).await, Error::WrongState { actual, .. } if actual == "gone");
-    assert_err!(system.ask(evict_agent(ada.agent())).await, Error::WrongState { actual, .. } if actual == "gone");
+    assert_err!(system.run(evict_session(ada.session())).await, Error::WrongState { actual, .. } if actual == "gone");
+    assert_err!(system.run(evict_agent(ada.agent())).await, Error::WrongState { actual, .. } if actual == "gone");
     system
-        .ask(evict_session(bob.session()))
+        .run(evict_session(bob.session()))
         .await
         .expect("the system is allowed to do this");
 
@@ -168,7 +173,7 @@ pub async fn an_eviction_of_many_sessions_is_bounded(scene: Scene) {
 
     let eve = scene.human("eve").await;
     let evicted = eve
-        .ask(evict_agent(ada.agent()))
+        .run(evict_agent(ada.agent()))
         .await
         .expect("people are allowed to do this");
     assert_eq!(evicted.sessions, 5);
@@ -219,10 +224,10 @@ pub async fn bad_evictions_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(eve.ask(bad).await, field);
+        assert_invalid(eve.run(bad).await, field);
     }
 
-    assert_err!(eve.ask(evict_session(&Id::random())).await, Error::NotFound { .. });
-    assert_err!(eve.ask(evict_agent("0123456789")).await, Error::NotFound { .. });
+    assert_err!(eve.run(evict_session(&Id::random())).await, Error::NotFound { .. });
+    assert_err!(eve.run(evict_agent("0123456789")).await, Error::NotFound { .. });
     assert_eq!(scene.csn().await, before);
 }

@@ -10,14 +10,14 @@ use agentcoord_core::lock::RevokeLock;
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CreateTasks, NewTask, ReleaseTask};
 
-use crate::actor::{Player, Scene, granted, lock_path, queued};
+use crate::actor::{Scene, TestClient, expect_granted, expect_queued, lock_path};
 use crate::assert_err;
 
 fn audit_entry() -> AppendAudit {
     AppendAudit { entry: "{}".to_owned() }
 }
 
-async fn assert_stale_fence(client: &Player, fence: Token) {
+async fn assert_stale_fence(client: &TestClient, fence: Token) {
     let result = client.run_fenced(fence, audit_entry()).await;
     assert_err!(result, Error::Stale { noun: Noun::Lock, id, .. } if id == fence.to_string());
 }
@@ -39,7 +39,7 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
         .thread;
     ada.run_fenced(held, audit_entry()).await.expect("the lock is held");
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     bob.hold(&["a"]).await;
     let before = scene.csn().await;
 
@@ -61,7 +61,7 @@ pub async fn a_write_under_a_lost_lock_is_refused(scene: Scene) {
     );
 
     assert_eq!(scene.csn().await, before, "nothing was written");
-    ada.ask(release).await.expect("an unfenced write still works");
+    ada.run(release).await.expect("an unfenced write still works");
 }
 
 /// Checks that a fence is stale once its lock is released or revoked, or its session ends. A token is also stale if its
@@ -82,21 +82,21 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
         reason: String::new(),
         audit: "{}".to_owned(),
     };
-    eve.ask(revoke).await.expect("people are allowed to do this");
+    eve.run(revoke).await.expect("people are allowed to do this");
     assert_stale_fence(&ada, revoked).await;
 
     let left = ada.hold(&["a"]).await.token;
-    let ticket = queued(bob.lock(&["a"]).await);
-    ada.leave().await;
+    let ticket = expect_queued(bob.lock(&["a"]).await);
+    ada.deregister().await;
     assert_stale_fence(&bob, left).await;
     assert_stale_fence(&bob, Token(left.0 + 1)).await;
 
-    let confirmed = granted(bob.confirm_lock(&ticket).await).token;
+    let confirmed = expect_granted(bob.confirm_lock(&ticket).await).token;
     bob.run_fenced(confirmed, audit_entry())
         .await
         .expect("the lock is held");
 
-    scene.outlive_sessions().await;
+    scene.expire_sessions().await;
     assert_stale_fence(&eve, confirmed).await;
 }
 
@@ -109,7 +109,7 @@ pub async fn fence_is_valid_in_any_session(scene: Scene) {
 
     ada.run_fenced(held, audit_entry()).await.expect("the lock is held");
 
-    child.leave().await;
+    child.deregister().await;
     assert_stale_fence(&ada, held).await;
 }
 
@@ -133,7 +133,7 @@ pub async fn subtree_lock_covers_its_files(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let tree = ada.hold(&["src/"]).await.token;
-    queued(bob.lock(&["src/deep/a"]).await);
+    expect_queued(bob.lock(&["src/deep/a"]).await);
 
     for path in ["src/deep/a", "src/deep/", "src/", "src"] {
         assert!(scene.is_current(path, tree).await, "{path}");

@@ -12,7 +12,7 @@ use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{Backoff, CompleteTask, CreateTasks, CreatedTask, NewTask, TaskFilter};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Player, Scene, assert_refused, id_prefix};
+use crate::actor::{Scene, TestClient, assert_refused, id_prefix};
 use crate::assert_err;
 
 /// Removes all finished records.
@@ -22,10 +22,10 @@ const PRUNE_ALL: PruneHistory = PruneHistory {
 };
 
 /// Prunes until there's nothing left to remove.
-async fn prune(client: &Player, body: PruneHistory) -> Pruned {
+async fn prune(client: &TestClient, body: PruneHistory) -> Pruned {
     let mut pruned = Pruned::default();
     for _ in 0..1_000 {
-        pruned.add(&client.ask(body).await.expect("accepted"));
+        pruned.add(&client.run(body).await.expect("accepted"));
         if !pruned.more {
             return pruned;
         }
@@ -34,11 +34,11 @@ async fn prune(client: &Player, body: PruneHistory) -> Pruned {
 }
 
 /// Creates tasks and completes them, in order. Returns their keys.
-async fn create_completed(agent: &Player, titles: &[String]) -> Vec<String> {
+async fn create_completed(agent: &TestClient, titles: &[String]) -> Vec<String> {
     let mut keys = Vec::new();
     for chunk in titles.chunks(limits::CREATE_CHUNK) {
         let tasks = chunk.iter().map(NewTask::titled).collect();
-        let created = agent.ask(CreateTasks::new(tasks)).await.expect("accepted");
+        let created = agent.run(CreateTasks::new(tasks)).await.expect("accepted");
         for _ in chunk {
             let claim = agent.claim().await;
             agent.complete(&claim).await.expect("accepted");
@@ -75,13 +75,13 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     let key = ada.create(task.clone()).await;
     let claim = ada.claim().await;
     let completion = CompleteTask::new(key.clone(), task.id.clone(), claim.token, Some("{}".to_owned()));
-    ada.ask(completion).await.expect("done");
+    ada.run(completion).await.expect("done");
 
     let opened = OpenThread::new("how?", Some("like this".to_owned()));
     let message = opened.message.clone().expect("a first message");
-    let thread = ada.ask(opened).await.expect("accepted").thread;
+    let thread = ada.run(opened).await.expect("accepted").thread;
     let resolve = UpdateThread::to(&thread, ThreadStatus::Resolved);
-    ada.ask(resolve).await.expect("accepted");
+    ada.run(resolve).await.expect("accepted");
 
     let mut request = RequestApproval::new("deploy", "2.0");
     request.payload = Some("{}".to_owned());
@@ -91,7 +91,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     let approval = ada.request(request.clone()).await;
     grace.reject(&approval).await.expect("accepted");
 
-    ada.ask(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
 
     let blobs = [
         Blob::name("task", &task.id, "description"),
@@ -137,7 +137,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     assert_eq!((counts.completed, counts.resolved, counts.decided), (0, 0, 0));
 
     let again = async || {
-        let created = grace.ask(CreateTasks::new(vec![new()])).await;
+        let created = grace.run(CreateTasks::new(vec![new()])).await;
         created.expect("accepted").items.remove(0)
     };
     assert_eq!(
@@ -151,11 +151,11 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
         ..request
     };
     assert!(
-        !ada.ask(repeated.seal()).await.expect("accepted").duplicate,
+        !ada.run(repeated.seal()).await.expect("accepted").duplicate,
         "people are asked again"
     );
 
-    scene.pass(limits::KEY_TTL).await;
+    scene.advance(limits::KEY_TTL).await;
     assert!(!again().await.duplicate);
 }
 
@@ -166,9 +166,9 @@ pub async fn work_in_progress_is_never_deleted(scene: Scene) {
     ada.create_titled("claimed").await;
     let claim = ada.claim().await;
     ada.create_titled("pending").await;
-    let thread = ada.ask(OpenThread::new("open", None)).await.expect("accepted").thread;
+    let thread = ada.run(OpenThread::new("open", None)).await.expect("accepted").thread;
     let approval = ada.request(RequestApproval::new("deploy", "2.0")).await;
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
 
     assert_eq!(
         prune(&grace, PruneHistory { older_than: 0, keep: 0 }).await,
@@ -191,9 +191,9 @@ pub async fn records_are_pruned_by_age(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;
     create_completed(&ada, &["old".to_owned()]).await;
-    scene.pass(5_000).await;
+    scene.advance(5_000).await;
     create_completed(&ada, &["young".to_owned()]).await;
-    scene.pass(5_000).await;
+    scene.advance(5_000).await;
 
     let body = PruneHistory {
         older_than: 10_001,
@@ -209,7 +209,7 @@ pub async fn records_are_pruned_by_age(scene: Scene) {
     assert_eq!(list_titles(&scene).await, ["young"]);
 
     // The default is a week.
-    scene.pass(limits::RETENTION).await;
+    scene.advance(limits::RETENTION).await;
     assert_eq!(prune(&system, PruneHistory::default()).await.tasks, 1);
 }
 
@@ -235,11 +235,11 @@ pub async fn records_are_pruned_by_count(scene: Scene) {
     let system = scene.system().await;
     for number in 1..=5 {
         create_completed(&ada, &[format!("task {number}")]).await;
-        scene.pass(1).await;
+        scene.advance(1).await;
         let open = OpenThread::new(format!("thread {number}"), None);
-        let thread = ada.ask(open).await.expect("accepted").thread;
+        let thread = ada.run(open).await.expect("accepted").thread;
         let resolve = UpdateThread::to(thread, ThreadStatus::Resolved);
-        ada.ask(resolve).await.expect("accepted");
+        ada.run(resolve).await.expect("accepted");
     }
 
     let body = PruneHistory {
@@ -268,7 +268,7 @@ pub async fn prune_step_is_bounded(scene: Scene) {
     let names: Vec<String> = (0..150).map(|number| format!("task {number:03}")).collect();
     create_completed(&ada, &names).await;
 
-    let first = system.ask(PRUNE_ALL).await.expect("accepted");
+    let first = system.run(PRUNE_ALL).await.expect("accepted");
     assert_eq!(
         first,
         Pruned {
@@ -280,7 +280,7 @@ pub async fn prune_step_is_bounded(scene: Scene) {
     assert_eq!(list_titles(&scene).await.len(), 150 - limits::WORK_PER_STEP);
 
     assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 150 - first.tasks);
-    assert_eq!(system.ask(PRUNE_ALL).await.expect("accepted"), Pruned::default());
+    assert_eq!(system.run(PRUNE_ALL).await.expect("accepted"), Pruned::default());
 }
 
 /// Checks that a task's failed attempts and dependencies are removed with it, once its dependents are done.
@@ -302,7 +302,7 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
         ..NewTask::titled(format!("{number:03}"))
     };
     for chunk in [0..100, 100..200] {
-        ada.ask(CreateTasks::new(chunk.map(waiting).collect()))
+        ada.run(CreateTasks::new(chunk.map(waiting).collect()))
             .await
             .expect("accepted");
         scene.settle().await;
@@ -310,7 +310,7 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
 
     let claim = ada.claim().await;
     ada.fail(&claim, "no luck", true).await.expect("accepted");
-    scene.pass(1).await;
+    scene.advance(1).await;
     scene.settle().await;
 
     let claim = ada.claim().await;
@@ -348,16 +348,16 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
 pub async fn long_thread_is_pruned_incrementally(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;
-    let thread = ada.ask(OpenThread::new("long", None)).await.expect("accepted").thread;
+    let thread = ada.run(OpenThread::new("long", None)).await.expect("accepted").thread;
     for number in 0..100 {
         let body = PostMessage::new(&thread, format!("{number}"));
-        ada.ask(body).await.expect("accepted");
+        ada.run(body).await.expect("accepted");
     }
-    ada.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
+    ada.run(UpdateThread::to(&thread, ThreadStatus::Resolved))
         .await
         .expect("accepted");
 
-    let first = system.ask(PRUNE_ALL).await.expect("accepted");
+    let first = system.run(PRUNE_ALL).await.expect("accepted");
     assert_eq!(
         first,
         Pruned {
@@ -386,7 +386,7 @@ pub async fn agent_is_pruned_with_its_last_session(scene: Scene) {
     let system = scene.system().await;
     let key = ada.agent().to_owned();
     let name = ada.name().to_owned();
-    ada.leave().await;
+    ada.deregister().await;
 
     let pruned = prune(&system, PRUNE_ALL).await;
     assert_eq!(
@@ -414,7 +414,7 @@ pub async fn agent_is_pruned_with_its_last_session(scene: Scene) {
     assert_ne!(newcomer.agent(), key);
 
     // An agent with a newer session is kept.
-    newcomer.leave().await;
+    newcomer.deregister().await;
     let next = scene.agent("ada").await;
     let pruned = prune(&system, PRUNE_ALL).await;
     assert_eq!(
@@ -444,12 +444,12 @@ pub async fn read_marker_is_pruned_with_its_messages(scene: Scene) {
         to: vec!["ada".to_owned()],
         ..OpenThread::new("a letter", Some("read".to_owned()))
     };
-    let thread = bob.ask(request).await.expect("accepted").thread;
+    let thread = bob.run(request).await.expect("accepted").thread;
     let up_to = unread().await.up_to;
-    ada.ask(ReadInbox { up_to }).await.expect("accepted");
+    ada.run(ReadInbox { up_to }).await.expect("accepted");
 
-    ada.leave().await;
-    bob.ask(PostMessage::new(&thread, "while she was away"))
+    ada.deregister().await;
+    bob.run(PostMessage::new(&thread, "while she was away"))
         .await
         .expect("accepted");
     assert_eq!(prune(&system, PRUNE_ALL).await.agents, 1);
@@ -459,11 +459,11 @@ pub async fn read_marker_is_pruned_with_its_messages(scene: Scene) {
     let texts: Vec<String> = inbox.items.into_iter().map(|mail| mail.message.content).collect();
     assert_eq!(texts, ["while she was away"]);
 
-    ada.leave().await;
+    ada.deregister().await;
     assert_eq!(prune(&system, PRUNE_ALL).await.agents, 1);
     assert!(read_marker().await[0].is_some());
 
-    bob.ask(UpdateThread::to(&thread, ThreadStatus::Resolved))
+    bob.run(UpdateThread::to(&thread, ThreadStatus::Resolved))
         .await
         .expect("accepted");
     assert_eq!(prune(&system, PRUNE_ALL).await.threads, 1);
@@ -476,13 +476,13 @@ pub async fn agents_do_not_prune_history(scene: Scene) {
     create_completed(&ada, &["done".to_owned()]).await;
     let csn = scene.csn().await;
 
-    assert_refused(ada.ask(PRUNE_ALL).await, "humans_only");
+    assert_refused(ada.run(PRUNE_ALL).await, "humans_only");
     assert_eq!(scene.csn().await, csn);
     assert_eq!(list_titles(&scene).await, ["done"]);
 }
 
 /// Creates a task that depends on others, and returns its key.
-async fn create_after(client: &Player, title: &str, dependencies: &[String]) -> String {
+async fn create_after(client: &TestClient, title: &str, dependencies: &[String]) -> String {
     let task = NewTask {
         depends_on: dependencies.to_vec(),
         ..NewTask::titled(title)
@@ -498,7 +498,7 @@ pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
     let claim = ada.claim().await;
     let done_id = scene.task(&done).await.record.id;
     let completion = CompleteTask::new(done.clone(), done_id, claim.token, Some("42".to_owned()));
-    ada.ask(completion).await.expect("claimed");
+    ada.run(completion).await.expect("claimed");
 
     let cancelled = ada.create_titled("cancelled").await;
     let join = create_after(&ada, "join", &[done.clone(), cancelled.clone()]).await;
@@ -511,7 +511,7 @@ pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
     assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 0);
 
     // A failed task can be retried, so it still needs its inputs.
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     ada.fail(&claim, "no luck", false).await.expect("claimed");
     let all_but_join = PruneHistory {
         older_than: 500,
@@ -532,7 +532,7 @@ pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
     let system = scene.system().await;
     let names: Vec<String> = (0..130).map(|number| format!("needed {number}")).collect();
     let needed = create_completed(&ada, &names).await;
-    scene.pass(1).await;
+    scene.advance(1).await;
     create_completed(&ada, &["unneeded".to_owned()]).await;
 
     // Each kept task costs one read for itself, and one for each dependent.
@@ -540,7 +540,7 @@ pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
         create_after(&ada, "join", &needed).await;
     }
 
-    let first = system.ask(PRUNE_ALL).await.expect("accepted");
+    let first = system.run(PRUNE_ALL).await.expect("accepted");
     assert_eq!((first.tasks, first.more), (0, true));
 
     // Another process can pick up where that one left off.
@@ -559,7 +559,7 @@ pub async fn kept_tasks_do_not_push_out_younger_ones(scene: Scene) {
     let mut keys = Vec::new();
     for title in ["needed 1", "needed 2", "old", "young"] {
         keys.extend(create_completed(&ada, &[title.to_owned()]).await);
-        scene.pass(1).await;
+        scene.advance(1).await;
     }
     create_after(&ada, "join", &keys[..2]).await;
 
@@ -579,7 +579,7 @@ pub async fn a_chain_of_cancelled_tasks_is_deleted_in_one_prune(scene: Scene) {
     for _ in 0..5 {
         let key = create_after(&ada, "link", &previous).await;
         ada.cancel(&key, None).await.expect("not completed");
-        scene.pass(1).await;
+        scene.advance(1).await;
         previous = vec![key];
     }
 

@@ -6,7 +6,7 @@ use agentcoord_core::board::{Inbox, OpenThread, PostMessage, ReadInbox, ThreadSt
 use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
 
-use crate::actor::{Player, Scene, assert_refused, registration, strings};
+use crate::actor::{Scene, TestClient, assert_refused, registration, strings};
 use crate::assert_err;
 
 /// Builds a new thread with recipients.
@@ -28,11 +28,11 @@ async fn unread_texts(scene: &Scene, reader: &str) -> Vec<String> {
     page.items.into_iter().map(|mail| mail.message.content).collect()
 }
 
-async fn mark_read(client: &Player, up_to: u64) -> u64 {
-    client.ask(ReadInbox { up_to }).await.expect("accepted").up_to
+async fn mark_read(client: &TestClient, up_to: u64) -> u64 {
+    client.run(ReadInbox { up_to }).await.expect("accepted").up_to
 }
 
-async fn agent_with_role(scene: &Scene, name: &str, role: &str) -> Player {
+async fn agent_with_role(scene: &Scene, name: &str, role: &str) -> TestClient {
     let request = Register {
         role: role.to_owned(),
         ..registration(name)
@@ -47,7 +47,7 @@ pub async fn an_addressed_message_arrives_in_the_inbox(scene: Scene) {
     scene.agent("cyd").await;
 
     let posted = ada
-        .ask(message_to(&["bob", "agent:bob"], "hello"))
+        .run(message_to(&["bob", "agent:bob"], "hello"))
         .await
         .expect("accepted");
     assert!(posted.away.is_empty());
@@ -81,14 +81,14 @@ pub async fn message_reaches_a_whole_role(scene: Scene) {
     agent_with_role(&scene, "bob", "reviewer").await;
     agent_with_role(&scene, "cyd", "reviewer").await;
 
-    ada.ask(message_to(&["reviewer"], "look")).await.expect("accepted");
+    ada.run(message_to(&["reviewer"], "look")).await.expect("accepted");
     for reader in ["agent:bob", "agent:cyd"] {
         assert_eq!(unread_texts(&scene, reader).await, ["look"], "{reader}");
     }
 
     let namesake = agent_with_role(&scene, "reviewer", "writer").await;
-    ada.ask(message_to(&["reviewer"], "you")).await.expect("accepted");
-    ada.ask(message_to(&["role:reviewer"], "all")).await.expect("accepted");
+    ada.run(message_to(&["reviewer"], "you")).await.expect("accepted");
+    ada.run(message_to(&["role:reviewer"], "all")).await.expect("accepted");
     assert_eq!(
         unread_texts(&scene, &format!("agent:{}", namesake.name())).await,
         ["you"]
@@ -103,12 +103,12 @@ pub async fn a_mention_addresses_the_named_agent(scene: Scene) {
 
     let text = "@bob: see @types/node and @Override, or mail x@bob.org";
     let posted = ada
-        .ask(OpenThread::new("a question", Some(text.to_owned())))
+        .run(OpenThread::new("a question", Some(text.to_owned())))
         .await
         .expect("accepted");
     assert_eq!(unread_texts(&scene, "agent:bob").await, [text]);
 
-    ada.ask(PostMessage::new(&posted.thread, "nobody goes by @nobody"))
+    ada.run(PostMessage::new(&posted.thread, "nobody goes by @nobody"))
         .await
         .expect("accepted");
 }
@@ -118,7 +118,7 @@ pub async fn a_person_has_an_inbox(scene: Scene) {
     let ada = scene.agent("ada").await;
     let eve = scene.human("eve").await;
 
-    let posted = ada.ask(message_to(&["human:eve"], "may I?")).await.expect("accepted");
+    let posted = ada.run(message_to(&["human:eve"], "may I?")).await.expect("accepted");
     assert!(posted.away.is_empty());
 
     let page = read_inbox(&scene, "human:eve").await;
@@ -126,7 +126,7 @@ pub async fn a_person_has_an_inbox(scene: Scene) {
     mark_read(&eve, page.up_to).await;
     assert!(unread_texts(&scene, "human:eve").await.is_empty());
 
-    eve.ask(PostMessage::new(&posted.thread, "yes"))
+    eve.run(PostMessage::new(&posted.thread, "yes"))
         .await
         .expect("accepted");
     assert_eq!(unread_texts(&scene, "agent:ada").await, ["yes"]);
@@ -143,17 +143,17 @@ pub async fn question_is_open_until_a_person_replies(scene: Scene) {
     };
 
     let question = message_to(&["human:eve", "bob"], "may I?");
-    let first = ada.ask(question).await.expect("accepted").thread;
+    let first = ada.run(question).await.expect("accepted").thread;
     let question = message_to(&["human:eve"], "and I?");
-    let second = bob.ask(question).await.expect("accepted").thread;
+    let second = bob.run(question).await.expect("accepted").thread;
 
-    bob.ask(PostMessage::new(&first, "please")).await.expect("accepted");
+    bob.run(PostMessage::new(&first, "please")).await.expect("accepted");
     assert_eq!(questions().await, ["and I?", "please"]);
 
-    eve.ask(PostMessage::new(&first, "yes")).await.expect("accepted");
+    eve.run(PostMessage::new(&first, "yes")).await.expect("accepted");
     assert_eq!(questions().await, ["and I?"]);
 
-    bob.ask(UpdateThread::to(&second, ThreadStatus::Resolved))
+    bob.run(UpdateThread::to(&second, ThreadStatus::Resolved))
         .await
         .expect("accepted");
     assert!(questions().await.is_empty());
@@ -163,19 +163,19 @@ pub async fn question_is_open_until_a_person_replies(scene: Scene) {
 pub async fn unknown_recipient_is_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
     let thread = ada
-        .ask(OpenThread::new("a question", None))
+        .run(OpenThread::new("a question", None))
         .await
         .expect("accepted")
         .thread;
     let before = scene.csn().await;
 
     for unknown in ["bob", "agent:bob", "role:ada", "agent:Engineers", "x:y"] {
-        assert_err!(ada.ask(message_to(&["ada", unknown], "hello")).await, Error::NotFound { id, .. } if id == unknown);
+        assert_err!(ada.run(message_to(&["ada", unknown], "hello")).await, Error::NotFound { id, .. } if id == unknown);
         let reply = PostMessage {
             to: strings(&[unknown]),
             ..PostMessage::new(&thread, "hello")
         };
-        assert_err!(ada.ask(reply).await, Error::NotFound { id, .. } if id == unknown);
+        assert_err!(ada.run(reply).await, Error::NotFound { id, .. } if id == unknown);
     }
 
     assert_eq!(scene.csn().await, before);
@@ -186,25 +186,25 @@ pub async fn unknown_recipient_is_refused(scene: Scene) {
 pub async fn a_message_to_an_absent_agent_is_reported_and_kept(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    bob.leave().await;
+    bob.deregister().await;
 
-    let posted = ada.ask(message_to(&["bob"], "hello")).await.expect("accepted");
+    let posted = ada.run(message_to(&["bob"], "hello")).await.expect("accepted");
     assert_eq!(posted.away, ["agent:bob"]);
 
     let returned = scene.agent("bob").await;
     assert_eq!(returned.name(), "bob");
     assert_eq!(unread_texts(&scene, "agent:bob").await, ["hello"]);
     let again = ada
-        .ask(PostMessage::new(&posted.thread, "still there?"))
+        .run(PostMessage::new(&posted.thread, "still there?"))
         .await
         .expect("accepted");
     assert!(again.away.is_empty());
 
-    scene.pass(limits::SESSION_TTL / 2).await;
-    ada.beat().await;
-    scene.pass(limits::SESSION_TTL / 2 + 1).await;
+    scene.advance(limits::SESSION_TTL / 2).await;
+    ada.heartbeat().await;
+    scene.advance(limits::SESSION_TTL / 2 + 1).await;
     let late = ada
-        .ask(PostMessage::new(&posted.thread, "hello?"))
+        .run(PostMessage::new(&posted.thread, "hello?"))
         .await
         .expect("accepted");
     assert_eq!(late.away, ["agent:bob"]);
@@ -218,10 +218,10 @@ pub async fn replies_reach_the_participants(scene: Scene) {
     let cyd = scene.agent("cyd").await;
     scene.agent("dan").await;
 
-    let thread = ada.ask(message_to(&["bob"], "one")).await.expect("accepted").thread;
-    bob.ask(PostMessage::new(&thread, "two")).await.expect("accepted");
-    cyd.ask(PostMessage::new(&thread, "three")).await.expect("accepted");
-    ada.ask(PostMessage::new(&thread, "four")).await.expect("accepted");
+    let thread = ada.run(message_to(&["bob"], "one")).await.expect("accepted").thread;
+    bob.run(PostMessage::new(&thread, "two")).await.expect("accepted");
+    cyd.run(PostMessage::new(&thread, "three")).await.expect("accepted");
+    ada.run(PostMessage::new(&thread, "four")).await.expect("accepted");
 
     assert_eq!(unread_texts(&scene, "agent:ada").await, ["two", "three"]);
     assert_eq!(unread_texts(&scene, "agent:bob").await, ["one", "three", "four"]);
@@ -234,13 +234,13 @@ pub async fn authors_do_not_receive_their_own_messages(scene: Scene) {
     let ada = agent_with_role(&scene, "ada", "reviewer").await;
     agent_with_role(&scene, "bob", "reviewer").await;
     let thread = ada
-        .ask(message_to(&["role:reviewer", "ada"], "one"))
+        .run(message_to(&["role:reviewer", "ada"], "one"))
         .await
         .expect("accepted")
         .thread;
 
     for _ in 0..5 {
-        ada.ask(PostMessage::new(&thread, "more")).await.expect("accepted");
+        ada.run(PostMessage::new(&thread, "more")).await.expect("accepted");
     }
 
     assert!(unread_texts(&scene, "agent:ada").await.is_empty());
@@ -257,7 +257,7 @@ pub async fn authors_do_not_receive_their_own_messages(scene: Scene) {
 pub async fn peeking_consumes_nothing(scene: Scene) {
     let ada = scene.agent("ada").await;
     let _bob = scene.agent("bob").await;
-    ada.ask(message_to(&["bob"], "hello")).await.expect("accepted");
+    ada.run(message_to(&["bob"], "hello")).await.expect("accepted");
 
     let before = scene.csn().await;
     let first = read_inbox(&scene, "agent:bob").await;
@@ -270,10 +270,10 @@ pub async fn peeking_consumes_nothing(scene: Scene) {
 pub async fn read_marker_covers_only_delivered_messages(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let thread = ada.ask(message_to(&["bob"], "one")).await.expect("accepted").thread;
+    let thread = ada.run(message_to(&["bob"], "one")).await.expect("accepted").thread;
     let page = read_inbox(&scene, "agent:bob").await;
 
-    ada.ask(PostMessage::new(&thread, "two")).await.expect("accepted");
+    ada.run(PostMessage::new(&thread, "two")).await.expect("accepted");
     assert_eq!(mark_read(&bob, page.up_to).await, page.up_to);
     assert_eq!(unread_texts(&scene, "agent:bob").await, ["two"]);
 
@@ -282,14 +282,14 @@ pub async fn read_marker_covers_only_delivered_messages(scene: Scene) {
     assert_eq!(scene.csn().await, before);
 
     let all = mark_read(&bob, u64::from(u32::MAX)).await;
-    ada.ask(PostMessage::new(&thread, "three")).await.expect("accepted");
+    ada.run(PostMessage::new(&thread, "three")).await.expect("accepted");
     assert_eq!(
         unread_texts(&scene, "agent:bob").await,
         ["three"],
         "the marker was at {all}"
     );
 
-    assert_refused(scene.system().await.ask(ReadInbox { up_to: 1 }).await, "no_session");
+    assert_refused(scene.system().await.run(ReadInbox { up_to: 1 }).await, "no_session");
 }
 
 /// Checks that paging shows every message once, in board order, whichever of its addresses matched.
@@ -302,7 +302,7 @@ pub async fn an_inbox_is_read_in_pages(scene: Scene) {
             1 => &["role:reviewer"],
             _ => &["bob", "role:reviewer"],
         };
-        ada.ask(message_to(to, &number.to_string())).await.expect("accepted");
+        ada.run(message_to(to, &number.to_string())).await.expect("accepted");
     }
 
     let mut seen = Vec::new();
@@ -331,13 +331,13 @@ pub async fn new_agent_starts_with_an_empty_inbox(scene: Scene) {
     };
 
     let bob = scene.agent_as(shell("bob")).await;
-    bob.leave().await;
+    bob.deregister().await;
     let cyd = scene.agent_as(shell("cyd")).await;
 
-    ada.ask(message_to(&["role:reviewer"], "hello"))
+    ada.run(message_to(&["role:reviewer"], "hello"))
         .await
         .expect("accepted");
-    cyd.leave().await;
+    cyd.deregister().await;
 
     for name in ["bob", "cyd", "dan"] {
         scene.agent_as(shell(name)).await;
@@ -353,7 +353,7 @@ pub async fn new_agent_starts_with_an_empty_inbox(scene: Scene) {
 pub async fn an_audience_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
     let thread = ada
-        .ask(OpenThread::new("a crowd", Some("hello".to_owned())))
+        .run(OpenThread::new("a crowd", Some("hello".to_owned())))
         .await
         .expect("accepted")
         .thread;
@@ -364,10 +364,10 @@ pub async fn an_audience_is_bounded(scene: Scene) {
             to,
             ..PostMessage::new(&thread, "come")
         };
-        ada.ask(request).await.expect("accepted");
+        ada.run(request).await.expect("accepted");
     }
 
-    ada.ask(PostMessage::new(&thread, "welcome")).await.expect("accepted");
+    ada.run(PostMessage::new(&thread, "welcome")).await.expect("accepted");
 
     // The thread's author counts toward the limit.
     let last = limits::AUDIENCE - 1;
@@ -383,7 +383,7 @@ pub async fn post_wakes_recipients_and_followers(scene: Scene) {
 
     let before = scene.csn().await;
     let thread = ada
-        .ask(message_to(&["role:reviewer", "bob", "human:eve"], "hello"))
+        .run(message_to(&["role:reviewer", "bob", "human:eve"], "hello"))
         .await
         .expect("accepted")
         .thread;

@@ -3,7 +3,7 @@
 use agentcoord_core::Error;
 use agentcoord_core::task::{CreateTasks, Issue, NewTask, TaskStatus, UpdateTask};
 
-use crate::actor::{Scene, assert_refused, claimed, strings, waiting};
+use crate::actor::{Scene, assert_refused, expect_claimed, expect_waiting, strings};
 use crate::assert_err;
 
 fn issue_task(number: u32, title: &str, body: &str) -> NewTask {
@@ -35,7 +35,7 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
         (&second, issue_task(43, "Print times", "same")),
     ] {
         let before = scene.csn().await;
-        let status = ada.ask(UpdateTask::new(key.clone(), task)).await.expect("known").status;
+        let status = ada.run(UpdateTask::new(key.clone(), task)).await.expect("known").status;
         assert_eq!(status, scene.task(key).await.status);
         assert_eq!(scene.events(before).await[0].gone.len(), 1, "the old text is deleted");
     }
@@ -51,7 +51,7 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
 
     let again = UpdateTask::new(second.clone(), issue_task(43, "Print all", "same"));
     let before = scene.csn().await;
-    ada.ask(again).await.expect("known");
+    ada.run(again).await.expect("known");
     assert!(
         scene.events(before).await[0].gone.is_empty(),
         "the same text keeps its name"
@@ -62,7 +62,7 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
         description: None,
         ..issue_task(43, "Print", "")
     };
-    ada.ask(UpdateTask::new(second.clone(), without_text))
+    ada.run(UpdateTask::new(second.clone(), without_text))
         .await
         .expect("known");
     assert_eq!(scene.detail(&second).await.description, None);
@@ -73,15 +73,15 @@ pub async fn retagged_task_goes_to_a_waiting_agent(scene: Scene) {
     let ada = scene.agent("ada").await;
     let grace = scene.human("grace").await;
     let key = grace.create(issue_task(42, "Parse", "text")).await;
-    let ticket = waiting(ada.wait_claim(&["bug"]).await);
+    let ticket = expect_waiting(ada.wait_claim(&["bug"]).await);
 
     let labelled = NewTask {
         tags: strings(&["bug"]),
         ..issue_task(42, "Parse", "text")
     };
 
-    grace.ask(UpdateTask::new(key.clone(), labelled)).await.expect("known");
-    assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
+    grace.run(UpdateTask::new(key.clone(), labelled)).await.expect("known");
+    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
 /// Checks that an issue has only one task, even if several agents create it, and that the task can be found by issue
@@ -92,7 +92,7 @@ pub async fn an_issue_has_one_task(scene: Scene) {
     let key = ada.create(issue_task(42, "Parse", "text")).await;
 
     let again = bob
-        .ask(CreateTasks::new(vec![issue_task(42, "Parse times", "text")]))
+        .run(CreateTasks::new(vec![issue_task(42, "Parse times", "text")]))
         .await;
     assert_refused(again, "id_taken");
 
@@ -104,7 +104,7 @@ pub async fn an_issue_has_one_task(scene: Scene) {
     assert_eq!(found, [None, Some((key, TaskStatus::Pending))]);
 
     let unknown = ada
-        .ask(UpdateTask::new("ffffffff".to_owned(), issue_task(42, "Parse", "text")))
+        .run(UpdateTask::new("ffffffff".to_owned(), issue_task(42, "Parse", "text")))
         .await;
     assert_err!(unknown, Error::NotFound { .. });
 }

@@ -6,7 +6,7 @@ use agentcoord_core::ids::Ticket;
 use agentcoord_core::limits;
 use agentcoord_core::task::{Claim, ClaimTask, ExtendTask, NewTask, TaskStatus};
 
-use crate::actor::{Scene, claimed, waiting};
+use crate::actor::{Scene, expect_claimed, expect_waiting};
 use crate::assert_err;
 
 /// Checks that a dead worker's task returns to its place in the queue, and that the crash doesn't count as a failed
@@ -23,8 +23,8 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
     let claim = ada.claim().await;
 
     for _ in 0..2 {
-        scene.pass(limits::SESSION_TTL / 2).await;
-        bob.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        bob.heartbeat().await;
     }
 
     let again = bob.claim().await;
@@ -50,7 +50,7 @@ pub async fn task_is_dead_after_too_many_crashes(scene: Scene) {
     for number in 0..limits::MAX_CRASHES {
         let victim = scene.agent(&format!("victim {number}")).await;
         assert_eq!(victim.claim().await.key, key);
-        victim.leave().await;
+        victim.deregister().await;
     }
 
     let task = scene.task(&key).await;
@@ -75,7 +75,7 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
             reason: "it hangs".to_owned(),
             audit: "{}".to_owned(),
         };
-        eve.ask(evict).await.expect("people are allowed to do this");
+        eve.run(evict).await.expect("people are allowed to do this");
     }
 
     let detail = scene.detail(&key).await;
@@ -103,19 +103,19 @@ pub async fn claim_expires_unless_extended(scene: Scene) {
     let key = ada.create(new_task).await;
     let claim = ada.claim().await;
 
-    scene.pass(4_000).await;
+    scene.advance(4_000).await;
     let request = ExtendTask {
         key: key.clone(),
         token: claim.token,
         lease: 5_000,
     };
-    ada.ask(request).await.expect("claimed");
+    ada.run(request).await.expect("claimed");
 
-    scene.pass(4_999).await;
-    ada.beat().await;
+    scene.advance(4_999).await;
+    ada.heartbeat().await;
     assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
 
-    scene.pass(1).await;
+    scene.advance(1).await;
     assert_eq!(bob.claim().await.key, key);
     assert_err!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
 }
@@ -133,9 +133,9 @@ pub async fn claim_lease_overrides_task_lease(scene: Scene) {
         lease: Some(1_000),
         ..ClaimTask::new(Vec::new())
     };
-    claimed(ada.ask(body).await.expect("accepted"));
+    expect_claimed(ada.run(body).await.expect("accepted"));
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
@@ -160,18 +160,18 @@ pub async fn fallback_lease_applies_last(scene: Scene) {
         };
 
         let immediate = ada.create(task()).await;
-        claimed(ada.ask(body.clone()).await.expect("accepted"));
+        expect_claimed(ada.run(body.clone()).await.expect("accepted"));
 
-        let ticket = waiting(ada.ask(body.clone()).await.expect("accepted"));
+        let ticket = expect_waiting(ada.run(body.clone()).await.expect("accepted"));
         let waited_for = ada.create(task()).await;
-        claimed(ada.confirm_task(&ticket).await);
+        expect_claimed(ada.confirm_task(&ticket).await);
 
         let named = ada.create(task()).await;
         let request = ClaimTask {
             id: Some(named.clone()),
             ..body
         };
-        claimed(ada.ask(request).await.expect("accepted"));
+        expect_claimed(ada.run(request).await.expect("accepted"));
 
         let (_, clock) = scene.store().now().await.expect("readable");
         for key in [immediate, waited_for, named] {
@@ -189,9 +189,9 @@ pub async fn holder_is_woken_when_its_lease_expires(scene: Scene) {
         ..ClaimTask::new(Vec::new())
     };
     let op = ada.op(request);
-    claimed(ada.send(&op).await.expect("accepted"));
+    expect_claimed(ada.send(&op).await.expect("accepted"));
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let before = scene.csn().await;
     scene.settle().await;
 
@@ -212,7 +212,7 @@ pub async fn a_stale_workers_failure_is_not_written(scene: Scene) {
     let key = ada.create(new_task).await;
     let old = ada.claim().await;
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let new = bob.claim().await;
 
     assert_err!(ada.fail(&old, "too late", false).await, Error::Stale { .. });

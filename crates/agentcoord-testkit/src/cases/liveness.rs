@@ -5,7 +5,7 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, expect_contended, granted, queued, registration, waiting};
+use crate::actor::{Scene, expect_contended, expect_granted, expect_queued, expect_waiting, registration};
 use crate::assert_err;
 
 /// Checks that a session without heartbeats expires after its TTL, and that its locks and tasks are passed on.
@@ -15,18 +15,18 @@ pub async fn session_ends_without_heartbeat(scene: Scene) {
     ada.hold(&["a"]).await;
     ada.create_titled("a task").await;
     ada.claim().await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
 
-    scene.pass(limits::SESSION_TTL / 2).await;
-    bob.beat().await;
-    scene.pass(limits::SESSION_TTL / 2 - 1).await;
-    bob.beat().await;
-    assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
+    scene.advance(limits::SESSION_TTL / 2).await;
+    bob.heartbeat().await;
+    scene.advance(limits::SESSION_TTL / 2 - 1).await;
+    bob.heartbeat().await;
+    assert_eq!(expect_queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
 
-    scene.pass(1).await;
-    granted(bob.confirm_lock(&ticket).await);
+    scene.advance(1).await;
+    expect_granted(bob.confirm_lock(&ticket).await);
     bob.claim().await;
-    assert_err!(ada.ask(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat { progress: true }).await, Error::Stale { .. });
 
     let agents = scene.store().agents();
     let live = agents.list(false).await.expect("readable");
@@ -44,8 +44,8 @@ pub async fn heartbeats_keep_everything_held(scene: Scene) {
     ada.claim().await;
 
     for _ in 0..5 {
-        scene.pass(limits::SESSION_TTL - 1).await;
-        ada.beat().await;
+        scene.advance(limits::SESSION_TTL - 1).await;
+        ada.heartbeat().await;
         scene.settle().await;
     }
 
@@ -57,9 +57,9 @@ pub async fn heartbeats_keep_everything_held(scene: Scene) {
 pub async fn heartbeat_is_not_progress(scene: Scene) {
     let ada = scene.agent("ada").await;
 
-    scene.pass(10_000).await;
-    ada.beat().await;
-    scene.pass(5_000).await;
+    scene.advance(10_000).await;
+    ada.heartbeat().await;
+    scene.advance(5_000).await;
 
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (5_000, 15_000));
@@ -68,7 +68,7 @@ pub async fn heartbeat_is_not_progress(scene: Scene) {
         status: Some("reading".to_owned()),
         ..UpdateAgent::default()
     };
-    ada.ask(request).await.expect("live");
+    ada.run(request).await.expect("live");
     let agent = scene.store().agents().find("ada").await.expect("there");
     assert_eq!((agent.heartbeat_age, agent.progress_age), (0, 0));
     assert_eq!(agent.status.as_deref(), Some("reading"));
@@ -79,7 +79,7 @@ pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
     let ada = scene.agent("ada").await;
 
     let before = scene.csn().await;
-    ada.beat().await;
+    ada.heartbeat().await;
     assert_eq!(scene.csn().await, before);
     assert!(scene.events(before).await.is_empty());
 }
@@ -98,10 +98,10 @@ pub async fn hung_agents_are_silent_or_stuck(scene: Scene) {
 
     stuck.hold(&["a"]).await;
     for _ in 0..10 {
-        scene.pass(60_000).await;
-        stuck.beat().await;
-        free.beat().await;
-        healthy.ask(Heartbeat { progress: true }).await.expect("live");
+        scene.advance(60_000).await;
+        stuck.heartbeat().await;
+        free.heartbeat().await;
+        healthy.run(Heartbeat { progress: true }).await.expect("live");
     }
 
     let agents = scene.store().agents();
@@ -126,20 +126,20 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
     let busy = scene.agent_as(long_lived("busy")).await;
 
     holder.hold(&["a"]).await;
-    queued(waiter.lock(&["a"]).await);
-    waiting(idle.wait_claim(&[]).await);
+    expect_queued(waiter.lock(&["a"]).await);
+    expect_waiting(idle.wait_claim(&[]).await);
     let request = UpdateAgent {
         busy_for: Some(3_600_000),
         ..UpdateAgent::default()
     };
-    busy.ask(request).await.expect("live");
+    busy.run(request).await.expect("live");
 
     for _ in 0..10 {
-        scene.pass(60_000).await;
+        scene.advance(60_000).await;
         for agent in [&waiter, &idle, &busy] {
-            agent.beat().await;
+            agent.heartbeat().await;
         }
-        holder.ask(Heartbeat { progress: true }).await.expect("live");
+        holder.run(Heartbeat { progress: true }).await.expect("live");
     }
 
     let suspects = scene.store().agents().hung(limits::HUNG_THRESHOLD).await;
@@ -155,7 +155,7 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
         busy_for: Some(0),
         ..UpdateAgent::default()
     };
-    busy.ask(request).await.expect("live");
+    busy.run(request).await.expect("live");
     assert_eq!(state("busy").await, AgentState::Idle);
 }
 
@@ -165,7 +165,7 @@ pub async fn clock_jump_does_not_expire_sessions(scene: Scene) {
     for jump in [3_600_000, -7_200_000] {
         scene.set_wall_by(jump).await;
         scene.settle().await;
-        ada.beat().await;
+        ada.heartbeat().await;
     }
 }
 
@@ -174,11 +174,11 @@ pub async fn a_tick_says_when_the_next_item_is_due(scene: Scene) {
     scene.agent("ada").await;
     let system = scene.system().await;
 
-    let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
+    let ticked = system.run(Tick { most: 64 }).await.expect("accepted");
     assert_eq!((ticked.settled, ticked.next_in), (0, Some(limits::SESSION_TTL / 2)));
 
-    scene.pass(limits::SESSION_TTL / 2).await;
-    let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
+    scene.advance(limits::SESSION_TTL / 2).await;
+    let ticked = system.run(Tick { most: 64 }).await.expect("accepted");
     assert_eq!(ticked.settled, 1);
 }
 
@@ -194,18 +194,18 @@ pub async fn sessions_survive_a_backend_outage(scene: Scene) {
     let held = ada.hold(&["a"]).await;
 
     for _ in 0..3 {
-        scene.pass(3_600_000).await;
+        scene.advance(3_600_000).await;
         expect_contended(bob.try_lock(&["a"]).await);
-        scene.pass(limits::SESSION_TTL / 3).await;
-        ada.beat().await;
+        scene.advance(limits::SESSION_TTL / 3).await;
+        ada.heartbeat().await;
     }
     ada.release(held.number).await.expect("still held");
 
     // If no agent comes back, the sessions do eventually expire.
-    scene.pass(3_600_000).await;
+    scene.advance(3_600_000).await;
     scene.settle().await;
     assert_eq!(count_live_agents(&scene).await, 2);
-    scene.pass(limits::SESSION_TTL / 2).await;
+    scene.advance(limits::SESSION_TTL / 2).await;
     scene.settle().await;
     assert_eq!(count_live_agents(&scene).await, 0);
 }

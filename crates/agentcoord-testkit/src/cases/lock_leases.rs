@@ -5,7 +5,7 @@ use agentcoord_core::lock::{AcquireLock, ReleaseLock, RenewLock};
 use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, granted, lock_path, lock_request, queued};
+use crate::actor::{Scene, expect_granted, expect_queued, lock_path, lock_request};
 use crate::assert_err;
 
 /// Checks that only the session holding a lock can renew it. Anyone else gets the holder's name, and nothing is
@@ -20,7 +20,7 @@ pub async fn renew_checks_the_owner(scene: Scene) {
         number: held.number,
         ttl: Some(60_000),
     };
-    let stolen = bob.ask(request).await;
+    let stolen = bob.run(request).await;
     assert_err!(stolen, Error::Stale { owner: Some(owner), .. } if owner == "ada");
     assert_eq!(scene.csn().await, before);
 
@@ -28,11 +28,11 @@ pub async fn renew_checks_the_owner(scene: Scene) {
         number: held.number,
         ttl: Some(5_000),
     };
-    ada.ask(request).await.expect("ada holds it");
+    ada.run(request).await.expect("ada holds it");
 
-    scene.pass(4_999).await;
+    scene.advance(4_999).await;
     assert!(scene.is_current("a", held.token).await);
-    scene.pass(1).await;
+    scene.advance(1).await;
     assert!(!scene.is_current("a", held.token).await);
 }
 
@@ -57,7 +57,7 @@ pub async fn the_system_releases_only_automatic_locks(scene: Scene) {
         wait: Some(0),
         ..lock_request(&["a", "b"])
     };
-    let automatic = granted(ada.ask(request).await.expect("accepted"));
+    let automatic = expect_granted(ada.run(request).await.expect("accepted"));
     let explicit = ada.hold(&["c"]).await;
 
     assert_err!(system.release(explicit.number).await, Error::Refused { .. });
@@ -74,7 +74,7 @@ pub async fn the_system_releases_only_automatic_locks(scene: Scene) {
         number: automatic.number,
         paths: vec![lock_path("a")],
     };
-    system.ask(release).await.expect("accepted");
+    system.run(release).await.expect("accepted");
     assert!(scene.holders("a").await.is_empty());
     assert_eq!(scene.holders("b").await, ["ada"]);
     assert_eq!(scene.holders("c").await, ["ada"]);
@@ -89,7 +89,7 @@ pub async fn late_release_spares_the_next_holder(scene: Scene) {
     let bob = scene.agent("bob").await;
     let held = ada.hold_for(&["a"], 1_000).await;
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let new = bob.hold(&["a"]).await;
 
     assert_err!(ada.release(held.number).await, Error::Stale { .. });
@@ -102,7 +102,7 @@ pub async fn expired_token_cannot_release_a_newer_lock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let old = ada.hold_for(&["a"], 1_000).await;
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let new = ada.hold(&["a"]).await;
     assert_ne!(old.token, new.token);
 
@@ -126,15 +126,15 @@ pub async fn part_of_a_grant_may_be_released(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let held = ada.hold(&["a", "b", "c"]).await;
-    let ticket = queued(bob.lock(&["b"]).await);
+    let ticket = expect_queued(bob.lock(&["b"]).await);
 
     let part = ReleaseLock {
         number: held.number,
         paths: vec![lock_path("b"), lock_path("not/held")],
     };
-    assert_eq!(ada.ask(part).await.expect("held").paths, [lock_path("b")]);
+    assert_eq!(ada.run(part).await.expect("held").paths, [lock_path("b")]);
 
-    granted(bob.confirm_lock(&ticket).await);
+    expect_granted(bob.confirm_lock(&ticket).await);
     assert!(scene.is_current("a", held.token).await && scene.is_current("c", held.token).await);
     assert!(!scene.is_current("b", held.token).await);
 }
@@ -144,15 +144,15 @@ pub async fn lock_ttl_expires_despite_heartbeats(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     ada.hold_for(&["a"], 5_000).await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
 
     for _ in 0..5 {
-        scene.pass(1_000).await;
-        ada.beat().await;
-        bob.beat().await;
+        scene.advance(1_000).await;
+        ada.heartbeat().await;
+        bob.heartbeat().await;
     }
 
-    granted(bob.confirm_lock(&ticket).await);
+    expect_granted(bob.confirm_lock(&ticket).await);
 }
 
 /// Checks that a backlog of expired idempotency keys doesn't delay the release of a lock that expired after them.
@@ -162,14 +162,14 @@ pub async fn expired_keys_do_not_delay_an_expired_lock(scene: Scene) {
         ..NewTask::titled("a task")
     };
     let tasks = CreateTasks::new((0..limits::CREATE_CHUNK).map(keyed).collect());
-    scene.human("grace").await.ask(tasks).await.expect("accepted");
-    scene.pass(limits::KEY_TTL - 1_000).await;
+    scene.human("grace").await.run(tasks).await.expect("accepted");
+    scene.advance(limits::KEY_TTL - 1_000).await;
 
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     ada.hold_for(&["a"], 2_000).await;
 
-    scene.pass(2_000).await;
+    scene.advance(2_000).await;
     bob.hold(&["a"]).await;
 }
 
@@ -185,6 +185,6 @@ pub async fn clock_jump_does_not_expire_leases(scene: Scene) {
     }
 
     scene.set_wall_by(-3_600_000).await;
-    scene.pass(5_000).await;
+    scene.advance(5_000).await;
     assert!(!scene.is_current("a", held.token).await);
 }

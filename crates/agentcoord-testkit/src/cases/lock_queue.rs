@@ -3,7 +3,7 @@
 use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, WithdrawLock};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, expect_contended, granted, lock_path, lock_request, queued};
+use crate::actor::{Scene, expect_contended, expect_granted, expect_queued, lock_path, lock_request};
 use crate::assert_err;
 
 /// Checks that a request that conflicts with an older waiter waits behind it, even when its path is free.
@@ -12,13 +12,13 @@ pub async fn acquire_is_fair(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     ada.hold(&["a"]).await;
-    queued(bob.lock(&["a", "b"]).await);
+    expect_queued(bob.lock(&["a", "b"]).await);
 
     let conflicts = expect_contended(eve.try_lock(&["b"]).await);
     assert!(conflicts[0].waiting, "bob doesn't hold it but is ahead in the queue");
     assert_eq!(conflicts[0].name, "bob");
 
-    queued(eve.lock(&["b"]).await);
+    expect_queued(eve.lock(&["b"]).await);
     assert_eq!(scene.waiters("b").await, ["bob", "eve"]);
 }
 
@@ -29,15 +29,19 @@ pub async fn release_grants_to_the_oldest_waiter(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    let first = queued(bob.lock(&["a"]).await);
-    let second = queued(eve.lock(&["a"]).await);
+    let first = expect_queued(bob.lock(&["a"]).await);
+    let second = expect_queued(eve.lock(&["a"]).await);
 
     let before = scene.csn().await;
     ada.release(held.number).await.expect("held");
     assert_eq!(scene.wakeups(before).await, [first.as_str()]);
-    assert_eq!(queued(eve.confirm_lock(&second).await), second, "it is not eve's turn");
+    assert_eq!(
+        expect_queued(eve.confirm_lock(&second).await),
+        second,
+        "it is not eve's turn"
+    );
 
-    let lock = granted(bob.confirm_lock(&first).await);
+    let lock = expect_granted(bob.confirm_lock(&first).await);
     assert!(scene.is_current("a", lock.token).await);
     assert_eq!(scene.holders("a").await, ["bob"]);
     expect_contended(ada.try_lock(&["a"]).await);
@@ -49,18 +53,18 @@ pub async fn unconfirmed_offer_moves_on(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    let first = queued(bob.lock(&["a"]).await);
-    let second = queued(eve.lock(&["a"]).await);
+    let first = expect_queued(bob.lock(&["a"]).await);
+    let second = expect_queued(eve.lock(&["a"]).await);
 
     ada.release(held.number).await.expect("held");
-    scene.pass(limits::OFFER).await;
+    scene.advance(limits::OFFER).await;
     scene.settle().await;
 
-    let lock = granted(eve.confirm_lock(&second).await);
-    assert_eq!(queued(bob.confirm_lock(&first).await), first);
+    let lock = expect_granted(eve.confirm_lock(&second).await);
+    assert_eq!(expect_queued(bob.confirm_lock(&first).await), first);
 
     eve.release(lock.number).await.expect("held");
-    granted(bob.confirm_lock(&first).await);
+    expect_granted(bob.confirm_lock(&first).await);
 }
 
 /// Checks that an offered lock excludes others until the offer lapses.
@@ -69,13 +73,13 @@ pub async fn an_offer_protects_its_path_until_it_lapses(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
 
     ada.release(held.number).await.expect("held");
-    scene.pass(limits::OFFER - 1).await;
+    scene.advance(limits::OFFER - 1).await;
     expect_contended(eve.try_lock(&["a"]).await);
 
-    granted(bob.confirm_lock(&ticket).await);
+    expect_granted(bob.confirm_lock(&ticket).await);
 }
 
 /// Checks that a withdrawn waiter leaves the queue, and those behind it move up.
@@ -85,11 +89,11 @@ pub async fn withdraw_leaves_the_queue(scene: Scene) {
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
     let op = bob.op(lock_request(&["a", "b"]));
-    queued(bob.send(&op).await.expect("accepted"));
-    let behind = queued(eve.lock(&["b"]).await);
+    expect_queued(bob.send(&op).await.expect("accepted"));
+    let behind = expect_queued(eve.lock(&["b"]).await);
 
     assert!(bob.withdraw_lock(op.request).await.paths.is_empty());
-    granted(eve.confirm_lock(&behind).await);
+    expect_granted(eve.confirm_lock(&behind).await);
 
     assert!(scene.waiters("a").await.is_empty());
     ada.release(held.number).await.expect("held");
@@ -101,27 +105,27 @@ pub async fn withdraw_releases_the_grant(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let immediate = ada.op(lock_request(&["a"]));
-    granted(ada.send(&immediate).await.expect("accepted"));
+    expect_granted(ada.send(&immediate).await.expect("accepted"));
     assert_eq!(ada.withdraw_lock(immediate.request).await.paths, [lock_path("a")]);
     assert!(scene.holders("a").await.is_empty());
 
     let held = bob.hold(&["a"]).await;
     let offered = ada.op(lock_request(&["a"]));
-    queued(ada.send(&offered).await.expect("accepted"));
+    expect_queued(ada.send(&offered).await.expect("accepted"));
     bob.release(held.number).await.expect("held");
     assert_eq!(ada.withdraw_lock(offered.request).await.paths, [lock_path("a")]);
 
     let held = bob.hold(&["a"]).await;
     let confirmed = ada.op(lock_request(&["a"]));
-    let ticket = queued(ada.send(&confirmed).await.expect("accepted"));
+    let ticket = expect_queued(ada.send(&confirmed).await.expect("accepted"));
     bob.release(held.number).await.expect("held");
     let confirm = ada.op(ConfirmLock { ticket });
-    granted(ada.send(&confirm).await.expect("accepted"));
+    expect_granted(ada.send(&confirm).await.expect("accepted"));
     let both = WithdrawLock {
         request: confirmed.request,
         confirm: Some(confirm.request),
     };
-    assert_eq!(ada.ask(both).await.expect("accepted").paths, [lock_path("a")]);
+    assert_eq!(ada.run(both).await.expect("accepted").paths, [lock_path("a")]);
     bob.hold(&["a"]).await;
 }
 
@@ -140,7 +144,7 @@ pub async fn withdrawing_a_repeated_acquire_keeps_the_lock(scene: Scene) {
     let held = ada.hold(&["a"]).await;
     let again = ada.op(lock_request(&["a"]));
 
-    assert!(granted(ada.send(&again).await.expect("accepted")).reacquired);
+    assert!(expect_granted(ada.send(&again).await.expect("accepted")).reacquired);
 
     ada.withdraw_lock(again.request).await;
     assert!(scene.is_current("a", held.token).await);
@@ -156,7 +160,7 @@ pub async fn queued_response_says_when_to_poll(scene: Scene) {
         wait: Some(60_000),
         ..lock_request(&["a"])
     };
-    let response = bob.ask(request).await.expect("accepted");
+    let response = bob.run(request).await.expect("accepted");
     assert!(
         matches!(
             response,
@@ -179,11 +183,11 @@ pub async fn timed_out_waiter_does_not_delay_others(scene: Scene) {
         wait: Some(2_000),
         ..lock_request(&["a", "b"])
     };
-    let short = queued(bob.ask(request).await.expect("accepted"));
-    let front = queued(eve.lock(&["a"]).await);
-    let behind = queued(eve.lock(&["b"]).await);
+    let short = expect_queued(bob.run(request).await.expect("accepted"));
+    let front = expect_queued(eve.lock(&["a"]).await);
+    let behind = expect_queued(eve.lock(&["b"]).await);
 
-    scene.pass(2_000).await;
+    scene.advance(2_000).await;
     let before = scene.csn().await;
     scene.settle().await;
 
@@ -193,9 +197,9 @@ pub async fn timed_out_waiter_does_not_delay_others(scene: Scene) {
     );
     assert!(matches!(bob.confirm_lock(&short).await, Acquire::Lapsed { .. }));
 
-    granted(eve.confirm_lock(&behind).await);
+    expect_granted(eve.confirm_lock(&behind).await);
     ada.release(held.number).await.expect("held");
-    granted(eve.confirm_lock(&front).await);
+    expect_granted(eve.confirm_lock(&front).await);
 }
 
 /// Checks that a lock is never passed to a waiter whose session has ended.
@@ -204,17 +208,17 @@ pub async fn a_grant_never_goes_to_a_dead_waiter(scene: Scene) {
     let dead = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    queued(dead.lock(&["a"]).await);
-    let ticket = queued(eve.lock(&["a"]).await);
+    expect_queued(dead.lock(&["a"]).await);
+    let ticket = expect_queued(eve.lock(&["a"]).await);
 
     for _ in 0..4 {
-        scene.pass(limits::SESSION_TTL / 4).await;
-        ada.beat().await;
-        eve.beat().await;
+        scene.advance(limits::SESSION_TTL / 4).await;
+        ada.heartbeat().await;
+        eve.heartbeat().await;
     }
 
     ada.release(held.number).await.expect("held");
-    granted(eve.confirm_lock(&ticket).await);
+    expect_granted(eve.confirm_lock(&ticket).await);
 }
 
 /// Checks that when many agents want the same path, each gets it once, in request order.
@@ -225,7 +229,7 @@ pub async fn every_waiter_gets_a_turn(scene: Scene) {
         let agent = scene.agent(&format!("agent {number}")).await;
         match agent.lock(&["hot"]).await {
             Acquire::Granted(lock) => held = Some((agent, lock)),
-            other => waiting.push((agent, queued(other))),
+            other => waiting.push((agent, expect_queued(other))),
         }
     }
 
@@ -233,7 +237,7 @@ pub async fn every_waiter_gets_a_turn(scene: Scene) {
     let (mut holder, mut lock) = held.expect("the first agent gets the lock");
     for (agent, ticket) in waiting {
         holder.release(lock.number).await.expect("held");
-        lock = granted(agent.confirm_lock(&ticket).await);
+        lock = expect_granted(agent.confirm_lock(&ticket).await);
         holder = agent;
         turns += 1;
     }

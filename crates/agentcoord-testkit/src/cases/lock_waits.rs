@@ -6,7 +6,8 @@ use agentcoord_core::lock::{Acquire, AcquireLock, LockMode, WaitLock};
 use agentcoord_core::store::Backend;
 
 use crate::actor::{
-    Scene, assert_invalid, assert_refused, expect_contended, granted, lane, lock_path, lock_request, queued,
+    Scene, assert_invalid, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_path,
+    lock_request,
 };
 
 /// Checks that a wait finishes in the step that releases the path, without locking it. If the path is already free, it
@@ -23,8 +24,8 @@ pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
         "an agent's own lock doesn't block it"
     );
 
-    let ticket = queued(bob.wait_until_free(&["a"]).await);
-    assert_eq!(queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
+    let ticket = expect_queued(bob.wait_until_free(&["a"]).await);
+    assert_eq!(expect_queued(bob.confirm_lock(&ticket).await), ticket, "not yet");
 
     let before = scene.csn().await;
     ada.release(held.number).await.expect("held");
@@ -47,17 +48,17 @@ pub async fn wait_does_not_delay_later_requests(scene: Scene) {
         ..lock_request(paths)
     };
 
-    let read = granted(ada.ask(share(&["a"])).await.expect("accepted"));
-    let ticket = queued(eve.wait_until_free(&["a"]).await);
-    let other = granted(bob.ask(share(&["a"])).await.expect("accepted"));
+    let read = expect_granted(ada.run(share(&["a"])).await.expect("accepted"));
+    let ticket = expect_queued(eve.wait_until_free(&["a"]).await);
+    let other = expect_granted(bob.run(share(&["a"])).await.expect("accepted"));
 
     ada.release(read.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob reads");
+    assert_eq!(expect_queued(eve.confirm_lock(&ticket).await), ticket, "bob reads");
 
-    let write = queued(ada.lock(&["a"]).await);
+    let write = expect_queued(ada.lock(&["a"]).await);
     bob.release(other.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free, "eve asked before ada");
-    granted(ada.confirm_lock(&write).await);
+    expect_granted(ada.confirm_lock(&write).await);
 }
 
 /// Checks that a wait finishes only after the requests that were queued before it.
@@ -66,13 +67,13 @@ pub async fn a_wait_comes_after_earlier_requests(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let held = ada.hold(&["a"]).await;
-    let write = queued(bob.lock(&["a"]).await);
-    let ticket = queued(eve.wait_until_free(&["a"]).await);
+    let write = expect_queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(eve.wait_until_free(&["a"]).await);
 
     ada.release(held.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket);
+    assert_eq!(expect_queued(eve.confirm_lock(&ticket).await), ticket);
 
-    let written = granted(bob.confirm_lock(&write).await);
+    let written = expect_granted(bob.confirm_lock(&write).await);
     bob.release(written.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free);
 }
@@ -85,10 +86,10 @@ pub async fn a_wait_for_several_paths_ends_when_all_are_free(scene: Scene) {
     let eve = scene.agent("eve").await;
     let file = ada.hold(&["src/deep/a"]).await;
     let tree = bob.hold(&["docs/"]).await;
-    let ticket = queued(eve.wait_until_free(&["src/", "docs/index"]).await);
+    let ticket = expect_queued(eve.wait_until_free(&["src/", "docs/index"]).await);
 
     ada.release(file.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket);
+    assert_eq!(expect_queued(eve.confirm_lock(&ticket).await), ticket);
 
     bob.release(tree.number).await.expect("held");
     assert_eq!(eve.confirm_lock(&ticket).await, Acquire::Free);
@@ -100,7 +101,7 @@ pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
     let bob = scene.agent("bob").await;
     let a = ada.hold(&["a"]).await;
     let b = bob.hold(&["b"]).await;
-    let ticket = queued(bob.wait_until_free(&["a"]).await);
+    let ticket = expect_queued(bob.wait_until_free(&["a"]).await);
 
     let Acquire::Deadlock { cycle } = ada.lock(&["b"]).await else {
         panic!("a cycle")
@@ -115,7 +116,7 @@ pub async fn a_wait_that_would_close_a_cycle_is_a_deadlock(scene: Scene) {
     assert_eq!(bob.confirm_lock(&ticket).await, Acquire::Free);
 
     let a = ada.hold(&["a"]).await;
-    queued(ada.lock(&["b"]).await);
+    expect_queued(ada.lock(&["b"]).await);
     assert!(matches!(bob.wait_until_free(&["a"]).await, Acquire::Deadlock { .. }));
 
     bob.release(b.number).await.expect("held");
@@ -134,7 +135,7 @@ pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
         ..lock_request(&["a"]).into()
     };
     assert_eq!(
-        expect_contended(bob.ask(without_waiting).await.expect("accepted"))[0].name,
+        expect_contended(bob.run(without_waiting).await.expect("accepted"))[0].name,
         "ada"
     );
 
@@ -142,23 +143,23 @@ pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
         wait: Some(1_000),
         ..lock_request(&["a"]).into()
     };
-    let ticket = queued(bob.ask(request).await.expect("accepted"));
+    let ticket = expect_queued(bob.run(request).await.expect("accepted"));
     let withdrawn = bob.op(WaitLock::new(vec![lock_path("a")]));
-    queued(bob.send(&withdrawn).await.expect("accepted"));
-    queued(eve.wait_until_free(&["a"]).await);
+    expect_queued(bob.send(&withdrawn).await.expect("accepted"));
+    expect_queued(eve.wait_until_free(&["a"]).await);
     assert_eq!(scene.waiters("a").await, ["bob", "bob", "eve"]);
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     scene.settle().await;
     assert!(matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }));
     assert!(bob.withdraw_lock(withdrawn.request).await.paths.is_empty());
-    eve.leave().await;
+    eve.deregister().await;
     assert!(scene.waiters("a").await.is_empty());
 
     // An unconfirmed response is dropped as well.
-    let unconfirmed = queued(bob.wait_until_free(&["a"]).await);
+    let unconfirmed = expect_queued(bob.wait_until_free(&["a"]).await);
     ada.release(held.number).await.expect("held");
-    scene.pass(limits::OFFER).await;
+    scene.advance(limits::OFFER).await;
     scene.settle().await;
     assert!(matches!(bob.confirm_lock(&unconfirmed).await, Acquire::Lapsed { .. }));
     assert!(scene.store().locks().list().await.expect("readable").is_empty());
@@ -178,9 +179,9 @@ pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
             lane: lane(&format!("{number}")),
             ..lock_request(&["src/a"]).into()
         };
-        tickets.push(queued(crowd.ask(body).await.expect("accepted")));
+        tickets.push(expect_queued(crowd.run(body).await.expect("accepted")));
     }
-    let write = queued(bob.lock(&["src/a"]).await);
+    let write = expect_queued(bob.lock(&["src/a"]).await);
 
     let before = scene.csn().await;
     ada.release(tree.number).await.expect("held");
@@ -190,7 +191,7 @@ pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
     assert!(events.iter().all(|event| event.wakes.len() <= limits::WORK_PER_STEP));
     assert_eq!(events.iter().map(|event| event.wakes.len()).sum::<usize>(), count + 1);
 
-    granted(bob.confirm_lock(&write).await);
+    expect_granted(bob.confirm_lock(&write).await);
     for ticket in tickets {
         assert_eq!(crowd.confirm_lock(&ticket).await, Acquire::Free);
     }
@@ -219,9 +220,9 @@ pub async fn bad_wait_requests_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(ada.ask(bad).await, field);
+        assert_invalid(ada.run(bad).await, field);
     }
 
-    assert_refused(scene.human("eve").await.ask(good).await, "no_session");
+    assert_refused(scene.human("eve").await.run(good).await, "no_session");
     assert_eq!(scene.csn().await, before);
 }

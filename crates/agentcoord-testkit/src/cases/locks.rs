@@ -6,7 +6,8 @@ use agentcoord_core::lock::{Acquire, AcquireLock, LockPath, RenewLock};
 use agentcoord_core::store::Backend;
 
 use crate::actor::{
-    Scene, assert_invalid, assert_refused, expect_contended, granted, lane, lock_path, lock_request, queued,
+    Scene, assert_invalid, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_path,
+    lock_request,
 };
 
 /// Checks that only one of two agents can hold a path. The other receives the holder's name and intent.
@@ -17,7 +18,7 @@ pub async fn acquire_is_exclusive(scene: Scene) {
         intent: Some("refactoring".to_owned()),
         ..lock_request(&["src/main.rs"])
     };
-    granted(ada.ask(body).await.expect("accepted"));
+    expect_granted(ada.run(body).await.expect("accepted"));
 
     let conflicts = expect_contended(bob.try_lock(&["src/main.rs"]).await);
     assert_eq!(conflicts.len(), 1);
@@ -38,9 +39,9 @@ pub async fn acquire_is_all_or_none(scene: Scene) {
     ada.hold(&["b"]).await;
 
     expect_contended(bob.try_lock(&["a", "b", "c"]).await);
-    granted(eve.try_lock(&["a"]).await);
+    expect_granted(eve.try_lock(&["a"]).await);
 
-    queued(bob.lock(&["b", "c"]).await);
+    expect_queued(bob.lock(&["b", "c"]).await);
     assert!(scene.holders("c").await.is_empty());
 }
 
@@ -49,7 +50,7 @@ pub async fn acquire_again_is_the_same_lease(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let first = ada.hold(&["a", "b"]).await;
-    queued(bob.lock(&["a"]).await);
+    expect_queued(bob.lock(&["a"]).await);
 
     let again = ada.hold(&["b", "a"]).await;
     assert_eq!(again.token, first.token);
@@ -73,39 +74,39 @@ pub async fn automatic_locks_conflict_within_their_checkout(scene: Scene) {
         ..lock_request(paths)
     };
 
-    let first = granted(ada.ask(automatic(&checkout_a, &["src/a"])).await.expect("accepted"));
+    let first = expect_granted(ada.run(automatic(&checkout_a, &["src/a"])).await.expect("accepted"));
     assert_eq!(
-        expect_contended(eve.ask(automatic(&checkout_a, &["src/"])).await.expect("accepted"))[0].name,
+        expect_contended(eve.run(automatic(&checkout_a, &["src/"])).await.expect("accepted"))[0].name,
         "ada"
     );
 
-    let other = granted(bob.ask(automatic(&checkout_b, &["src/a"])).await.expect("accepted"));
+    let other = expect_granted(bob.run(automatic(&checkout_b, &["src/a"])).await.expect("accepted"));
     assert!(other.token > first.token);
     assert_eq!(scene.holders("src/a").await, ["ada", "bob"]);
-    assert!(granted(ada.ask(automatic(&checkout_a, &["src/a"])).await.expect("accepted")).reacquired);
+    assert!(expect_granted(ada.run(automatic(&checkout_a, &["src/a"])).await.expect("accepted")).reacquired);
 
     assert_eq!(
         expect_contended(eve.try_lock(&["src/a"]).await).len(),
         2,
         "an explicit lock conflicts with both"
     );
-    let ticket = queued(eve.lock(&["src/a"]).await);
+    let ticket = expect_queued(eve.lock(&["src/a"]).await);
 
     ada.release(first.number).await.expect("held");
     assert_eq!(
-        queued(eve.confirm_lock(&ticket).await),
+        expect_queued(eve.confirm_lock(&ticket).await),
         ticket,
         "bob still holds the path"
     );
     assert!(
-        expect_contended(ada.ask(automatic(&checkout_a, &["src/a"])).await.expect("accepted"))[0].waiting,
+        expect_contended(ada.run(automatic(&checkout_a, &["src/a"])).await.expect("accepted"))[0].waiting,
         "eve comes first"
     );
 
     bob.release(other.number).await.expect("held");
-    granted(eve.confirm_lock(&ticket).await);
+    expect_granted(eve.confirm_lock(&ticket).await);
     assert_eq!(
-        expect_contended(bob.ask(automatic(&checkout_b, &["src/a"])).await.expect("accepted"))[0].name,
+        expect_contended(bob.run(automatic(&checkout_b, &["src/a"])).await.expect("accepted"))[0].name,
         "eve"
     );
 }
@@ -120,14 +121,14 @@ pub async fn explicit_and_automatic_locks_are_separate(scene: Scene) {
         ..lock_request(&["a"])
     };
 
-    let first = granted(ada.ask(automatic()).await.expect("accepted"));
+    let first = expect_granted(ada.run(automatic()).await.expect("accepted"));
     let explicit = ada.hold(&["a"]).await;
     assert!(!explicit.reacquired && explicit.number > first.number);
 
-    expect_contended(bob.ask(automatic()).await.expect("accepted"));
+    expect_contended(bob.run(automatic()).await.expect("accepted"));
 
     ada.release(explicit.number).await.expect("held");
-    granted(bob.ask(automatic()).await.expect("accepted"));
+    expect_granted(bob.run(automatic()).await.expect("accepted"));
 }
 
 /// Checks that every new lock has a higher token than all locks before it.
@@ -137,9 +138,9 @@ pub async fn tokens_strictly_increase(scene: Scene) {
     let mut last = Token(0);
     for _ in 0..5 {
         let held = ada.hold(&["a"]).await.token;
-        let ticket = queued(bob.lock(&["a"]).await);
+        let ticket = expect_queued(bob.lock(&["a"]).await);
         ada.release(held).await.expect("held");
-        let handed_over = granted(bob.confirm_lock(&ticket).await).token;
+        let handed_over = expect_granted(bob.confirm_lock(&ticket).await).token;
         bob.release(handed_over).await.expect("held");
         let other = ada.hold(&["other"]).await.token;
         ada.release(other).await.expect("held");
@@ -154,12 +155,12 @@ pub async fn tokens_strictly_increase(scene: Scene) {
 pub async fn acquire_is_idempotent(scene: Scene) {
     let ada = scene.agent("ada").await;
     let op = ada.op(lock_request(&["a"]));
-    let first = granted(ada.send(&op).await.expect("accepted"));
+    let first = expect_granted(ada.send(&op).await.expect("accepted"));
 
-    assert_eq!(granted(ada.send(&op).await.expect("accepted")), first);
+    assert_eq!(expect_granted(ada.send(&op).await.expect("accepted")), first);
 
     ada.release(first.number).await.expect("held");
-    assert_eq!(granted(ada.send(&op).await.expect("accepted")), first);
+    assert_eq!(expect_granted(ada.send(&op).await.expect("accepted")), first);
     assert!(scene.holders("a").await.is_empty(), "a repeat does nothing");
 }
 
@@ -178,11 +179,11 @@ pub async fn verify_detects_stale_tokens(scene: Scene) {
     let verified = locks.verify(&lock_path("a"), released).await.expect("readable");
     assert_eq!((verified.current, verified.current_token), (false, Some(newer)));
 
-    bob.leave().await;
+    bob.deregister().await;
     assert!(!scene.is_current("a", newer).await);
 
     let silent = scene.agent("eve").await.hold(&["a"]).await.token;
-    scene.outlive_sessions().await;
+    scene.expire_sessions().await;
     assert!(
         !scene.is_current("a", silent).await,
         "the lock has expired, although no step has removed it yet"
@@ -231,8 +232,8 @@ pub async fn lanes_in_one_process_exclude_each_other(scene: Scene) {
         ..one.clone()
     };
 
-    granted(ada.ask(one).await.expect("accepted"));
-    expect_contended(ada.ask(two).await.expect("accepted"));
+    expect_granted(ada.run(one).await.expect("accepted"));
+    expect_contended(ada.run(two).await.expect("accepted"));
 }
 
 /// Checks that a lane can add paths to those it holds without waiting for itself.
@@ -267,7 +268,7 @@ pub async fn listings_show_holders_and_waiters(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let held = ada.hold(&["a", "b"]).await;
-    queued(bob.lock(&["b"]).await);
+    expect_queued(bob.lock(&["b"]).await);
 
     let paths = scene.store().locks().list().await.expect("readable");
     let names: Vec<&str> = paths.iter().map(|(path, _)| path.as_str()).collect();
@@ -338,14 +339,14 @@ pub async fn bad_lock_requests_write_nothing(scene: Scene) {
             },
         ),
     ] {
-        assert_invalid(ada.ask(bad).await, field);
+        assert_invalid(ada.run(bad).await, field);
     }
 
     let renewal = RenewLock {
         number: Token(1),
         ttl: Some(limits::DURATION + 1),
     };
-    assert_invalid(ada.ask(renewal).await, "ttl");
+    assert_invalid(ada.run(renewal).await, "ttl");
     assert_eq!(scene.csn().await, before);
 }
 
@@ -353,7 +354,7 @@ pub async fn bad_lock_requests_write_nothing(scene: Scene) {
 pub async fn a_lock_needs_a_session(scene: Scene) {
     let before = scene.csn().await;
     for client in [scene.human("eve").await, scene.system().await] {
-        assert_refused(client.ask(lock_request(&["a"])).await, "no_session");
+        assert_refused(client.run(lock_request(&["a"])).await, "no_session");
     }
     assert_eq!(scene.csn().await, before);
 }

@@ -6,7 +6,7 @@ use agentcoord_core::history::PruneHistory;
 use agentcoord_core::limits;
 use agentcoord_core::store::Backend;
 
-use crate::actor::{Player, Scene, registration, strings};
+use crate::actor::{Scene, TestClient, registration, strings};
 
 fn conversation(name: &str, key: &str) -> Register {
     Register {
@@ -19,42 +19,42 @@ fn conversation(name: &str, key: &str) -> Register {
 }
 
 /// Starts or resumes a conversation whose generated name is "wren".
-async fn wren(scene: &Scene, key: &str) -> Player {
+async fn wren(scene: &Scene, key: &str) -> TestClient {
     scene
         .agent_as(RegisterAgent::generated(conversation("wren", key)))
         .await
 }
 
-async fn send_message(scene: &Scene, recipient: &Player) -> String {
+async fn send_message(scene: &Scene, recipient: &TestClient) -> String {
     let thread = OpenThread {
         to: strings(&[recipient.name()]),
         ..OpenThread::new("an order", Some("discard your changes".to_owned()))
     };
-    scene.human("ann").await.ask(thread).await.expect("accepted").thread
+    scene.human("ann").await.run(thread).await.expect("accepted").thread
 }
 
-async fn count_unread(scene: &Scene, reader: &Player) -> usize {
+async fn count_unread(scene: &Scene, reader: &TestClient) -> usize {
     let address = format!("agent:{}", reader.name());
     scene.store().board().unread(&address, 10).await.expect("readable")
 }
 
 /// Returns how many agents were pruned.
-async fn leave_and_prune(scene: &Scene, agent: &Player) -> u64 {
-    agent.leave().await;
-    scene.pass(1_000).await;
+async fn leave_and_prune(scene: &Scene, agent: &TestClient) -> u64 {
+    agent.deregister().await;
+    scene.advance(1_000).await;
 
     let prune = PruneHistory {
         older_than: 0,
         keep: 1_000,
     };
-    scene.system().await.ask(prune).await.expect("accepted").agents
+    scene.system().await.run(prune).await.expect("accepted").agents
 }
 
 /// Checks that a later conversation gets a number, and that the earlier one finds its mail when it resumes.
 pub async fn generated_name_stays_with_its_conversation(scene: Scene) {
     let first = wren(&scene, "one").await;
     send_message(&scene, &first).await;
-    first.leave().await;
+    first.deregister().await;
 
     let second = wren(&scene, "two").await;
     assert_eq!(second.name(), "wren-2");
@@ -81,7 +81,7 @@ pub async fn generated_name_is_reused_only_without_its_mail(scene: Scene) {
     assert_eq!(leave_and_prune(&scene, &resumed).await, 0);
 
     let resolve = UpdateThread::to(thread, ThreadStatus::Resolved);
-    scene.human("ann").await.ask(resolve).await.expect("accepted");
+    scene.human("ann").await.run(resolve).await.expect("accepted");
     assert_eq!(leave_and_prune(&scene, &third).await, 2);
     assert_eq!(wren(&scene, "four").await.name(), "wren");
 }
@@ -92,15 +92,15 @@ pub async fn reply_skips_a_later_holder_of_a_generated_name(scene: Scene) {
     let person = scene.human("ann").await;
 
     let first = wren(&scene, "one").await;
-    let old_thread = first.ask(question()).await.expect("accepted").thread;
+    let old_thread = first.run(question()).await.expect("accepted").thread;
     leave_and_prune(&scene, &first).await;
 
     let second = wren(&scene, "two").await;
     assert_eq!(second.name(), "wren");
-    let own_thread = second.ask(question()).await.expect("accepted").thread;
+    let own_thread = second.run(question()).await.expect("accepted").thread;
 
     for (thread, unread) in [(&old_thread, 0), (&old_thread, 0), (&own_thread, 1)] {
-        person.ask(PostMessage::new(thread, "yes")).await.expect("accepted");
+        person.run(PostMessage::new(thread, "yes")).await.expect("accepted");
         assert_eq!(count_unread(&scene, &second).await, unread);
     }
 }
@@ -113,7 +113,7 @@ pub async fn numbered_name_finds_the_same_agent(scene: Scene) {
     let continued = scene.agent_as(conversation("wren-2", "two")).await;
     assert_eq!(continued.session(), second.session());
 
-    second.leave().await;
+    second.deregister().await;
     let restarted = scene.agent_as(conversation("wren-2", "two")).await;
     assert_eq!(restarted.agent(), second.agent());
     assert_eq!(wren(&scene, "two").await.session(), restarted.session());

@@ -24,8 +24,8 @@ pub async fn only_the_claimer_may_change_a_task(scene: Scene) {
         key: key.clone(),
         token,
     };
-    assert_err!(bob.ask(start(token)).await, Error::Stale { .. });
-    assert_err!(ada.ask(start(wrong)).await, Error::Stale { current: Some(current), .. } if current == token);
+    assert_err!(bob.run(start(token)).await, Error::Stale { .. });
+    assert_err!(ada.run(start(wrong)).await, Error::Stale { current: Some(current), .. } if current == token);
 
     let note = |token| ProgressTask {
         key: key.clone(),
@@ -33,15 +33,15 @@ pub async fn only_the_claimer_may_change_a_task(scene: Scene) {
         note: Some("x".to_owned()),
         percent: None,
     };
-    assert_err!(bob.ask(note(token)).await, Error::Stale { .. });
-    assert_err!(ada.ask(note(wrong)).await, Error::Stale { .. });
+    assert_err!(bob.run(note(token)).await, Error::Stale { .. });
+    assert_err!(ada.run(note(wrong)).await, Error::Stale { .. });
 
     let extend = ExtendTask {
         key: key.clone(),
         token,
         lease: 1,
     };
-    assert_err!(bob.ask(extend).await, Error::Stale { .. });
+    assert_err!(bob.run(extend).await, Error::Stale { .. });
     assert_err!(bob.fail(&claim, "not mine", false).await, Error::Stale { .. });
     assert_err!(bob.release_task(&claim).await, Error::Stale { .. });
     assert_eq!(scene.csn().await, before);
@@ -75,7 +75,7 @@ pub async fn completing_an_unclaimed_task_is_refused(scene: Scene) {
     let task = scene.task(&key).await;
 
     let body = CompleteTask::new(key.clone(), task.record.id, Token(1), None);
-    assert_err!(ada.ask(body).await, Error::Stale { owner: None, .. });
+    assert_err!(ada.run(body).await, Error::Stale { owner: None, .. });
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
@@ -89,7 +89,7 @@ pub async fn result_is_stored_only_with_its_task(scene: Scene) {
 
     let other = scene.task(&second).await.record.id;
     let wrong = CompleteTask::new(first.clone(), other, claim.token, Some("7".to_owned()));
-    assert_err!(ada.ask(wrong).await, Error::NotFound { .. });
+    assert_err!(ada.run(wrong).await, Error::NotFound { .. });
 
     assert_eq!(
         scene
@@ -122,7 +122,7 @@ pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
         TaskStatus::Scheduled
     );
 
-    scene.pass(limits::BACKOFF_FIRST * 2).await;
+    scene.advance(limits::BACKOFF_FIRST * 2).await;
     let again = ada.claim().await;
     assert_eq!(
         (again.key.as_str(), again.attempt),
@@ -187,14 +187,14 @@ pub async fn progress_resets_on_each_attempt(scene: Scene) {
         key: key.clone(),
         token: claim.token,
     };
-    ada.ask(request).await.expect("claimed");
+    ada.run(request).await.expect("claimed");
     let body = ProgressTask {
         key: key.clone(),
         token: claim.token,
         note: Some("half".to_owned()),
         percent: Some(50),
     };
-    ada.ask(body).await.expect("claimed");
+    ada.run(body).await.expect("claimed");
 
     let task = scene.task(&key).await;
     assert_eq!(

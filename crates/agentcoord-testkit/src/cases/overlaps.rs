@@ -8,7 +8,8 @@ use agentcoord_core::lock::{Acquire, AcquireLock, LockMode, ReleaseLock, RevokeL
 use agentcoord_core::store::Backend;
 
 use crate::actor::{
-    Player, Scene, assert_refused, expect_contended, granted, lane, lock_path, lock_request, queued, registration,
+    Scene, TestClient, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_path, lock_request,
+    registration,
 };
 use crate::assert_err;
 
@@ -19,9 +20,9 @@ fn shared_request(paths: &[&str]) -> AcquireLock {
     }
 }
 
-async fn lock_shared(client: &Player, paths: &[&str]) -> Acquire {
+async fn lock_shared(client: &TestClient, paths: &[&str]) -> Acquire {
     client
-        .ask(shared_request(paths))
+        .run(shared_request(paths))
         .await
         .expect("the request is well-formed")
 }
@@ -42,25 +43,29 @@ pub async fn shared_locks_coexist(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
 
-    let one = granted(lock_shared(&ada, &["a"]).await);
-    let two = granted(lock_shared(&bob, &["a"]).await);
+    let one = expect_granted(lock_shared(&ada, &["a"]).await);
+    let two = expect_granted(lock_shared(&bob, &["a"]).await);
     assert_ne!(one.token, two.token);
     assert_eq!(one.mode, LockMode::Shared);
     assert!(scene.is_current("a", one.token).await && scene.is_current("a", two.token).await);
 
     assert_eq!(expect_contended(eve.try_lock(&["a"]).await).len(), 2);
-    let ticket = queued(eve.lock(&["a"]).await);
+    let ticket = expect_queued(eve.lock(&["a"]).await);
 
     ada.release(one.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&ticket).await), ticket, "bob is still reading");
+    assert_eq!(
+        expect_queued(eve.confirm_lock(&ticket).await),
+        ticket,
+        "bob is still reading"
+    );
 
     bob.release(two.number).await.expect("held");
-    granted(eve.confirm_lock(&ticket).await);
+    expect_granted(eve.confirm_lock(&ticket).await);
     let request = AcquireLock {
         wait: Some(0),
         ..shared_request(&["a"])
     };
-    expect_contended(ada.ask(request).await.expect("accepted"));
+    expect_contended(ada.run(request).await.expect("accepted"));
 }
 
 /// Checks that a reader waits behind an older writer, so that a stream of readers does not starve the writer.
@@ -69,17 +74,17 @@ pub async fn a_reader_waits_behind_an_older_writer(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
 
-    let read = granted(lock_shared(&ada, &["a"]).await);
-    let write = queued(bob.lock(&["a"]).await);
-    let late = queued(lock_shared(&eve, &["a"]).await);
+    let read = expect_granted(lock_shared(&ada, &["a"]).await);
+    let write = expect_queued(bob.lock(&["a"]).await);
+    let late = expect_queued(lock_shared(&eve, &["a"]).await);
     assert_eq!(scene.waiters("a").await, ["bob", "eve"]);
 
     ada.release(read.number).await.expect("held");
-    let written = granted(bob.confirm_lock(&write).await);
-    assert_eq!(queued(eve.confirm_lock(&late).await), late);
+    let written = expect_granted(bob.confirm_lock(&write).await);
+    assert_eq!(expect_queued(eve.confirm_lock(&late).await), late);
 
     bob.release(written.number).await.expect("held");
-    granted(eve.confirm_lock(&late).await);
+    expect_granted(eve.confirm_lock(&late).await);
 }
 
 /// Checks that readers at the head of the queue are granted in one step. A writer behind them and any later reader
@@ -90,14 +95,14 @@ pub async fn readers_are_granted_together(scene: Scene) {
     let mut readers = Vec::new();
     for number in 0..5 {
         let reader = scene.agent(&format!("reader {number}")).await;
-        let ticket = queued(lock_shared(&reader, &["a"]).await);
+        let ticket = expect_queued(lock_shared(&reader, &["a"]).await);
         readers.push((reader, ticket));
     }
 
     let writer = scene.agent("writer").await;
     let late = scene.agent("late").await;
-    let write = queued(writer.lock(&["a"]).await);
-    let behind = queued(lock_shared(&late, &["a"]).await);
+    let write = expect_queued(writer.lock(&["a"]).await);
+    let behind = expect_queued(lock_shared(&late, &["a"]).await);
 
     let before = scene.csn().await;
     ada.release(held.number).await.expect("held");
@@ -108,11 +113,11 @@ pub async fn readers_are_granted_together(scene: Scene) {
     );
 
     for (reader, ticket) in readers {
-        let token = granted(reader.confirm_lock(&ticket).await).token;
+        let token = expect_granted(reader.confirm_lock(&ticket).await).token;
         reader.release(token).await.expect("held");
     }
-    assert_eq!(queued(late.confirm_lock(&behind).await), behind);
-    granted(writer.confirm_lock(&write).await);
+    assert_eq!(expect_queued(late.confirm_lock(&behind).await), behind);
+    expect_granted(writer.confirm_lock(&write).await);
 }
 
 /// Checks that when a waiting writer withdraws, the readers behind it join the current holders.
@@ -120,13 +125,13 @@ pub async fn readers_join_when_the_writer_between_them_leaves(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
-    granted(lock_shared(&ada, &["a"]).await);
+    expect_granted(lock_shared(&ada, &["a"]).await);
     let op = bob.op(lock_request(&["a"]));
-    queued(bob.send(&op).await.expect("accepted"));
-    let ticket = queued(lock_shared(&eve, &["a"]).await);
+    expect_queued(bob.send(&op).await.expect("accepted"));
+    let ticket = expect_queued(lock_shared(&eve, &["a"]).await);
 
     bob.withdraw_lock(op.request).await;
-    granted(eve.confirm_lock(&ticket).await);
+    expect_granted(eve.confirm_lock(&ticket).await);
     assert_eq!(scene.holders("a").await, ["ada", "eve"]);
 }
 
@@ -134,11 +139,11 @@ pub async fn readers_join_when_the_writer_between_them_leaves(scene: Scene) {
 /// one.
 pub async fn a_shared_lock_is_not_upgraded(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let read = granted(lock_shared(&ada, &["src/a"]).await);
+    let read = expect_granted(lock_shared(&ada, &["src/a"]).await);
 
     let before = scene.csn().await;
     for paths in [&["src/a"][..], &["src/"], &["b", "src/a"]] {
-        assert_refused(ada.ask(lock_request(paths)).await, "lock_upgrade");
+        assert_refused(ada.run(lock_request(paths)).await, "lock_upgrade");
     }
     assert_eq!(scene.csn().await, before);
 
@@ -152,14 +157,14 @@ pub async fn sharing_again_is_the_same_lease(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
 
-    let first = granted(lock_shared(&ada, &["a"]).await);
-    queued(bob.lock(&["a"]).await);
-    let again = granted(lock_shared(&ada, &["a"]).await);
+    let first = expect_granted(lock_shared(&ada, &["a"]).await);
+    expect_queued(bob.lock(&["a"]).await);
+    let again = expect_granted(lock_shared(&ada, &["a"]).await);
     assert!(again.reacquired);
     assert_eq!(again.token, first.token);
 
     let exclusive = ada.hold(&["b"]).await;
-    let read = granted(lock_shared(&ada, &["b"]).await);
+    let read = expect_granted(lock_shared(&ada, &["b"]).await);
     assert!(!read.reacquired && read.number > exclusive.number);
 }
 
@@ -183,9 +188,9 @@ pub async fn a_subtree_conflicts_with_everything_inside(scene: Scene) {
     );
     expect_contended(ada.try_lock(&["src/deep/"]).await);
 
-    let ticket = queued(ada.lock(&["src/"]).await);
+    let ticket = expect_queued(ada.lock(&["src/"]).await);
     bob.release(deep.number).await.expect("held");
-    granted(ada.confirm_lock(&ticket).await);
+    expect_granted(ada.confirm_lock(&ticket).await);
 }
 
 /// Checks that a subtree doesn't conflict with its siblings, its ancestors, or paths that merely share a string prefix.
@@ -214,18 +219,18 @@ pub async fn a_file_conflicts_with_the_subtrees_above(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     let file = ada.hold(&["a/b/c"]).await;
-    let tree = queued(bob.lock(&["a/"]).await);
+    let tree = expect_queued(bob.lock(&["a/"]).await);
 
     let conflicts = expect_contended(eve.try_lock(&["a/x/y"]).await);
     assert!(conflicts[0].waiting && conflicts[0].path == lock_path("a/"));
-    let behind = queued(eve.lock(&["a/x/y"]).await);
+    let behind = expect_queued(eve.lock(&["a/x/y"]).await);
 
     ada.release(file.number).await.expect("held");
-    assert_eq!(queued(eve.confirm_lock(&behind).await), behind);
+    assert_eq!(expect_queued(eve.confirm_lock(&behind).await), behind);
 
-    let token = granted(bob.confirm_lock(&tree).await).token;
+    let token = expect_granted(bob.confirm_lock(&tree).await).token;
     bob.release(token).await.expect("held");
-    granted(eve.confirm_lock(&behind).await);
+    expect_granted(eve.confirm_lock(&behind).await);
 }
 
 /// Checks that subtrees can be shared like files.
@@ -233,9 +238,9 @@ pub async fn subtrees_are_shared_too(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
-    granted(lock_shared(&ada, &["src/"]).await);
-    granted(lock_shared(&bob, &["src/a"]).await);
-    granted(lock_shared(&eve, &["src/deep/"]).await);
+    expect_granted(lock_shared(&ada, &["src/"]).await);
+    expect_granted(lock_shared(&bob, &["src/a"]).await);
+    expect_granted(lock_shared(&eve, &["src/deep/"]).await);
 
     expect_contended(scene.agent("writer").await.try_lock(&["src/deep/b"]).await);
 }
@@ -261,11 +266,11 @@ pub async fn a_holder_does_not_wait_for_its_own_waiters(scene: Scene) {
     ada.hold(&["x"]).await;
     let other = eve.hold(&["q"]).await;
 
-    queued(bob.lock(&["q", "x"]).await);
-    let ticket = queued(ada.lock(&["q"]).await);
+    expect_queued(bob.lock(&["q", "x"]).await);
+    let ticket = expect_queued(ada.lock(&["q"]).await);
 
     eve.release(other.number).await.expect("held");
-    granted(ada.confirm_lock(&ticket).await);
+    expect_granted(ada.confirm_lock(&ticket).await);
 }
 
 /// Checks that a holder still goes ahead of its own waiters when many other lanes in the session are waiting. They
@@ -283,14 +288,14 @@ pub async fn unblocked_lane_is_found_among_many(scene: Scene) {
             lane: lane(&format!("{number}")),
             ..lock_request(&["z"])
         };
-        queued(ada.ask(body).await.expect("accepted"));
+        expect_queued(ada.run(body).await.expect("accepted"));
     }
 
-    queued(bob.lock(&["q", "x"]).await);
-    let ticket = queued(ada.lock(&["q"]).await);
+    expect_queued(bob.lock(&["q", "x"]).await);
+    let ticket = expect_queued(ada.lock(&["q"]).await);
 
     eve.release(other.number).await.expect("held");
-    granted(ada.confirm_lock(&ticket).await);
+    expect_granted(ada.confirm_lock(&ticket).await);
 }
 
 /// Checks that releasing a subtree grants locks to all its waiters, a bounded number per step.
@@ -306,7 +311,7 @@ pub async fn subtree_waiters_are_granted_in_bounded_steps(scene: Scene) {
             lane: lane(&format!("{number}")),
             ..lock_request(&[&format!("src/{number:03}")])
         };
-        tickets.push(queued(crowd.ask(body).await.expect("accepted")));
+        tickets.push(expect_queued(crowd.run(body).await.expect("accepted")));
     }
 
     let before = scene.csn().await;
@@ -319,7 +324,7 @@ pub async fn subtree_waiters_are_granted_in_bounded_steps(scene: Scene) {
     assert_eq!(events.iter().map(|event| event.wakes.len()).sum::<usize>(), count);
 
     for ticket in tickets {
-        granted(crowd.confirm_lock(&ticket).await);
+        expect_granted(crowd.confirm_lock(&ticket).await);
     }
 }
 
@@ -335,7 +340,7 @@ pub async fn readers_are_granted_in_bounded_steps(scene: Scene) {
             lane: lane(&format!("{number}")),
             ..shared_request(&["a"])
         };
-        queued(crowd.ask(body).await.expect("accepted"));
+        expect_queued(crowd.run(body).await.expect("accepted"));
     }
 
     let before = scene.csn().await;
@@ -354,11 +359,11 @@ pub async fn revoked_lock_goes_to_a_waiter(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.human("eve").await;
     let held = ada.hold(&["a"]).await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
 
     let before = scene.csn().await;
     let revoked = eve
-        .ask(revoke_request("a"))
+        .run(revoke_request("a"))
         .await
         .expect("people are allowed to do this");
     assert_eq!(revoked.grants.len(), 1);
@@ -373,19 +378,19 @@ pub async fn revoked_lock_goes_to_a_waiter(scene: Scene) {
         "{woken:?}"
     );
 
-    let new = granted(bob.confirm_lock(&ticket).await);
+    let new = expect_granted(bob.confirm_lock(&ticket).await);
     assert!(new.token > held.token && !scene.is_current("a", held.token).await);
 
     let late = ReleaseLock {
         number: held.number,
         paths: Vec::new(),
     };
-    assert_err!(ada.ask(late).await, Error::Stale { .. });
+    assert_err!(ada.run(late).await, Error::Stale { .. });
 
     let log = scene.store().audit().read(0, 10).await.expect("readable").items;
     assert!(log.last().expect("an entry").entry.contains("urgent"));
 
-    assert_err!(eve.ask(revoke_request("nobody/holds/it")).await, Error::NotFound { .. });
+    assert_err!(eve.run(revoke_request("nobody/holds/it")).await, Error::NotFound { .. });
 }
 
 /// Checks that a shell agent is notified of lost locks on its next call, whereas a process is woken.
@@ -402,7 +407,7 @@ pub async fn shell_agent_is_notified_of_lost_locks(scene: Scene) {
     ada.hold(&["a", "b"]).await;
     bob.hold(&["c"]).await;
     for path in ["a", "c"] {
-        eve.ask(revoke_request(path))
+        eve.run(revoke_request(path))
             .await
             .expect("people are allowed to do this");
     }
@@ -411,8 +416,8 @@ pub async fn shell_agent_is_notified_of_lost_locks(scene: Scene) {
         ttl: Some(1_000),
         ..lock_request(&["d", "e"])
     };
-    granted(ada.ask(body).await.expect("free"));
-    scene.pass(1_001).await;
+    expect_granted(ada.run(body).await.expect("free"));
+    scene.advance(1_001).await;
     scene.settle().await;
 
     let news = async |name: &str| scene.store().agent(name).await.expect("there").news;
@@ -427,7 +432,7 @@ pub async fn shell_agent_is_notified_of_lost_locks(scene: Scene) {
         heard: Some(1),
         ..UpdateAgent::default()
     };
-    ada.ask(request).await.expect("live");
+    ada.run(request).await.expect("live");
     assert_eq!(news("ada").await, notices[1..]);
 }
 
@@ -438,7 +443,7 @@ pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
     let held = ada.hold(&["a", "b"]).await;
 
     let revoked = eve
-        .ask(revoke_request("a"))
+        .run(revoke_request("a"))
         .await
         .expect("people are allowed to do this");
     assert_eq!(revoked.grants[0].paths, [lock_path("a")]);
@@ -459,14 +464,14 @@ pub async fn revoke_applies_to_all_shared_holders(scene: Scene) {
             lane: lane(&number.to_string()),
             ..shared_request(&["a", "b"])
         };
-        held.push(granted(ada.ask(body).await.expect("shared")));
+        held.push(expect_granted(ada.run(body).await.expect("shared")));
     }
 
     let before = scene.csn().await;
-    eve.ask(revoke_request("a"))
+    eve.run(revoke_request("a"))
         .await
         .expect("people are allowed to do this");
-    let later = granted(lock_shared(&bob, &["a"]).await);
+    let later = expect_granted(lock_shared(&bob, &["a"]).await);
     scene.settle().await;
 
     assert_eq!(scene.holders("a").await, ["bob"]);
@@ -490,7 +495,7 @@ pub async fn only_people_revoke_locks(scene: Scene) {
 
     let before = scene.csn().await;
     for client in [&ada, &bob, &system] {
-        assert_refused(client.ask(revoke_request("a")).await, "revoke_humans_only");
+        assert_refused(client.run(revoke_request("a")).await, "revoke_humans_only");
     }
 
     assert_eq!(scene.csn().await, before);
@@ -503,10 +508,10 @@ pub async fn an_offered_lock_is_revoked(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.human("eve").await;
     let held = ada.hold(&["a"]).await;
-    let ticket = queued(bob.lock(&["a"]).await);
+    let ticket = expect_queued(bob.lock(&["a"]).await);
     ada.release(held.number).await.expect("held");
 
-    eve.ask(revoke_request("a"))
+    eve.run(revoke_request("a"))
         .await
         .expect("people are allowed to do this");
     assert!(matches!(bob.confirm_lock(&ticket).await, Acquire::Lapsed { .. }));

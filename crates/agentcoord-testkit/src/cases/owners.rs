@@ -9,14 +9,15 @@ use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::store::Backend;
 
 use crate::actor::{
-    Player, Scene, assert_refused, expect_contended, granted, lane, lock_request, queued, registration,
+    Scene, TestClient, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_request,
+    registration,
 };
 use crate::assert_err;
 
 /// Requests locks for a claim, a lane or a guard.
-async fn lock_in_lane(client: &Player, lane: Lane, paths: &[&str]) -> Acquire {
+async fn lock_in_lane(client: &TestClient, lane: Lane, paths: &[&str]) -> Acquire {
     client
-        .ask(AcquireLock {
+        .run(AcquireLock {
             lane,
             ..lock_request(paths)
         })
@@ -51,14 +52,14 @@ pub async fn command_skips_its_agents_waiters(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     ada.hold(&["a"]).await;
-    let waiting = queued(bob.lock(&["a", "b"]).await);
+    let waiting = expect_queued(bob.lock(&["a", "b"]).await);
 
     let command = scene.child_session(&ada).await;
     command.hold(&["b"]).await;
 
-    command.leave().await;
-    ada.leave().await;
-    granted(bob.confirm_lock(&waiting).await);
+    command.deregister().await;
+    ada.deregister().await;
+    expect_granted(bob.confirm_lock(&waiting).await);
 }
 
 /// Checks that two commands of one agent exclude each other, and the agent waits for the locks of its commands.
@@ -69,11 +70,11 @@ pub async fn siblings_exclude_each_other(scene: Scene) {
     let two = scene.child_session(&ada).await;
 
     let held = one.hold(&["a"]).await;
-    let behind = queued(two.lock(&["a"]).await);
+    let behind = expect_queued(two.lock(&["a"]).await);
     expect_contended(ada.try_lock(&["a"]).await);
 
     one.release(held.number).await.expect("held");
-    let held = granted(two.confirm_lock(&behind).await);
+    let held = expect_granted(two.confirm_lock(&behind).await);
     two.release(held.number).await.expect("held");
     assert!(ada.hold(&["a"]).await.reacquired);
 }
@@ -114,10 +115,10 @@ pub async fn a_command_does_not_upgrade_its_agents_lock(scene: Scene) {
         mode: LockMode::Shared,
         ..lock_request(&["a"])
     };
-    granted(ada.ask(request).await.expect("free"));
+    expect_granted(ada.run(request).await.expect("free"));
 
     let command = scene.child_session(&ada).await;
-    assert_refused(command.ask(lock_request(&["a"])).await, "lock_upgrade");
+    assert_refused(command.run(lock_request(&["a"])).await, "lock_upgrade");
 }
 
 /// Checks that guards in the same lane exclude each other, but that a nested guard isn't blocked by its parent's lock.
@@ -126,15 +127,15 @@ pub async fn guards_exclude_each_other(scene: Scene) {
     let one = Lane::default().guard(1);
     let two = Lane::default().guard(2);
 
-    let held = granted(lock_in_lane(&ada, one.clone(), &["a"]).await);
-    let waiting = queued(lock_in_lane(&ada, two, &["a"]).await);
-    let inner = granted(lock_in_lane(&ada, one.guard(3), &["a"]).await);
+    let held = expect_granted(lock_in_lane(&ada, one.clone(), &["a"]).await);
+    let waiting = expect_queued(lock_in_lane(&ada, two, &["a"]).await);
+    let inner = expect_granted(lock_in_lane(&ada, one.guard(3), &["a"]).await);
 
     ada.release(held.number).await.expect("held");
-    assert_eq!(queued(ada.confirm_lock(&waiting).await), waiting);
+    assert_eq!(expect_queued(ada.confirm_lock(&waiting).await), waiting);
 
     ada.release(inner.number).await.expect("held");
-    granted(ada.confirm_lock(&waiting).await);
+    expect_granted(ada.confirm_lock(&waiting).await);
 }
 
 /// Checks that a claim's locks and waits end with the claim. A command started under the claim keeps its own locks.
@@ -144,10 +145,10 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
     ada.create_titled("one").await;
     let task = ada.claim().await;
     let claim_lane = Lane::of_claim(&task.key, task.token);
-    granted(lock_in_lane(&ada, claim_lane.clone(), &["a"]).await);
-    granted(lock_in_lane(&ada, claim_lane.guard(1), &["b"]).await);
+    expect_granted(lock_in_lane(&ada, claim_lane.clone(), &["a"]).await);
+    expect_granted(lock_in_lane(&ada, claim_lane.guard(1), &["b"]).await);
     bob.hold(&["c"]).await;
-    let waiting = queued(lock_in_lane(&ada, claim_lane.clone(), &["c"]).await);
+    let waiting = expect_queued(lock_in_lane(&ada, claim_lane.clone(), &["c"]).await);
 
     let parent = Owner {
         session: ada.session().clone(),
@@ -176,7 +177,7 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
         lane: claim_lane,
         ..lock_request(&["a"])
     };
-    assert_err!(ada.ask(request).await, Error::Stale { .. });
+    assert_err!(ada.run(request).await, Error::Stale { .. });
 }
 
 /// Checks that a task's second attempt is a different owner, and that a claim's many locks are released in bounded
@@ -187,7 +188,7 @@ pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
     let task = ada.claim().await;
     let count = 2 * limits::WORK_PER_STEP + 7;
     for number in 0..count {
-        granted(lock_in_lane(&ada, Lane::of_claim(&task.key, task.token), &[&format!("{number}")]).await);
+        expect_granted(lock_in_lane(&ada, Lane::of_claim(&task.key, task.token), &[&format!("{number}")]).await);
     }
 
     ada.release_task(&task).await.expect("its claim");
@@ -197,7 +198,7 @@ pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
 
     scene.settle().await;
     assert!(scene.store().locks().list().await.expect("readable").is_empty());
-    granted(lock_in_lane(&ada, Lane::of_claim(&again.key, again.token), &["0"]).await);
+    expect_granted(lock_in_lane(&ada, Lane::of_claim(&again.key, again.token), &["0"]).await);
 }
 
 /// Checks that a claim's many waits are cancelled in bounded steps when it ends.
@@ -208,7 +209,7 @@ pub async fn many_waits_of_a_claim_end_with_it(scene: Scene) {
     ada.create_titled("one").await;
     let task = ada.claim().await;
     for _ in 0..2 * limits::WORK_PER_STEP + 7 {
-        queued(lock_in_lane(&ada, Lane::of_claim(&task.key, task.token), &["a"]).await);
+        expect_queued(lock_in_lane(&ada, Lane::of_claim(&task.key, task.token), &["a"]).await);
     }
 
     ada.complete(&task).await.expect("its claim");
@@ -227,14 +228,14 @@ pub async fn a_command_keeps_its_agent_alive(scene: Scene) {
     let command = scene.child_session(&ada).await;
     let inner = scene.child_session(&command).await;
     for _ in 0..8 {
-        scene.pass(limits::SESSION_TTL / 4).await;
-        inner.beat().await;
+        scene.advance(limits::SESSION_TTL / 4).await;
+        inner.heartbeat().await;
     }
 
     assert!(scene.is_current("a", held.token).await);
 
-    inner.leave().await;
-    scene.outlive_sessions().await;
+    inner.deregister().await;
+    scene.expire_sessions().await;
     assert!(!scene.is_current("a", held.token).await);
 }
 
@@ -261,11 +262,11 @@ pub async fn child_agent_is_evicted_with_its_parent(scene: Scene) {
         audit: "{}".to_owned(),
     };
     let eve = scene.human("eve").await;
-    let evicted = eve.ask(eviction).await.expect("people are allowed to do this");
+    let evicted = eve.run(eviction).await.expect("people are allowed to do this");
     assert_eq!(evicted.sessions, 3);
 
     for ended in [&ada, &helper, &inner] {
-        assert_err!(ended.ask(lock_request(&["x"])).await, Error::Stale { .. });
+        assert_err!(ended.run(lock_request(&["x"])).await, Error::Stale { .. });
     }
     assert!(scene.holders("a").await.is_empty() && scene.is_current("b", other.token).await);
 }
@@ -277,7 +278,7 @@ pub async fn nested_commands_in_opposite_order_are_a_deadlock(scene: Scene) {
     ada.hold(&["a"]).await;
     bob.hold(&["b"]).await;
 
-    queued(scene.child_session(&ada).await.lock(&["b"]).await);
+    expect_queued(scene.child_session(&ada).await.lock(&["b"]).await);
     let closing = scene.child_session(&bob).await;
     assert_eq!(deadlock_names(closing.lock(&["a"]).await), ["bob", "ada"]);
 }
@@ -290,8 +291,8 @@ pub async fn two_waits_of_one_agent_can_close_a_cycle(scene: Scene) {
     zoe.hold(&["x"]).await;
     bob.hold(&["y"]).await;
 
-    queued(ada.lock(&["x"]).await);
-    queued(bob.lock(&["x"]).await);
+    expect_queued(ada.lock(&["x"]).await);
+    expect_queued(bob.lock(&["x"]).await);
     assert_eq!(deadlock_names(ada.lock(&["y"]).await), ["ada", "bob"]);
 }
 
@@ -301,8 +302,8 @@ pub async fn cycle_through_the_requesters_subtree_is_found(scene: Scene) {
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     ada.hold(&["o/b"]).await;
-    queued(bob.lock(&["o/"]).await);
-    queued(eve.lock(&["o/a"]).await);
+    expect_queued(bob.lock(&["o/"]).await);
+    expect_queued(eve.lock(&["o/a"]).await);
 
     let closing = lock_in_lane(&ada, lane("other"), &["o/"]).await;
     assert_eq!(deadlock_names(closing)[0], "ada");
@@ -320,23 +321,27 @@ pub async fn cycle_closed_by_a_release_is_found_on_the_next_poll(scene: Scene) {
     bob.hold(&["z"]).await;
     eve.hold(&["w"]).await;
 
-    let first = queued(ada.lock(&["x", "y", "w"]).await);
-    let second = queued(eve.lock(&["z"]).await);
-    let third = queued(bob.lock(&["x"]).await);
+    let first = expect_queued(ada.lock(&["x", "y", "w"]).await);
+    let second = expect_queued(eve.lock(&["z"]).await);
+    let third = expect_queued(bob.lock(&["x"]).await);
 
     bob.release(y.number).await.expect("held");
     zoe.release(x.number).await.expect("held");
 
     assert_eq!(
-        queued(ada.confirm_lock(&first).await),
+        expect_queued(ada.confirm_lock(&first).await),
         first,
         "nothing waits for what it holds"
     );
     assert_eq!(deadlock_names(eve.confirm_lock(&second).await), ["eve", "bob", "ada"]);
-    assert_eq!(queued(bob.confirm_lock(&third).await), third, "the cycle is gone");
+    assert_eq!(
+        expect_queued(bob.confirm_lock(&third).await),
+        third,
+        "the cycle is gone"
+    );
 
-    eve.leave().await;
-    granted(ada.confirm_lock(&first).await);
+    eve.deregister().await;
+    expect_granted(ada.confirm_lock(&first).await);
 }
 
 /// Checks that a free path is granted to an unblocked waiter, even if the first waiter has more conflicts than a
@@ -354,24 +359,24 @@ pub async fn a_free_path_is_granted_however_many_wait(scene: Scene) {
         holder.hold(&[&wanted[number + 2]]).await;
     }
     let wanted: Vec<&str> = wanted.iter().map(String::as_str).collect();
-    queued(scene.agent("first").await.lock(&wanted).await);
+    expect_queued(scene.agent("first").await.lock(&wanted).await);
 
-    let waiting = queued(bob.lock(&["a0"]).await);
+    let waiting = expect_queued(bob.lock(&["a0"]).await);
     zoe.release(free.number).await.expect("held");
-    granted(bob.confirm_lock(&waiting).await);
+    expect_granted(bob.confirm_lock(&waiting).await);
 }
 
 /// Checks that owners nest at most 16 deep.
 pub async fn owner_depth_is_limited(scene: Scene) {
     let ada = scene.agent("ada").await;
     let deep = (1..limits::OWNER_DEPTH as u64).fold(Lane::default(), |lane, number| lane.guard(number));
-    granted(lock_in_lane(&ada, deep.clone(), &["a"]).await);
+    expect_granted(lock_in_lane(&ada, deep.clone(), &["a"]).await);
 
     let deeper = AcquireLock {
         lane: deep.guard(99),
         ..lock_request(&["a"])
     };
-    assert_refused(ada.ask(deeper).await, "too_deep");
+    assert_refused(ada.run(deeper).await, "too_deep");
 
     let parent = Owner {
         session: ada.session().clone(),
@@ -381,5 +386,5 @@ pub async fn owner_depth_is_limited(scene: Scene) {
         parent: Some(parent),
         ..registration("command")
     };
-    assert_refused(scene.system().await.ask(session).await, "too_deep");
+    assert_refused(scene.system().await.run(session).await, "too_deep");
 }

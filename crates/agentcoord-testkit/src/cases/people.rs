@@ -6,7 +6,7 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::{AssignTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, assert_refused, claimed, registration, waiting};
+use crate::actor::{Scene, assert_refused, expect_claimed, expect_waiting, registration};
 use crate::assert_err;
 
 /// Checks that a person can assign a task to an agent, even if another agent has claimed it, or return it to the queue.
@@ -29,10 +29,10 @@ pub async fn person_can_reassign_or_requeue_a_task(scene: Scene) {
         fallback: Some(60_000),
     };
 
-    assert_refused(bob.ask(assign(Some(bob.session()))).await, "humans_only");
-    assert_err!(grace.ask(assign(Some(ada.session()))).await, Error::Held { .. });
+    assert_refused(bob.run(assign(Some(bob.session()))).await, "humans_only");
+    assert_err!(grace.run(assign(Some(ada.session()))).await, Error::Held { .. });
 
-    let assigned = grace.ask(assign(Some(bob.session()))).await;
+    let assigned = grace.run(assign(Some(bob.session()))).await;
     assert_eq!(
         assigned.expect("people are allowed to do this").status,
         TaskStatus::Claimed
@@ -52,25 +52,25 @@ pub async fn person_can_reassign_or_requeue_a_task(scene: Scene) {
         [format!("human:grace has given you the task {key}: wanted")]
     );
 
-    let requeued = grace.ask(assign(None)).await.expect("people are allowed to do this");
+    let requeued = grace.run(assign(None)).await.expect("people are allowed to do this");
     assert_eq!(requeued.status, TaskStatus::Pending);
     assert_eq!(scene.task(&key).await.attempt, 0);
 
     grace
-        .ask(assign(Some(ada.session())))
+        .run(assign(Some(ada.session())))
         .await
         .expect("a pending task can also be assigned");
 
     // A task that returns to the queue goes to a waiting agent.
-    let ticket = waiting(bob.wait_claim(&[]).await);
-    grace.ask(assign(None)).await.expect("people are allowed to do this");
-    assert_eq!(claimed(bob.confirm_task(&ticket).await).key, key);
+    let ticket = expect_waiting(bob.wait_claim(&[]).await);
+    grace.run(assign(None)).await.expect("people are allowed to do this");
+    assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).key, key);
 
-    bob.leave().await;
-    assert_err!(grace.ask(assign(Some(bob.session()))).await, Error::Stale { .. });
+    bob.deregister().await;
+    assert_err!(grace.run(assign(Some(bob.session()))).await, Error::Stale { .. });
 
     grace.cancel(&key, None).await.expect("pending");
-    assert_err!(grace.ask(assign(None)).await, Error::WrongState { .. });
+    assert_err!(grace.run(assign(None)).await, Error::WrongState { .. });
 }
 
 /// Checks that an agent isn't reported as stuck while a person has snoozed it, and that agents can't snooze themselves.
@@ -86,22 +86,22 @@ pub async fn snoozed_agent_is_not_stuck(scene: Scene) {
         time: 600_000,
     };
     let state_after_threshold = async || {
-        scene.pass(limits::HUNG_THRESHOLD).await;
-        ada.beat().await;
+        scene.advance(limits::HUNG_THRESHOLD).await;
+        ada.heartbeat().await;
         scene.store().agents().find("ada").await.expect("there").state
     };
 
     assert_eq!(state_after_threshold().await, AgentState::Stuck);
 
-    assert_refused(ada.ask(snooze()).await, "humans_only");
+    assert_refused(ada.run(snooze()).await, "humans_only");
 
     let grace = scene.human("grace").await;
-    grace.ask(snooze()).await.expect("people are allowed to do this");
+    grace.run(snooze()).await.expect("people are allowed to do this");
     assert_eq!(state_after_threshold().await, AgentState::Busy);
     assert_eq!(state_after_threshold().await, AgentState::Stuck);
 
-    ada.leave().await;
-    assert_err!(scene.human("grace").await.ask(snooze()).await, Error::WrongState { .. });
+    ada.deregister().await;
+    assert_err!(scene.human("grace").await.run(snooze()).await, Error::WrongState { .. });
 }
 
 /// Checks that neither the agent's own declarations nor a new session can cut a snooze short, but that a person can.
@@ -113,24 +113,24 @@ pub async fn agent_cannot_shorten_its_snooze(scene: Scene) {
         time,
     };
     let busy_for = async || scene.store().agents().find("ada").await.expect("there").busy_for;
-    grace.ask(snooze(600_000)).await.expect("people are allowed to do this");
+    grace.run(snooze(600_000)).await.expect("people are allowed to do this");
 
     for (declared, expected) in [(1_000, 600_000), (900_000, 900_000), (0, 600_000)] {
         let update = UpdateAgent {
             busy_for: Some(declared),
             ..UpdateAgent::default()
         };
-        ada.ask(update).await.expect("accepted");
+        ada.run(update).await.expect("accepted");
         assert_eq!(busy_for().await, Some(expected));
     }
 
-    ada.leave().await;
+    ada.deregister().await;
     scene.agent("ada").await;
     let listed = scene.store().agents().list(false).await.expect("readable");
     assert_eq!(listed[0].busy_for, Some(600_000));
 
-    grace.ask(snooze(1_000)).await.expect("people are allowed to do this");
-    scene.pass(1_000).await;
+    grace.run(snooze(1_000)).await.expect("people are allowed to do this");
+    scene.advance(1_000).await;
     assert_eq!(busy_for().await, None);
 }
 

@@ -26,12 +26,12 @@ pub async fn outcome_is_logged_and_remembered_for_a_while(scene: Scene) {
     let ada = scene.agent("ada").await;
     let start = scene.csn().await;
 
-    ada.ask(outcome("first", false)).await.expect("accepted");
-    ada.leave().await;
-    ada.ask(outcome("zweite Änderung", false)).await.expect("accepted");
+    ada.run(outcome("first", false)).await.expect("accepted");
+    ada.deregister().await;
+    ada.run(outcome("zweite Änderung", false)).await.expect("accepted");
     assert_eq!(latest_text(&scene).await.as_deref(), Some("zweite Änderung"));
 
-    scene.pass(limits::OUTCOME_TTL).await;
+    scene.advance(limits::OUTCOME_TTL).await;
     scene.settle().await;
     assert_eq!(latest_text(&scene).await, None);
 
@@ -44,7 +44,7 @@ pub async fn outcome_is_logged_and_remembered_for_a_while(scene: Scene) {
     assert_eq!(logged, ["first", "zweite Änderung"]);
 
     let too_long = "x".repeat(limits::OUTCOME_BYTES + 1);
-    assert_err!(ada.ask(outcome(&too_long, false)).await, Error::Invalid { .. });
+    assert_err!(ada.run(outcome(&too_long, false)).await, Error::Invalid { .. });
 }
 
 /// Checks that identical outcomes stop being logged if they're folded, and that a different one starts a new count.
@@ -53,16 +53,16 @@ pub async fn repeats_of_a_folded_outcome_are_bounded(scene: Scene) {
     let start = scene.csn().await;
 
     for attempt in 1..=limits::OUTCOME_REPEATS + 5 {
-        let recorded = ada.ask(outcome("same", true)).await.expect("accepted");
+        let recorded = ada.run(outcome("same", true)).await.expect("accepted");
         assert_eq!(recorded.count, attempt.min(limits::OUTCOME_REPEATS));
     }
     assert_eq!(scene.csn().await.0 - start.0, u64::from(limits::OUTCOME_REPEATS));
 
-    assert_eq!(ada.ask(outcome("other", true)).await.expect("accepted").count, 1);
+    assert_eq!(ada.run(outcome("other", true)).await.expect("accepted").count, 1);
 
     let start = scene.csn().await;
     for _ in 0..=limits::OUTCOME_REPEATS {
-        ada.ask(outcome("other", false)).await.expect("accepted");
+        ada.run(outcome("other", false)).await.expect("accepted");
     }
     assert_eq!(scene.csn().await.0 - start.0, u64::from(limits::OUTCOME_REPEATS) + 1);
 }

@@ -15,7 +15,7 @@ use agentcoord_core::task::{CompleteTask, CreateTasks, NewTask};
 use agentcoord_core::time::NEVER;
 use agentcoord_core::{Disposition, Error};
 
-use crate::actor::{Scene, assert_refused, expect_contended, granted, lock_request};
+use crate::actor::{Scene, assert_refused, expect_contended, expect_granted, lock_request};
 use crate::assert_err;
 
 fn audit_entry(text: &str) -> AppendAudit {
@@ -36,7 +36,7 @@ pub async fn retry_returns_the_first_response(scene: Scene) {
     let posted = ada.send(&post).await.expect("accepted");
 
     let before = scene.csn().await;
-    scene.pass(10_000).await;
+    scene.advance(10_000).await;
     for _ in 0..3 {
         assert_eq!(ada.send(&create).await.expect("repeated"), created);
         assert_eq!(ada.send(&append).await.expect("repeated"), appended);
@@ -52,7 +52,7 @@ pub async fn retry_is_answered_after_the_session_ends(scene: Scene) {
     let op = ada.op(audit_entry("{}"));
     let first = ada.send(&op).await.expect("accepted");
 
-    ada.leave().await;
+    ada.deregister().await;
     assert_eq!(ada.send(&op).await.expect("repeated"), first);
 }
 
@@ -153,7 +153,7 @@ pub async fn refused_request_can_be_resent(scene: Scene) {
     );
 
     ada.release(held.token).await.expect("held");
-    granted(bob.send(&op).await.expect("accepted"));
+    expect_granted(bob.send(&op).await.expect("accepted"));
 }
 
 /// Checks that withdrawing another kind of request changes nothing and is not an error.
@@ -166,7 +166,7 @@ pub async fn withdrawing_another_kind_of_request_does_nothing(scene: Scene) {
         request: create.request,
         confirm: None,
     };
-    let released = ada.ask(request).await.expect("accepted");
+    let released = ada.run(request).await.expect("accepted");
     assert!(released.paths.is_empty());
     assert!(!ada.send(&create).await.expect("still answered").items[0].duplicate);
 
@@ -181,11 +181,11 @@ pub async fn replay_slots_expire_when_idle(scene: Scene) {
     let op = person.op(audit_entry("{}"));
     person.send(&op).await.expect("accepted");
 
-    scene.pass(limits::REPLAY_TTL).await;
+    scene.advance(limits::REPLAY_TTL).await;
     scene.settle().await;
     assert_eq!(person.send(&op).await.expect("repeated").seq, 1);
 
-    scene.pass(2 * limits::REPLAY_TTL).await;
+    scene.advance(2 * limits::REPLAY_TTL).await;
     scene.settle().await;
     let slot = RingRecord::key(person.client(), op.request);
     let fetched = scene.store().engine().fetch(Table::Ring, &[slot]).await;
@@ -199,7 +199,7 @@ pub async fn every_mutation_is_one_event(scene: Scene) {
     let before = scene.csn().await;
 
     let op = ada.op(lock_request(&["a", "b"]));
-    let lock = granted(ada.send(&op).await.expect("accepted"));
+    let lock = expect_granted(ada.send(&op).await.expect("accepted"));
     ada.create_titled("a task").await;
     ada.release(lock.token).await.expect("held");
 
@@ -304,11 +304,11 @@ pub async fn voided_request_has_no_effect(scene: Scene) {
     };
 
     assert!(
-        system.ask(void(&done)).await.expect("accepted").settled,
+        system.run(void(&done)).await.expect("accepted").settled,
         "it already took effect"
     );
     assert!(
-        !system.ask(void(&late)).await.expect("accepted").settled,
+        !system.run(void(&late)).await.expect("accepted").settled,
         "it never took effect"
     );
 
@@ -320,10 +320,10 @@ pub async fn voided_request_has_no_effect(scene: Scene) {
     assert_eq!(ada.send(&done).await.expect("repeated"), seq);
 
     assert!(
-        system.ask(void(&late)).await.expect("accepted").settled,
+        system.run(void(&late)).await.expect("accepted").settled,
         "nothing is left to settle"
     );
-    assert_refused(bob.ask(void(&late)).await, "system_only");
+    assert_refused(bob.run(void(&late)).await, "system_only");
     assert_eq!(scene.csn().await, csn);
 }
 
@@ -363,7 +363,7 @@ pub async fn refused_retry_stores_no_blob(scene: Scene) {
     let response = scene.store().engine().step(again).await.expect("an answer");
     assert!(answer::<CompleteTask>(&response).is_err(), "bob doesn't own the task");
 
-    ada.ask(completion("\"of ada\"")).await.expect("claimed");
+    ada.run(completion("\"of ada\"")).await.expect("claimed");
     assert_eq!(scene.detail(&claim.key).await.result.as_deref(), Some("\"of ada\""));
 }
 
@@ -372,14 +372,14 @@ pub async fn full_tick_defers_remaining_work(scene: Scene) {
     for _ in 0..2 {
         let client = scene.system().await;
         for _ in 0..limits::WORK_PER_STEP {
-            client.ask(audit_entry("{}")).await.expect("accepted");
+            client.run(audit_entry("{}")).await.expect("accepted");
         }
     }
 
-    scene.pass(3 * limits::REPLAY_TTL).await;
+    scene.advance(3 * limits::REPLAY_TTL).await;
     let system = scene.system().await;
     for next_in in [Some(0), Some(2 * limits::REPLAY_TTL)] {
-        let ticked = system.ask(Tick { most: 64 }).await.expect("accepted");
+        let ticked = system.run(Tick { most: 64 }).await.expect("accepted");
         assert_eq!((ticked.settled, ticked.next_in), (1, next_in));
     }
 }

@@ -7,7 +7,7 @@ use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Backoff, Claim, ClaimTask, FailTask, NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
-use crate::actor::{Scene, claimed, waiting};
+use crate::actor::{Scene, expect_claimed, expect_waiting};
 use crate::assert_err;
 
 fn task_with_backoff(first: u64, max: u64, max_attempts: u32) -> NewTask {
@@ -38,13 +38,13 @@ pub async fn backoff_doubles_after_each_failure(scene: Scene) {
             Some(scene.clock().read().wall + delay)
         );
 
-        scene.pass(delay - 1).await;
+        scene.advance(delay - 1).await;
         assert!(
             matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }),
             "it rests"
         );
         assert_err!(ada.claim_id(&key).await, Error::WrongState { actual, .. } if actual == "scheduled");
-        scene.pass(1).await;
+        scene.advance(1).await;
     }
     assert_eq!(ada.claim().await.attempt, 5);
 }
@@ -54,13 +54,13 @@ pub async fn backoff_is_jittered(scene: Scene) {
     let ada = scene.agent("ada").await;
     for (chance, delay) in [(0, 800), (500, 1_000), (1_000, 1_200)] {
         let key = ada.create_titled("fragile").await;
-        let claim = claimed(ada.claim_id(&key).await.expect("pending"));
+        let claim = expect_claimed(ada.claim_id(&key).await.expect("pending"));
         let reason = "no luck".to_owned();
         let fail = FailTask {
             chance,
             ..FailTask::new(key.clone(), claim.token, reason, true, "{}".to_owned())
         };
-        ada.ask(fail).await.expect("claimed");
+        ada.run(fail).await.expect("claimed");
         assert_eq!(
             scene.task(&key).await.next_attempt_at,
             Some(scene.clock().read().wall + delay),
@@ -75,19 +75,19 @@ pub async fn task_keeps_its_place_after_backoff(scene: Scene) {
     let bob = scene.agent("bob").await;
     let key = ada.create(task_with_backoff(1_000, 1_000, 3)).await;
     ada.fail(&ada.claim().await, "no luck", true).await.expect("claimed");
-    let ticket = waiting(bob.wait_claim(&[]).await);
+    let ticket = expect_waiting(bob.wait_claim(&[]).await);
 
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let before = scene.csn().await;
     scene.settle().await;
     assert_eq!(scene.wakeups(before).await, [ticket.as_str()]);
 
-    let claim = claimed(bob.confirm_task(&ticket).await);
+    let claim = expect_claimed(bob.confirm_task(&ticket).await);
     assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 2));
 
     bob.fail(&claim, "no luck", true).await.expect("claimed");
     ada.create_titled("younger").await;
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     assert_eq!(bob.claim().await.key, key);
 }
 
@@ -104,10 +104,10 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
 
     ada.fail(&ada.claim().await, "no disk", true).await.expect("claimed");
     bob.claim().await;
-    scene.pass(5_000).await;
+    scene.advance(5_000).await;
     let claim = ada.claim().await;
     assert_eq!(claim.attempt, 2, "a crash doesn't count as an attempt");
-    ada.leave().await;
+    ada.deregister().await;
 
     let claim = bob.claim().await;
     let logged = scene.store().audit().extent().await.expect("readable").entries;
@@ -164,14 +164,14 @@ pub async fn lost_worker_counts_as_one_crash(scene: Scene) {
 
     for (name, waits) in [("ada", false), ("bob", true)] {
         scene.agent(name).await.claim().await;
-        scene.pass(limits::SESSION_TTL / 2).await;
-        boss.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        boss.heartbeat().await;
         if waits {
-            waiting(boss.wait_claim(&[]).await);
+            expect_waiting(boss.wait_claim(&[]).await);
         }
-        scene.pass(limits::SESSION_TTL / 2).await;
+        scene.advance(limits::SESSION_TTL / 2).await;
         scene.settle().await;
-        boss.beat().await;
+        boss.heartbeat().await;
     }
 
     let detail = scene.detail(&key).await;
@@ -208,7 +208,7 @@ pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
             ada.complete(&claim).await.expect("claimed");
             done += 1;
         }
-        scene.pass(600).await;
+        scene.advance(600).await;
     }
 
     assert_eq!(done, 6);
@@ -223,8 +223,8 @@ pub async fn a_long_job_runs_once(scene: Scene) {
     let claim = ada.claim().await;
 
     for _ in 0..20 {
-        scene.pass(limits::SESSION_TTL / 2).await;
-        ada.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        ada.heartbeat().await;
         assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
     }
 
@@ -244,8 +244,8 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
     assert!(matches!(second.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
 
     for _ in 0..2 {
-        scene.pass(limits::SESSION_TTL / 2).await;
-        second.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        second.heartbeat().await;
     }
     let again = second.claim().await;
     assert_eq!(
@@ -269,15 +269,15 @@ pub async fn task_waits_for_its_start_time(scene: Scene) {
 
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
     assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { pending: 0 }));
-    let ticket = waiting(ada.wait_claim(&[]).await);
+    let ticket = expect_waiting(ada.wait_claim(&[]).await);
 
-    scene.pass(19_999).await;
+    scene.advance(19_999).await;
     scene.settle().await;
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
 
-    scene.pass(1).await;
+    scene.advance(1).await;
     scene.settle().await;
-    assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
+    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 
     let new_task = NewTask {
         not_before: Some(at),
@@ -308,7 +308,7 @@ pub async fn cancel_ends_the_claim_and_wakes_its_holder(scene: Scene) {
     let bob = scene.agent("bob").await;
     let key = ada.create_titled("a task").await;
     let op = ada.op(ClaimTask::new(Vec::new()));
-    let claim = claimed(ada.send(&op).await.expect("accepted"));
+    let claim = expect_claimed(ada.send(&op).await.expect("accepted"));
     let ticket = Ticket::of(ada.client(), op.request);
     assert_eq!(scene.task(&key).await.ticket.as_ref(), Some(&ticket));
 
@@ -382,22 +382,22 @@ pub async fn cancelled_offer_leaves_its_waiter_queued(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let grace = scene.human("grace").await;
-    let first = waiting(ada.wait_claim(&[]).await);
+    let first = expect_waiting(ada.wait_claim(&[]).await);
     let offered = grace.create_titled("offered").await;
-    let second = waiting(bob.wait_claim(&[]).await);
+    let second = expect_waiting(bob.wait_claim(&[]).await);
 
     grace.cancel(&offered, None).await.expect("there");
-    assert_eq!(waiting(ada.confirm_task(&first).await), first);
+    assert_eq!(expect_waiting(ada.confirm_task(&first).await), first);
 
     let next = grace.create_titled("next").await;
     let pending = grace.create_titled("pending").await;
-    assert_eq!(claimed(bob.confirm_task(&second).await).key, pending);
+    assert_eq!(expect_claimed(bob.confirm_task(&second).await).key, pending);
 
     let more = grace.create_titled("more").await;
     let before = scene.csn().await;
     grace.cancel(&next, None).await.expect("there");
     assert_eq!(scene.wakeups(before).await, [first.as_str()]);
-    assert_eq!(claimed(ada.confirm_task(&first).await).key, more);
+    assert_eq!(expect_claimed(ada.confirm_task(&first).await).key, more);
 }
 
 /// Checks that a task that is cancelled while waiting claims are still being searched is offered to none of them.
@@ -408,19 +408,19 @@ pub async fn a_cancelled_task_is_never_offered(scene: Scene) {
 
     // More waiters than the create, the cancellation and the cleanup before each can examine.
     for _ in 0..6 * limits::WORK_PER_STEP {
-        waiting(dead.wait_claim(&[]).await);
+        expect_waiting(dead.wait_claim(&[]).await);
     }
-    let ticket = waiting(eve.wait_claim(&[]).await);
+    let ticket = expect_waiting(eve.wait_claim(&[]).await);
     for _ in 0..2 {
-        scene.pass(limits::SESSION_TTL / 2).await;
-        eve.beat().await;
+        scene.advance(limits::SESSION_TTL / 2).await;
+        eve.heartbeat().await;
     }
 
     let key = grace.create_titled("a task").await;
     grace.cancel(&key, None).await.expect("pending");
     scene.settle().await;
 
-    assert_eq!(waiting(eve.confirm_task(&ticket).await), ticket);
+    assert_eq!(expect_waiting(eve.confirm_task(&ticket).await), ticket);
     assert_eq!(scene.task(&key).await.status, TaskStatus::Cancelled);
 }
 
@@ -476,7 +476,7 @@ pub async fn redrive_resets_the_crash_count(scene: Scene) {
         for number in 1..=limits::MAX_CRASHES {
             let victim = scene.agent(&format!("victim {round} {number}")).await;
             victim.claim().await;
-            victim.leave().await;
+            victim.deregister().await;
             assert_eq!(scene.task(&key).await.crashes, number);
         }
         assert_eq!(scene.task(&key).await.status, TaskStatus::Dead);

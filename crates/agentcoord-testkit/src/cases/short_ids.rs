@@ -5,10 +5,10 @@ use agentcoord_core::ids::{Id, IdPrefix, SHORT_ID};
 use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CompleteTask, NewTask, TaskStatus};
 
-use crate::actor::{Player, Scene, claimed, id_prefix};
+use crate::actor::{Scene, TestClient, expect_claimed, id_prefix};
 
 /// Creates tasks whose IDs only differ in their last digit, so each key is a prefix of all the IDs.
-async fn create_lookalikes(agent: &Player, count: usize) -> Vec<(String, Id)> {
+async fn create_lookalikes(agent: &TestClient, count: usize) -> Vec<(String, Id)> {
     let mut tasks = Vec::new();
     for number in 0..count {
         let id: Id = format!("3f9a1c220b0d4000800000000000000{number}")
@@ -49,9 +49,9 @@ pub async fn a_request_acts_on_the_task_whose_key_it_names(scene: Scene) {
     };
     let dependent = ada.create(dependent).await;
 
-    let claim = claimed(ada.claim_id(&key).await.expect("the task is pending"));
+    let claim = expect_claimed(ada.claim_id(&key).await.expect("the task is pending"));
     assert_eq!(claim.key, key);
-    ada.ask(CompleteTask::new(key, full, claim.token, None))
+    ada.run(CompleteTask::new(key, full, claim.token, None))
         .await
         .expect("the task is claimed");
 
@@ -66,7 +66,7 @@ pub async fn a_longer_key_outlives_the_short_one(scene: Scene) {
 
     ada.complete(&ada.claim().await).await.expect("the task is claimed");
     let everything = PruneHistory { older_than: 0, keep: 0 };
-    scene.system().await.ask(everything).await.expect("accepted");
+    scene.system().await.run(everything).await.expect("accepted");
 
     let ids: Vec<Id> = tasks.iter().map(|(_, full)| full.clone()).collect();
     let found = scene.store().tasks_of(&ids).await.expect("readable");

@@ -5,7 +5,7 @@ use agentcoord_core::owner::Lane;
 use agentcoord_core::task::{Claim, ClaimRef, NewTask, SnoozeTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, granted, lock_request};
+use crate::actor::{Scene, expect_granted, lock_request};
 use crate::assert_err;
 
 fn snooze(claim: &ClaimRef, delay: u64) -> SnoozeTask {
@@ -30,13 +30,13 @@ pub async fn snoozed_task_keeps_its_place_and_its_attempts(scene: Scene) {
         let claim = ada.claim().await;
         assert_eq!((claim.key.as_str(), claim.attempt), (key.as_str(), 1));
 
-        let snoozed = ada.ask(snooze(&claim, 1_000)).await.expect("claimed");
+        let snoozed = ada.run(snooze(&claim, 1_000)).await.expect("claimed");
         assert_eq!(snoozed.status, TaskStatus::Scheduled);
         assert_eq!(scene.task(&key).await.note.as_deref(), Some("rate limited"));
 
-        scene.pass(999).await;
+        scene.advance(999).await;
         assert!(matches!(ada.claim_id(&key).await, Err(Error::WrongState { .. })));
-        scene.pass(1).await;
+        scene.advance(1).await;
         ada.create_titled("younger").await;
     }
     assert_eq!(scene.detail(&key).await.failed_attempts, []);
@@ -52,17 +52,17 @@ pub async fn snoozing_ends_the_claim_and_its_locks(scene: Scene) {
         lane: Lane::of_claim(&claim.key, claim.token),
         ..lock_request(&["a"])
     };
-    granted(ada.ask(lock).await.expect("free"));
+    expect_granted(ada.run(lock).await.expect("free"));
 
-    assert_err!(bob.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
+    assert_err!(bob.run(snooze(&claim, 1_000)).await, Error::Stale { .. });
     assert_err!(
-        ada.ask(snooze(&claim, limits::DURATION + 1)).await,
+        ada.run(snooze(&claim, limits::DURATION + 1)).await,
         Error::Invalid { .. }
     );
-    ada.ask(snooze(&claim, limits::DURATION)).await.expect("claimed");
+    ada.run(snooze(&claim, limits::DURATION)).await.expect("claimed");
 
     assert!(scene.holders("a").await.is_empty());
-    assert_err!(ada.ask(snooze(&claim, 1_000)).await, Error::Stale { .. });
+    assert_err!(ada.run(snooze(&claim, 1_000)).await, Error::Stale { .. });
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
 }
 
@@ -72,7 +72,7 @@ pub async fn snooze_without_a_delay_is_a_release(scene: Scene) {
     let key = ada.create_titled("a task").await;
     let claim = ada.claim().await;
 
-    let snoozed = ada.ask(snooze(&claim, 0)).await.expect("claimed");
+    let snoozed = ada.run(snooze(&claim, 0)).await.expect("claimed");
 
     assert_eq!(snoozed.status, TaskStatus::Pending);
     let again = ada.claim().await;
@@ -84,10 +84,10 @@ pub async fn snoozed_task_can_be_cancelled(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create_titled("a task").await;
     let claim = ada.claim().await;
-    ada.ask(snooze(&claim, 1_000)).await.expect("claimed");
+    ada.run(snooze(&claim, 1_000)).await.expect("claimed");
 
     ada.cancel(&key, None).await.expect("scheduled");
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
 
     assert!(matches!(ada.try_claim(&[]).await, Claim::Nothing { .. }));
     assert_eq!(scene.task(&key).await.status, TaskStatus::Cancelled);
@@ -108,9 +108,9 @@ pub async fn snoozed_tasks_survive_a_long_outage(scene: Scene) {
         let worker = scene.agent(&format!("worker-{round}")).await;
         for _ in 0..count {
             let claim = worker.claim().await;
-            worker.ask(snooze(&claim, DELAY)).await.expect("claimed");
+            worker.run(snooze(&claim, DELAY)).await.expect("claimed");
         }
-        scene.pass(DELAY).await;
+        scene.advance(DELAY).await;
     }
 
     let worker = scene.agent("worker").await;

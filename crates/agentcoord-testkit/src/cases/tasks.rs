@@ -6,7 +6,7 @@ use agentcoord_core::table::Table;
 use agentcoord_core::task::{Backoff, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, TaskFilter, TaskStatus};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Scene, assert_invalid, assert_refused, claimed, id_prefix, strings};
+use crate::actor::{Scene, assert_invalid, assert_refused, expect_claimed, id_prefix, strings};
 use crate::assert_err;
 
 pub(super) fn task_with_priority(title: &str, priority: u8) -> NewTask {
@@ -31,20 +31,20 @@ pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
         key: Some("import 7".to_owned()),
         ..NewTask::titled(title)
     };
-    let created = ada.ask(CreateTasks::new(vec![keyed("same")])).await;
+    let created = ada.run(CreateTasks::new(vec![keyed("same")])).await;
     let first = created.expect("accepted").items.remove(0);
     assert!(!first.duplicate);
 
     let before = scene.csn().await;
     let bob = scene.agent("bob").await;
-    let again = bob.ask(CreateTasks::new(vec![keyed("same")])).await.expect("accepted");
+    let again = bob.run(CreateTasks::new(vec![keyed("same")])).await.expect("accepted");
     assert_eq!(
         (again.items[0].key.as_str(), again.items[0].duplicate),
         (first.key.as_str(), true)
     );
 
     let other = ada
-        .ask(CreateTasks::new(vec![NewTask::titled("new"), keyed("other")]))
+        .run(CreateTasks::new(vec![NewTask::titled("new"), keyed("other")]))
         .await;
     assert_err!(other, Error::Refused { policy: "key_reused", reason, .. } if reason.contains("import 7"));
     let events = scene.events(before).await;
@@ -61,17 +61,17 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
         ..NewTask::titled(title)
     };
     let first = (0..limits::CREATE_CHUNK).map(|n| keyed(n, "first")).collect();
-    grace.ask(CreateTasks::new(first)).await.expect("accepted");
+    grace.run(CreateTasks::new(first)).await.expect("accepted");
 
-    scene.pass(limits::KEY_TTL).await;
+    scene.advance(limits::KEY_TTL).await;
 
     // The step deletes only a few expired keys before it checks the last one.
     let second = || CreateTasks::new(vec![keyed(limits::CREATE_CHUNK - 1, "second")]);
-    let mut response = grace.ask(second()).await.expect("different content is accepted");
+    let mut response = grace.run(second()).await.expect("different content is accepted");
     let created = response.items.remove(0);
     assert!(!created.duplicate);
 
-    let again = grace.ask(second()).await.expect("accepted").items.remove(0);
+    let again = grace.run(second()).await.expect("accepted").items.remove(0);
     assert_eq!((again.key, again.duplicate), (created.key, true));
 }
 
@@ -87,7 +87,7 @@ pub async fn task_is_found_by_any_form_of_its_id(scene: Scene) {
     assert_eq!(key, "3f9a1c22");
 
     for input in ["3f9a1c22", "3F9A1C22-0b0d", "3f9a1c220b0d40008000000000000001"] {
-        let claim = claimed(ada.claim_id(input).await.expect("the task exists"));
+        let claim = expect_claimed(ada.claim_id(input).await.expect("the task exists"));
         assert_eq!(claim.key, key);
         ada.release_task(&claim).await.expect("claimed");
     }
@@ -116,7 +116,7 @@ pub async fn a_task_id_is_used_once(scene: Scene) {
         title: "second".to_owned(),
         ..task
     };
-    assert_refused(ada.ask(CreateTasks::new(vec![again])).await, "id_taken");
+    assert_refused(ada.run(CreateTasks::new(vec![again])).await, "id_taken");
 
     let shown = scene.store().tasks().show(&id_prefix(&key)).await.expect("there");
     assert_eq!(
@@ -140,7 +140,7 @@ pub async fn task_blobs_are_stored_verbatim(scene: Scene) {
     let claim = ada.claim().await;
     let task = scene.task(&key).await;
     let completion = CompleteTask::new(key.clone(), task.record.id, claim.token, Some(special.clone()));
-    ada.ask(completion).await.expect("claimed");
+    ada.run(completion).await.expect("claimed");
 
     let shown = scene.store().tasks().show(&id_prefix(&key)).await.expect("there");
     assert_eq!(
@@ -154,7 +154,7 @@ pub async fn a_bulk_create_keeps_its_order(scene: Scene) {
     let ada = scene.agent("ada").await;
     let titles: Vec<String> = (0..limits::CREATE_CHUNK).map(|n| format!("task {n:03}")).collect();
     let tasks = titles.iter().map(NewTask::titled).collect();
-    let created = ada.ask(CreateTasks::new(tasks)).await.expect("accepted");
+    let created = ada.run(CreateTasks::new(tasks)).await.expect("accepted");
     assert_eq!(created.items.len(), limits::CREATE_CHUNK);
 
     let filter = TaskFilter {
@@ -333,25 +333,25 @@ pub async fn bad_task_requests_write_nothing(scene: Scene) {
         ),
     ] {
         let bulk = CreateTasks::new(vec![good(), bad]);
-        assert_invalid(ada.ask(bulk).await, field);
+        assert_invalid(ada.run(bulk).await, field);
     }
 
-    assert_invalid(ada.ask(CreateTasks::new(Vec::new())).await, "tasks");
+    assert_invalid(ada.run(CreateTasks::new(Vec::new())).await, "tasks");
     assert_invalid(ada.claim_id("xyz").await, "id");
 
     let by_id = |claim: ClaimTask| ClaimTask {
         id: Some("01234567".to_owned()),
         ..claim
     };
-    assert_invalid(ada.ask(by_id(ClaimTask::new(strings(&["a"])))).await, "tags");
+    assert_invalid(ada.run(by_id(ClaimTask::new(strings(&["a"])))).await, "tags");
     let waiting = ClaimTask {
         wait: Some(1),
         ..ClaimTask::new(Vec::new())
     };
-    assert_invalid(ada.ask(by_id(waiting)).await, "wait");
+    assert_invalid(ada.run(by_id(waiting)).await, "wait");
 
     let failure = FailTask::new("01234567".to_owned(), Token(1), String::new(), true, "{}".to_owned());
-    assert_invalid(ada.ask(failure).await, "reason");
+    assert_invalid(ada.run(failure).await, "reason");
 
     assert_eq!(scene.csn().await, before);
 }

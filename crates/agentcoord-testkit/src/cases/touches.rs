@@ -5,7 +5,9 @@ use agentcoord_core::lock::{AcquireLock, LockMode};
 use agentcoord_core::task::{CreateTasks, NewTask, NextTasks, TurnTasks};
 use agentcoord_core::{Error, limits};
 
-use crate::actor::{Player, Scene, claimed, granted, lock_request, registration, strings, waiting};
+use crate::actor::{
+    Scene, TestClient, expect_claimed, expect_granted, expect_waiting, lock_request, registration, strings,
+};
 use crate::assert_err;
 
 fn task_touching(title: &str, paths: &[&str]) -> NewTask {
@@ -16,7 +18,7 @@ fn task_touching(title: &str, paths: &[&str]) -> NewTask {
 }
 
 /// Claims a task and returns its title.
-async fn claim_title(scene: &Scene, client: &Player) -> String {
+async fn claim_title(scene: &Scene, client: &TestClient) -> String {
     scene.task(&client.claim().await.key).await.record.title
 }
 
@@ -40,7 +42,7 @@ pub async fn a_claim_prefers_a_task_whose_files_are_free(scene: Scene) {
         mode: LockMode::Shared,
         ..lock_request(&["@release"])
     };
-    granted(eve.ask(request).await.expect("accepted"));
+    expect_granted(eve.run(request).await.expect("accepted"));
 
     assert_eq!(claim_title(&scene, &ada).await, "time");
     assert_eq!(claim_title(&scene, &bob).await, "number");
@@ -123,7 +125,7 @@ pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
             ends: Vec::new(),
             claim: Some(NextTasks::new(Vec::new(), limit)),
         };
-        for claim in ada.ask(body).await.expect("a live session").claims {
+        for claim in ada.run(body).await.expect("a live session").claims {
             titles.push(scene.task(&claim.key).await.record.title);
         }
     }
@@ -159,10 +161,10 @@ pub async fn a_waiting_claim_gets_a_task_whose_files_are_in_use(scene: Scene) {
     let ada = scene.agent("ada").await;
     let eve = scene.agent("eve").await;
     eve.hold(&["a"]).await;
-    let ticket = waiting(ada.wait_claim(&[]).await);
+    let ticket = expect_waiting(ada.wait_claim(&[]).await);
 
     let key = eve.create(task_touching("a task", &["a"])).await;
-    assert_eq!(claimed(ada.confirm_task(&ticket).await).key, key);
+    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
 /// Checks that a task's paths are validated like lock paths, and that their number is limited.
@@ -170,7 +172,7 @@ pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
     let ada = scene.agent("ada").await;
 
     for path in ["", ".", "../a", "/etc/passwd", "a\nb"] {
-        let created = ada.ask(CreateTasks::new(vec![task_touching("a task", &[path])])).await;
+        let created = ada.run(CreateTasks::new(vec![task_touching("a task", &[path])])).await;
         assert_err!(created, Error::Invalid { field: "touches", given, .. } if given.matches('`').count() <= 2);
     }
 
@@ -179,6 +181,6 @@ pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
         touches: many,
         ..NewTask::titled("a task")
     };
-    let created = ada.ask(CreateTasks::new(vec![task])).await;
+    let created = ada.run(CreateTasks::new(vec![task])).await;
     assert_err!(created, Error::Invalid { field: "touches", given, .. } if given == "`17 paths`");
 }

@@ -7,7 +7,7 @@ use agentcoord_core::task::{
 use agentcoord_core::{Error, limits};
 
 use super::dispatch::{CAPABILITIES, create_all, task_with, unclaimable_tasks};
-use crate::actor::{Player, Scene, assert_invalid, claimed, strings, waiting};
+use crate::actor::{Scene, TestClient, assert_invalid, expect_claimed, expect_waiting, strings};
 use crate::assert_err;
 
 async fn completion(scene: &Scene, claim: &ClaimRef, result: &str) -> EndTask {
@@ -38,8 +38,8 @@ fn claimed_keys(turned: &Turned) -> Vec<&str> {
     turned.claims.iter().map(|claim| claim.key.as_str()).collect()
 }
 
-async fn run_turn(client: &Player, ends: Vec<EndTask>, claim: Option<NextTasks>) -> Turned {
-    client.ask(TurnTasks { ends, claim }).await.expect("a live session")
+async fn run_turn(client: &TestClient, ends: Vec<EndTask>, claim: Option<NextTasks>) -> Turned {
+    client.run(TurnTasks { ends, claim }).await.expect("a live session")
 }
 
 /// Checks that a turn finishes and claims all its tasks in one step, and that repeating it returns the original
@@ -94,7 +94,7 @@ pub async fn refused_outcome_does_not_affect_the_batch(scene: Scene) {
     };
     ada.create(new_task).await;
     let lost = ada.claim().await;
-    scene.pass(1_000).await;
+    scene.advance(1_000).await;
     let bobs_claim = bob.claim().await;
 
     ada.create_titled("kept").await;
@@ -151,13 +151,13 @@ pub async fn turn_with_only_stale_outcomes_claims_nothing(scene: Scene) {
 
     assert_eq!(scene.task(&other).await.status, TaskStatus::Pending);
 
-    scene.outlive_sessions().await;
+    scene.expire_sessions().await;
     let request = TurnTasks {
         ends: Vec::new(),
         claim: next_tasks(&[], 1),
     };
     assert_err!(
-        ada.ask(request).await,
+        ada.run(request).await,
         Error::Stale {
             noun: Noun::Session,
             ..
@@ -207,7 +207,7 @@ pub async fn a_turn_claims_the_best_tasks_in_order(scene: Scene) {
         ends: Vec::new(),
         claim: next_tasks(&[], limits::TURN + 1),
     };
-    assert_invalid(plain.ask(too_many).await, "most");
+    assert_invalid(plain.run(too_many).await, "most");
 }
 
 /// Checks that a turn's outcomes are recorded even if its search for the next tasks is too complex.
@@ -275,12 +275,12 @@ pub async fn failed_task_goes_to_a_waiting_agent_first(scene: Scene) {
         .remove(0);
     assert_eq!((again.key.as_str(), again.attempt), (key.as_str(), 2));
 
-    let ticket = waiting(bob.wait_claim(&[]).await);
+    let ticket = expect_waiting(bob.wait_claim(&[]).await);
     assert_eq!(
         run_turn(&ada, vec![failure(&again, true)], next_tasks(&[], 1))
             .await
             .claims,
         []
     );
-    assert_eq!(claimed(bob.confirm_task(&ticket).await).attempt, 3);
+    assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).attempt, 3);
 }

@@ -276,7 +276,7 @@ fn check_no_missed_dispatch(records: &BTreeMap<(Table, String), Vec<u8>>) -> Res
             (waiter.tags.is_empty() || waiter.tags.iter().any(|t| task.tags.contains(t)))
                 && task.requires.iter().all(|r| waiter.capabilities.contains(r))
         };
-        if let Some((ticket, _)) = waiting.iter().find(|(_, w)| is_ready && w.is_in_line() && matches(w)) {
+        if let Some((ticket, _)) = waiting.iter().find(|(_, w)| is_ready && w.is_queued() && matches(w)) {
             return Err(format!(
                 "claim {ticket} is waiting even though it matches pending task {key}"
             ));

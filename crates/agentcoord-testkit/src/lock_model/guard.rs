@@ -7,7 +7,7 @@ use agentcoord_core::op::Blob;
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 
-use super::{DEADLOCKS_ARE_REPORTED, FAIR_GRANTS, PLAIN, Scenario};
+use super::{DEADLOCKS_ARE_REPORTED, FAIR_GRANTS, Scenario, THREE_OWNERS};
 
 /// A part of the lock rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,47 +15,42 @@ pub enum Guard {
     /// Owners can be nested.
     Tree,
     /// A waiter that waits for the requester does not block it.
-    // RENAME: SkipOwnWaiters
-    WaitersForTheAsker,
+    SkipOwnWaiters,
     /// An owner waits for whatever its descendants wait for.
-    // RENAME: DescendantWaits
-    WaitsBelow,
+    DescendantWaits,
     /// Older waiters take precedence.
     Queue,
     /// Deadlocks are detected.
-    // RENAME: DeadlockDetection
-    Search,
+    DeadlockDetection,
     /// Waiters poll again, even when nothing was offered to them.
-    // RENAME: Polling
-    Looks,
+    Polling,
 }
 
 impl Guard {
     /// All parts.
     pub const ALL: [Self; 6] = [
         Self::Tree,
-        Self::WaitersForTheAsker,
-        Self::WaitsBelow,
+        Self::SkipOwnWaiters,
+        Self::DescendantWaits,
         Self::Queue,
-        Self::Search,
-        Self::Looks,
+        Self::DeadlockDetection,
+        Self::Polling,
     ];
 
     /// Returns the property that fails without this part, and a scenario that shows it.
     #[must_use]
-    // RENAME: detecting_scenario
-    pub fn noticed_in(self) -> (&'static str, Scenario) {
+    pub fn detecting_scenario(self) -> (&'static str, Scenario) {
         let (property, owners): (_, &[_]) = match self {
             Self::Tree => (FAIR_GRANTS, &[None, Some(0)]),
-            Self::WaitersForTheAsker | Self::Queue => (FAIR_GRANTS, PLAIN.owners),
-            Self::WaitsBelow => (DEADLOCKS_ARE_REPORTED, &[None, Some(0), None, Some(2)]),
-            Self::Search | Self::Looks => (DEADLOCKS_ARE_REPORTED, PLAIN.owners),
+            Self::SkipOwnWaiters | Self::Queue => (FAIR_GRANTS, THREE_OWNERS.owners),
+            Self::DescendantWaits => (DEADLOCKS_ARE_REPORTED, &[None, Some(0), None, Some(2)]),
+            Self::DeadlockDetection | Self::Polling => (DEADLOCKS_ARE_REPORTED, THREE_OWNERS.owners),
         };
 
         let scenario = Scenario {
             owners,
-            without: Some(self),
-            ..PLAIN
+            disabled: Some(self),
+            ..THREE_OWNERS
         };
         (property, scenario)
     }
@@ -73,10 +68,10 @@ impl FilteredRows<'_> {
         // The range for an owner and its guards, and the range for all its descendants, end like this.
         let is_wide = range.to.ends_with(b"0");
         match (self.disabled, parts[0]) {
-            (Some(Guard::WaitersForTheAsker), "held") => !is_wide,
-            (Some(Guard::Search), "held" | "waits") => is_wide,
+            (Some(Guard::SkipOwnWaiters), "held") => !is_wide,
+            (Some(Guard::DeadlockDetection), "held" | "waits") => is_wide,
             (Some(Guard::Queue), "path") => parts[2].starts_with('w'),
-            (Some(Guard::WaitsBelow), "waits") => {
+            (Some(Guard::DescendantWaits), "waits") => {
                 is_wide && !range.from.ends_with(format!("\0{}", parts[1]).as_bytes())
             }
             _ => false,

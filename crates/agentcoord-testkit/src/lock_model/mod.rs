@@ -30,58 +30,49 @@ pub struct Scenario {
     /// The owners. Each is a session, either nested under the owner with this index or at the root.
     pub owners: &'static [Option<usize>],
     /// The requests that an owner may make.
-    // RENAME: requests
-    pub wishes: &'static [Wish],
+    pub requests: &'static [LockRequest],
     /// How many locks an owner may hold or wait for.
-    // RENAME: max_locks
-    pub held: usize,
+    pub max_locks: usize,
     /// How many waiting requests an owner may have.
-    // RENAME: max_waiting
-    pub asked: usize,
+    pub max_waiting: usize,
     /// How many owners may end.
-    // RENAME: max_ended
-    pub ends: usize,
+    pub max_ended: usize,
     /// A part of the rules to disable, to check that the properties detect its absence.
-    // RENAME: disabled
-    pub without: Option<Guard>,
+    pub disabled: Option<Guard>,
 }
 
 /// A request that an owner may make.
 #[derive(Clone, Copy, Debug)]
-// RENAME: LockRequest
-pub struct Wish {
+pub struct LockRequest {
     /// The paths.
     pub paths: &'static [&'static str],
     /// Exclusive or shared.
     pub mode: LockMode,
     /// Whether it acquires the paths, or only waits until they are free.
-    // RENAME: acquires
-    pub takes: bool,
+    pub acquires: bool,
     /// The number of the checkout that an automatic lock protects.
     pub checkout: Option<usize>,
 }
 
 /// Returns a request for an exclusive lock on some paths.
 #[must_use]
-// RENAME: exclusive
-pub const fn take(paths: &'static [&'static str]) -> Wish {
-    Wish {
+pub const fn exclusive(paths: &'static [&'static str]) -> LockRequest {
+    LockRequest {
         paths,
         mode: LockMode::Exclusive,
-        takes: true,
+        acquires: true,
         checkout: None,
     }
 }
 
 /// Three unrelated owners and three paths that overlap.
-// RENAME: THREE_OWNERS
-pub const PLAIN: Scenario = Scenario {
+pub const THREE_OWNERS: Scenario = Scenario {
     owners: &[None, None, None],
-    wishes: &[take(&["o/a"]), take(&["o/b"]), take(&["o/"])],
-    held: 2,
-    asked: 1,
-    ends: 0,
-    without: None,
+    requests: &[exclusive(&["o/a"]), exclusive(&["o/b"]), exclusive(&["o/"])],
+    max_locks: 2,
+    max_waiting: 1,
+    max_ended: 0,
+    disabled: None,
 };
 
 /// A step of the model.
@@ -112,10 +103,10 @@ impl Scenario {
         let mut steps = Vec::new();
         for owner in (0..self.owners.len()).filter(|owner| world.is_live(*owner)) {
             let (held, waiting) = world.count_locks_and_waits(owner);
-            if waiting < self.asked && held + waiting < self.held {
-                steps.extend((0..self.wishes.len()).map(|request| Action::Request(owner, request)));
+            if waiting < self.max_waiting && held + waiting < self.max_locks {
+                steps.extend((0..self.requests.len()).map(|request| Action::Request(owner, request)));
             }
-            if world.count_ended() < self.ends {
+            if world.count_ended() < self.max_ended {
                 steps.push(Action::End(owner));
             }
         }

@@ -6,7 +6,7 @@ use agentcoord_core::limits;
 use agentcoord_core::op::decode;
 use serde_json::Value;
 
-use super::{Action, Guard, PLAIN, Scenario, World};
+use super::{Action, Guard, Scenario, THREE_OWNERS, World};
 use crate::harness::Harness;
 use crate::random::Random;
 
@@ -17,14 +17,14 @@ const RANDOM_RUN_STEPS: usize = 60;
 pub async fn run<H: Harness>(runs: u64) {
     for variant in H::variants() {
         for guard in Guard::ALL {
-            let (broken, scenario) = guard.noticed_in();
+            let (broken, scenario) = guard.detecting_scenario();
             let steps = scenario
                 .counterexample(broken)
                 .unwrap_or_else(|| panic!("without {guard:?}, {broken} holds"));
             let mut steps = steps.into_iter();
 
             let with_all_rules = Scenario {
-                without: None,
+                disabled: None,
                 ..scenario
             };
             replay(&H::start(&variant).await, &with_all_rules, |_| steps.next()).await;
@@ -33,10 +33,10 @@ pub async fn run<H: Harness>(runs: u64) {
         for seed in 0..runs {
             let scenario = Scenario {
                 owners: &[None, Some(0), Some(0), None],
-                held: 3,
-                asked: 2,
-                ends: 1,
-                ..PLAIN
+                max_locks: 3,
+                max_waiting: 2,
+                max_ended: 1,
+                ..THREE_OWNERS
             };
             let mut random = Random::new(seed);
             let mut remaining = RANDOM_RUN_STEPS;

@@ -16,7 +16,7 @@ use agentcoord_core::table::{Record, Table};
 use agentcoord_core::time::{Clock, Reading};
 
 use super::guard::FilteredRows;
-use super::{Action, FAIR_GRANTS, Guard, NO_FALSE_DEADLOCKS, Scenario, Wish, expected};
+use super::{Action, FAIR_GRANTS, Guard, LockRequest, NO_FALSE_DEADLOCKS, Scenario, expected};
 use crate::actor::{lock_request, registration};
 use crate::clock::ManualClock;
 
@@ -152,7 +152,7 @@ impl World {
     }
 
     fn register(&mut self, scenario: &Scenario, owner: usize, parent: Option<usize>, exchange: &mut Exchange) {
-        let parent = parent.filter(|_| scenario.without != Some(Guard::Tree));
+        let parent = parent.filter(|_| scenario.disabled != Some(Guard::Tree));
         let body = Register {
             agent: numbered_id(0x1_0000 + owner),
             session: self.identities[owner].session.clone(),
@@ -207,10 +207,12 @@ impl World {
         let mut exchange = Exchange::default();
 
         match action {
-            Action::Request(owner, index) => self.request_lock(scenario, owner, &scenario.wishes[index], &mut exchange),
+            Action::Request(owner, index) => {
+                self.request_lock(scenario, owner, &scenario.requests[index], &mut exchange)
+            }
             Action::Poll(index) => {
                 let waiter = self.waiters[index].clone();
-                if scenario.without == Some(Guard::Looks) && waiter.waits() {
+                if scenario.disabled == Some(Guard::Polling) && waiter.is_queued() {
                     exchange.response = Some(Acquire::Queued {
                         ticket: Ticket::of(&numbered_id(0), RequestNo(0)),
                         tick_in: None,
@@ -248,7 +250,7 @@ impl World {
         exchange
     }
 
-    fn request_lock(&mut self, scenario: &Scenario, owner: usize, request: &Wish, exchange: &mut Exchange) {
+    fn request_lock(&mut self, scenario: &Scenario, owner: usize, request: &LockRequest, exchange: &mut Exchange) {
         let mut body = AcquireLock {
             mode: request.mode,
             ..lock_request(request.paths)
@@ -257,9 +259,9 @@ impl World {
             body.checkout = Some(numbered_id(number));
             body.wait = Some(0);
         }
-        let waiter = self.new_waiter(owner, &body, request.takes);
+        let waiter = self.new_waiter(owner, &body, request.acquires);
 
-        exchange.response = if request.takes {
+        exchange.response = if request.acquires {
             self.send(scenario, owner, self.actor(owner), body, exchange)
         } else {
             self.send(scenario, owner, self.actor(owner), WaitLock::from(body), exchange)
@@ -274,7 +276,7 @@ impl World {
         };
 
         exchange.response = self.send(scenario, owner, self.actor(owner), body, exchange);
-        if waiter.waits() {
+        if waiter.is_queued() {
             self.check_response(waiter, exchange.response.as_ref());
         }
     }
@@ -357,7 +359,7 @@ impl World {
         let call = Call::encode(&op).expect("well-formed");
         let mut rows = FilteredRows {
             rows: &mut self.rows,
-            disabled: scenario.without,
+            disabled: scenario.disabled,
         };
         let stepped = machine::run(&mut rows, &call, &self.reading).expect("in-memory rows never fail");
         let response = stepped.answer;

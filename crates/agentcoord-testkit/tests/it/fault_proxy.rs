@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -20,7 +20,7 @@ struct Client(TcpStream);
 impl Client {
     fn connect(proxy: &FaultProxy) -> Self {
         let stream = TcpStream::connect(("127.0.0.1", proxy.port())).expect("the proxy accepts");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_read_timeout(Some(TEST_TIMEOUT)).expect("a timeout");
         Self(stream)
     }
 
@@ -65,7 +65,7 @@ impl Client {
     fn is_silent_for(&mut self, duration: Duration) -> bool {
         self.0.set_read_timeout(Some(duration)).expect("a timeout");
         let error = self.0.read(&mut [0; 64]).err();
-        self.0.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        self.0.set_read_timeout(Some(TEST_TIMEOUT)).expect("a timeout");
         error.is_some_and(|error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut))
     }
 }
@@ -130,7 +130,7 @@ fn cut_request_never_reaches_the_server() {
 
     proxy.cut_requests(Requests::naming("INCR"));
     client.send(&["APPEND log a", "INCR n", "APPEND log b"]);
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     assert_eq!(client.read_reply().expect("earlier requests get their replies"), ":1");
     assert!(client.is_cut());
 
@@ -257,7 +257,7 @@ fn delay_applies_in_both_directions() {
         started.elapsed()
     );
 
-    proxy.delay(PATIENCE * 10);
+    proxy.delay(TEST_TIMEOUT * 10);
     client.send(&["INCR n"]);
     assert!(client.is_silent_for(Duration::from_millis(20)));
 
@@ -274,7 +274,7 @@ fn half_open_network_forwards_nothing_until_healed() {
 
     proxy.half_open();
     let mut during = Client::connect(&proxy);
-    assert!(proxy.wait_accepted(2, PATIENCE));
+    assert!(proxy.wait_accepted(2, TEST_TIMEOUT));
     for client in [&mut before, &mut during] {
         client.send(&["INCR n"]);
         assert!(client.is_silent_for(Duration::from_millis(20)));
@@ -356,7 +356,7 @@ fn held_request_runs_after_its_client_disconnects() {
 
     proxy.hold_requests(Requests::naming("INCR").times(1));
     client.send(&["INCR n"]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     drop(client);
 
     // Other connections are not held up, not even by a request of the same name.
@@ -365,7 +365,7 @@ fn held_request_runs_after_its_client_disconnects() {
     assert_eq!((proxy.held(), proxy.delivered()), (1, 0));
 
     proxy.release_requests();
-    assert!(proxy.wait_delivered(1, PATIENCE));
+    assert!(proxy.wait_delivered(1, TEST_TIMEOUT));
     assert_eq!(other.call("INCR n"), ":3");
     assert_eq!(proxy.held(), 1);
 }
@@ -377,7 +377,7 @@ fn later_requests_wait_behind_a_held_request() {
 
     proxy.hold_requests(Requests::naming("INCR"));
     client.send(&["APPEND log a", "INCR n", "APPEND log b", "INCR n"]);
-    assert!(proxy.wait_held(2, PATIENCE));
+    assert!(proxy.wait_held(2, TEST_TIMEOUT));
     assert_eq!(client.read_reply().expect("earlier requests get their replies"), ":1");
     assert_eq!(server.command(&["STRLEN", "log"]), ":1");
 
@@ -398,19 +398,19 @@ fn held_request_survives_a_connection_reset() {
     proxy.hold_requests(Requests::naming("INCR"));
     let mut first = Client::connect(&proxy);
     first.send(&["INCR n"]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     proxy.reset();
     assert!(first.is_reset());
 
     let mut second = Client::connect(&proxy);
     second.send(&["INCR n"]);
-    assert!(proxy.wait_held(2, PATIENCE));
+    assert!(proxy.wait_held(2, TEST_TIMEOUT));
     proxy.refuse();
     assert!(second.is_reset());
     assert_eq!(server.command(&["EXISTS", "n"]), ":0");
 
     proxy.release_requests();
-    assert!(proxy.wait_delivered(2, PATIENCE));
+    assert!(proxy.wait_delivered(2, TEST_TIMEOUT));
     assert_eq!(server.command(&["INCR", "n"]), ":3");
 }
 
@@ -422,7 +422,7 @@ fn held_request_can_have_its_reply_cut() {
     proxy.cut_replies(Requests::naming("INCR"));
     let mut client = Client::connect(&proxy);
     client.send(&["INCR n"]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     assert_eq!(proxy.cuts(), 0);
 
     proxy.release_requests();
@@ -437,11 +437,11 @@ fn healing_clears_every_fault_and_delivers_held_requests() {
     proxy.hold_requests(Requests::all());
     let mut client = Client::connect(&proxy);
     client.send(&["INCR n"]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     proxy.cut_requests(Requests::all());
     proxy.cut_replies(Requests::all());
     proxy.slice_bytes(1);
-    proxy.delay(PATIENCE);
+    proxy.delay(TEST_TIMEOUT);
     proxy.half_open();
     proxy.heal();
     assert_eq!(client.read_reply().expect("a reply"), ":1");
@@ -470,7 +470,7 @@ fn dropping_the_proxy_closes_everything() {
     assert_eq!(client.call("PING"), "+PONG");
     proxy.hold_requests(Requests::all());
     client.send(&["INCR n"]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     let port = proxy.port();
     drop(proxy);
     assert!(client.is_cut());

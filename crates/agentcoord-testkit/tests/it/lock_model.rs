@@ -4,7 +4,7 @@ use std::io::Write;
 use std::time::Instant;
 
 use agentcoord_core::lock::LockMode;
-use agentcoord_testkit::lock_model::{Guard, PLAIN, Scenario, Wish, take};
+use agentcoord_testkit::lock_model::{Guard, LockRequest, Scenario, THREE_OWNERS, exclusive};
 use agentcoord_testkit::size;
 use stateright::{Checker, Model, UniformChooser};
 
@@ -64,16 +64,16 @@ fn check_sample(name: &str, scenario: &Scenario, states: usize, seed: u64) {
 
 #[test]
 fn rules_hold_for_unrelated_owners_with_overlapping_paths() {
-    check_model("three unrelated owners", PLAIN);
+    check_model("three unrelated owners", THREE_OWNERS);
 }
 
 #[test]
 fn rules_hold_for_unrelated_owners_with_two_requests_each() {
     let scenario = Scenario {
         owners: &[None, None],
-        held: 3,
-        asked: 2,
-        ..PLAIN
+        max_locks: 3,
+        max_waiting: 2,
+        ..THREE_OWNERS
     };
     check_model("two unrelated owners with two requests", scenario);
 }
@@ -82,73 +82,84 @@ fn rules_hold_for_unrelated_owners_with_two_requests_each() {
 fn rules_hold_for_a_command_and_its_agent() {
     let scenario = Scenario {
         owners: &[None, Some(0), None],
-        ends: 1,
-        ..PLAIN
+        max_ended: 1,
+        ..THREE_OWNERS
     };
     check_model("a command, its agent and an unrelated owner", scenario);
 }
 
 #[test]
 fn rules_hold_for_sibling_commands() {
-    const FILES: &[Wish] = &[take(&["a"]), take(&["b"])];
+    const FILES: &[LockRequest] = &[exclusive(&["a"]), exclusive(&["b"])];
     let scenario = Scenario {
         owners: &[None, Some(0), Some(0), None],
-        wishes: FILES,
-        ..PLAIN
+        requests: FILES,
+        ..THREE_OWNERS
     };
     check_model("two commands, their agent and an unrelated owner", scenario);
 }
 
 #[test]
 fn rules_hold_for_readers_and_observers() {
-    const MIXED: &[Wish] = &[
-        take(&["o/a"]),
-        Wish {
+    const MIXED: &[LockRequest] = &[
+        exclusive(&["o/a"]),
+        LockRequest {
             mode: LockMode::Shared,
-            ..take(&["o/a"])
+            ..exclusive(&["o/a"])
         },
-        Wish {
+        LockRequest {
             mode: LockMode::Shared,
-            ..take(&["o/"])
+            ..exclusive(&["o/"])
         },
-        Wish {
-            takes: false,
-            ..take(&["o/"])
+        LockRequest {
+            acquires: false,
+            ..exclusive(&["o/"])
         },
     ];
     let scenario = Scenario {
         owners: &[None, Some(0), None],
-        wishes: MIXED,
-        ..PLAIN
+        requests: MIXED,
+        ..THREE_OWNERS
     };
     check_model("readers and observers", scenario);
 }
 
 #[test]
 fn rules_hold_for_automatic_locks_in_two_checkouts() {
-    const HOOKS: &[Wish] = &[
-        Wish {
+    const HOOKS: &[LockRequest] = &[
+        LockRequest {
             checkout: Some(1),
-            ..take(&["o/a"])
+            ..exclusive(&["o/a"])
         },
-        Wish {
+        LockRequest {
             checkout: Some(2),
-            ..take(&["o/a"])
+            ..exclusive(&["o/a"])
         },
-        take(&["o/"]),
+        exclusive(&["o/"]),
     ];
     let scenario = Scenario {
         owners: &[None, Some(0), None],
-        wishes: HOOKS,
-        ..PLAIN
+        requests: HOOKS,
+        ..THREE_OWNERS
     };
     check_model("automatic locks of two checkouts", scenario);
 }
 
 #[test]
 fn rules_hold_for_requests_with_several_paths() {
-    const PAIRS: &[Wish] = &[take(&["a", "b"]), take(&["b", "c"]), take(&["a"]), take(&["c"])];
-    check_model("requests for several paths", Scenario { wishes: PAIRS, ..PLAIN });
+    const PAIRS: &[LockRequest] = &[
+        exclusive(&["a", "b"]),
+        exclusive(&["b", "c"]),
+        exclusive(&["a"]),
+        exclusive(&["c"]),
+    ];
+    check_model(
+        "requests for several paths",
+        Scenario {
+            requests: PAIRS,
+            ..THREE_OWNERS
+        },
+    );
 }
 
 /// Four owners with two requests each are too many to check exhaustively, so this only checks a sample.
@@ -157,10 +168,10 @@ fn rules_hold_in_a_sample_of_a_large_scenario() {
     let env_number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let scenario = Scenario {
         owners: &[None, Some(0), Some(0), None],
-        held: 3,
-        asked: 2,
-        ends: 1,
-        ..PLAIN
+        max_locks: 3,
+        max_waiting: 2,
+        max_ended: 1,
+        ..THREE_OWNERS
     };
     let states = env_number(STATES_VAR, size::pick(QUICK_STATES, 20_000));
     check_sample("a family", &scenario, states, env_number(SEED_VAR, 1) as u64);
@@ -168,7 +179,7 @@ fn rules_hold_in_a_sample_of_a_large_scenario() {
 
 /// Asserts that a property is violated if `guard` is disabled.
 fn assert_guard_is_needed(guard: Guard) {
-    let (property, scenario) = guard.noticed_in();
+    let (property, scenario) = guard.detecting_scenario();
     let path = scenario
         .counterexample(property)
         .unwrap_or_else(|| panic!("without {guard:?}, {property} holds"));
@@ -186,12 +197,12 @@ fn without_the_owner_tree_a_command_waits_for_its_own_agent() {
 
 #[test]
 fn without_skipping_its_own_waiters_an_owner_waits_for_itself() {
-    assert_guard_is_needed(Guard::WaitersForTheAsker);
+    assert_guard_is_needed(Guard::SkipOwnWaiters);
 }
 
 #[test]
 fn without_command_waits_a_deadlock_between_agents_is_missed() {
-    assert_guard_is_needed(Guard::WaitsBelow);
+    assert_guard_is_needed(Guard::DescendantWaits);
 }
 
 #[test]
@@ -201,10 +212,10 @@ fn without_the_queue_a_late_request_comes_first() {
 
 #[test]
 fn without_the_cycle_search_a_deadlock_is_missed() {
-    assert_guard_is_needed(Guard::Search);
+    assert_guard_is_needed(Guard::DeadlockDetection);
 }
 
 #[test]
 fn without_rechecks_a_cycle_closed_by_a_release_is_missed() {
-    assert_guard_is_needed(Guard::Looks);
+    assert_guard_is_needed(Guard::Polling);
 }

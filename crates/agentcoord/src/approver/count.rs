@@ -60,8 +60,7 @@ impl From<&RequestApproval> for Terms {
 
 /// A running tally of votes, in which each person and each key counts once.
 #[derive(Debug)]
-// RENAME: Tally
-pub(crate) struct Counting<'a> {
+pub(crate) struct Tally<'a> {
     roll: &'a Roll,
     namespace: &'a str,
     terms: &'a Terms,
@@ -74,7 +73,7 @@ pub(crate) struct Counting<'a> {
     rejections: u32,
 }
 
-impl<'a> Counting<'a> {
+impl<'a> Tally<'a> {
     pub(crate) fn new(
         roll: &'a Roll,
         namespace: &'a str,
@@ -130,8 +129,7 @@ impl<'a> Counting<'a> {
     }
 
     /// Returns the number of votes for and against.
-    // RENAME: vote_counts
-    pub(crate) fn result(&self) -> (u32, u32) {
+    pub(crate) fn vote_counts(&self) -> (u32, u32) {
         (self.approvals, self.rejections)
     }
 }

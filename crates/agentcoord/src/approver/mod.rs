@@ -18,7 +18,7 @@ use agentcoord_core::{Error, Result};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-pub(crate) use count::{Counting, Terms};
+pub(crate) use count::{Tally, Terms};
 pub use signature::Doubt;
 pub use signers::Roll;
 
@@ -80,7 +80,7 @@ impl KeyList {
 /// # Errors
 /// `Invalid` if the file can't be read. The error names the setting and the file.
 pub fn read_named(field: &'static str, path: &Path) -> Result<Vec<u8>> {
-    agentcoord_fs::open::read_named(path, MAX_KEY_LIST_BYTES).map_err(|error| {
+    agentcoord_fs::open::read_user_file(path, MAX_KEY_LIST_BYTES).map_err(|error| {
         let allowed = format!("a readable file no larger than 1 MiB ({error})");
         Error::invalid(field, path.display().to_string(), allowed)
     })

@@ -32,7 +32,7 @@ pub(super) async fn find_needs(
         if let Some(waiting_for) = WaitingFor::from_agent(agent) {
             needs.push(terminal_need(agent, waiting_for));
         } else if !requesters.contains(agent.name.as_str()) {
-            suspects.extend(Suspect::of(agent, duration::millis(stuck_after)));
+            suspects.extend(Suspect::detect(agent, duration::millis(stuck_after)));
         }
     }
 

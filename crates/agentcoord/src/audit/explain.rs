@@ -20,7 +20,7 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
         reason,
     };
 
-    let checkpoint = AuditCheckpoint::of(connection.host().namespace());
+    let checkpoint = AuditCheckpoint::new(connection.host().namespace());
     let heads = checkpoint.read()?;
     let report = verify(connection, Vec::new(), |_| ()).await?;
 

@@ -19,7 +19,7 @@ use crate::connection::Connection;
 /// `Corrupt` if an entry or the latest seal is missing. Call [`verify`](super::verify) for details.
 pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let store = connection.store().await?;
-    let saved_heads = AuditCheckpoint::of(connection.host().namespace())
+    let saved_heads = AuditCheckpoint::new(connection.host().namespace())
         .read()
         .unwrap_or_default();
     let saved_seq = saved_heads.first().map_or(0, |head| head.seq);
@@ -80,7 +80,7 @@ fn compute_seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
 
         head = head.then(record.at, &record.entry);
         hashes.push_str(&head.hash.to_string());
-        labels.push_str(&label::of(&record.entry));
+        labels.push_str(&label::for_entry(&record.entry));
     }
 
     let body = SealAudit {
@@ -116,7 +116,7 @@ fn find_head(places: &[Place], seq: u64) -> Result<Head> {
 /// already known to be in the log.
 #[boxed]
 async fn save_checkpoint(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
-    let checkpoint = AuditCheckpoint::of(connection.host().namespace());
+    let checkpoint = AuditCheckpoint::new(connection.host().namespace());
     let look_up_head = async |seq| match heads.iter().find(|head| head.seq == seq) {
         Some(head) => Ok(*head),
         None => read_head(store, seq).await,

@@ -77,7 +77,7 @@ impl Report {
 /// # Errors
 /// `Corrupt` if the head saved in the state directory is unreadable. This also fails if the backend is unreachable.
 pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress: impl FnMut(u64)) -> Result<Report> {
-    let checkpoint = AuditCheckpoint::of(connection.host().namespace());
+    let checkpoint = AuditCheckpoint::new(connection.host().namespace());
     let heads = checkpoint.read()?;
     let anchored = anchors.iter().map(|anchor| anchor.head).max_by_key(|head| head.seq);
 
@@ -111,7 +111,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
         Some(Stop::Misfit(mut search)) => {
             let mut pages = read_ahead(&store, extent.entries);
             while let Some(page) = pages.recv().await {
-                search.look(page?);
+                search.examine(page?);
             }
             Some(search.conclude())
         }

@@ -85,7 +85,7 @@ impl Connection {
         let Claim::Claimed(claim) = self.claim(actor, body).await? else {
             return Ok(None);
         };
-        let claimed = Claimed::new(self.clone(), actor.clone(), claim);
+        let claimed = UnreadClaim::new(self.clone(), actor.clone(), claim);
 
         let detail = claimed.read().await;
         if detail.is_err() {
@@ -108,8 +108,11 @@ impl Connection {
     /// Cancel-safe. If the future is dropped while the request is in flight, the tasks still finish and nothing stays
     /// claimed.
     #[boxed]
-    // RENAME: finish_and_claim
-    pub(crate) async fn turn(&self, actor: &Actor, body: TurnTasks) -> Result<(Vec<Ended>, Vec<Claimed>)> {
+    pub(crate) async fn finish_and_claim(
+        &self,
+        actor: &Actor,
+        body: TurnTasks,
+    ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
         let request = self.next_number().await;
         let number = request.number;
 
@@ -128,7 +131,7 @@ impl Connection {
         let Turned { ends, claims } = outcome?;
         let claims = claims
             .into_iter()
-            .map(|claim| Claimed::new(self.clone(), actor.clone(), claim));
+            .map(|claim| UnreadClaim::new(self.clone(), actor.clone(), claim));
         Ok((ends, claims.collect()))
     }
 
@@ -143,20 +146,18 @@ impl Connection {
 }
 
 /// The result of finishing one task.
-// RENAME: FinishResult
-pub(crate) type Ended = Result<TaskChanged, Refusal>;
+pub(crate) type FinishResult = Result<TaskChanged, Refusal>;
 
-/// A claim that is released on drop unless it is kept.
+/// A claim whose task hasn't been read yet. It's released on drop, unless it has been kept.
 #[derive(Debug)]
-// RENAME: ClaimGuard
-pub(crate) struct Claimed {
+pub(crate) struct UnreadClaim {
     connection: Connection,
     actor: Actor,
     claim: ClaimRef,
     is_kept: bool,
 }
 
-impl Claimed {
+impl UnreadClaim {
     pub(crate) fn new(connection: Connection, actor: Actor, claim: ClaimRef) -> Self {
         Self {
             connection,
@@ -196,7 +197,7 @@ impl Claimed {
     }
 }
 
-impl Drop for Claimed {
+impl Drop for UnreadClaim {
     fn drop(&mut self) {
         if !self.is_kept {
             self.connection.unclaim_later(&self.actor, &self.claim);

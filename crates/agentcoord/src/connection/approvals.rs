@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::Connection;
 use super::consumer::Consumer;
 use super::subscription::Subscription;
-use crate::approver::{Counting, Doubt, Roll, Terms};
+use crate::approver::{Doubt, Roll, Tally, Terms};
 use crate::audit_entry::Entry;
 
 /// A person's vote, before it is cast.
@@ -197,7 +197,7 @@ impl Connection {
         let roll = approvers.read()?;
         let terms = Terms::from(approval);
         let record = (approval.expires_at, approval.requested_by.as_str());
-        let mut tally = Counting::new(&roll, self.namespace(), &terms, record, wall_time());
+        let mut tally = Tally::new(&roll, self.namespace(), &terms, record, wall_time());
         for earlier in &approval.votes {
             // Earlier votes that don't count are ignored.
             drop(tally.add(earlier));
@@ -234,7 +234,7 @@ impl Connection {
         let roll = approvers.read()?;
         let terms = Terms::from(approval);
         let record = (approval.expires_at, approval.requested_by.as_str());
-        let mut tally = Counting::new(&roll, self.namespace(), &terms, record, wall_time());
+        let mut tally = Tally::new(&roll, self.namespace(), &terms, record, wall_time());
 
         let doubts = approval.votes.iter().map(|vote| tally.add(vote).err()).collect();
         Ok(Some(doubts))
@@ -316,7 +316,7 @@ impl Connection {
             Actor::Session(_) | Actor::System => decision.requested_by.clone(),
         };
         let record = (decision.expires_at, requester.as_str());
-        let mut tally = Counting::new(roll, self.namespace(), terms, record, wall_time());
+        let mut tally = Tally::new(roll, self.namespace(), terms, record, wall_time());
 
         let mut problems = Vec::new();
         for vote in &decision.votes {
@@ -326,7 +326,7 @@ impl Connection {
             }
         }
 
-        let (approvals, rejections) = tally.result();
+        let (approvals, rejections) = tally.vote_counts();
         let counted = match decision.status {
             ApprovalStatus::Approved => approvals,
             _ => rejections,

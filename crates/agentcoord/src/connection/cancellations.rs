@@ -127,8 +127,7 @@ impl Cancellations {
         })
     }
 
-    // RENAME: wait_until_empty
-    pub(crate) async fn all_over(&self) {
+    pub(crate) async fn wait_until_empty(&self) {
         // This only fails if there's no sender, and `self` is the sender.
         drop(self.outstanding.subscribe().wait_for(|n| *n == 0).await);
     }
@@ -167,6 +166,6 @@ mod tests {
             ),
             "{order:?}"
         );
-        cancellations.all_over().await;
+        cancellations.wait_until_empty().await;
     }
 }

@@ -11,7 +11,7 @@ use agentcoord_fs::sessions;
 
 use super::{Connection, in_doubt};
 use crate::audit_entry::Entry;
-use crate::engine::Style;
+use crate::engine::ProcessLifetime;
 use crate::failover::failback::timing::{probe_interval, take_leadership_if_due, withdraw_outage_report};
 
 /// The most sessions that one waiting command evicts, since each costs it a round trip.
@@ -35,7 +35,7 @@ impl Connection {
     pub async fn housekeeping(&self) {
         self.resolve_in_doubt().await;
 
-        if self.engine().style() == Style::OneShot
+        if self.engine().style() == ProcessLifetime::OneShot
             && let Err(error) = self.fail_back_if_due().await
         {
             tracing::debug!(%error, "switching back to Redis failed");
@@ -132,7 +132,7 @@ impl Connection {
         }
 
         // Do this last, because other processes need the file to tell that the process has exited.
-        sessions::forget(self.host().namespace(), session);
+        sessions::remove_lock_file(self.host().namespace(), session);
         Ok(())
     }
 }

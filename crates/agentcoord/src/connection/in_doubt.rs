@@ -22,13 +22,13 @@ pub(crate) async fn resolve_all(connection: &Connection) -> Result<()> {
     };
 
     let namespace = connection.host().namespace();
-    for mut orphaned in journal.orphaned(epoch) {
-        let requests = orphaned.requests();
+    for mut orphaned in journal.orphaned_slots(epoch) {
+        let requests = orphaned.in_doubt_requests();
         if !requests.is_empty() {
             let csn = void_all(connection, &requests).await?;
-            orphaned.settled(&requests, csn)?;
+            orphaned.mark_resolved(&requests, csn)?;
         }
-        orphaned.tidy(namespace.csn()?);
+        orphaned.prune(namespace.csn()?);
     }
     Ok(())
 }
@@ -41,16 +41,16 @@ pub(crate) async fn resolve_all(connection: &Connection) -> Result<()> {
 pub(super) async fn resolve_own(connection: &Connection) -> Result<()> {
     // There usually aren't any, so avoid opening the backend.
     let open_journal = connection.host().journal_if_open();
-    if open_journal.is_none_or(|journal| journal.in_doubt().is_empty()) {
+    if open_journal.is_none_or(|journal| journal.in_doubt_requests().is_empty()) {
         return Ok(());
     }
     let Some((_, journal)) = active_journal(connection).await? else {
         return Ok(());
     };
 
-    let in_doubt = journal.in_doubt();
+    let in_doubt = journal.in_doubt_requests();
     let csn = void_all(connection, &in_doubt).await?;
-    journal.settled(&in_doubt, csn)
+    journal.mark_resolved(&in_doubt, csn)
 }
 
 /// Returns the current Redis epoch and this process's journal, or `None` if replies aren't being journaled.

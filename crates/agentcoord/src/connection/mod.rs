@@ -27,7 +27,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-pub(crate) use acquire::{Claimed, Ended};
+pub(crate) use acquire::{FinishResult, UnreadClaim};
 use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
@@ -44,17 +44,16 @@ use requests::{Requests, Unresolved};
 use retry_limit::RetryLimit;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
-pub(crate) use ticket_watcher::News;
+pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
 use crate::engine::notifications::Notifications;
-use crate::engine::{ActiveEngine, Opened, Style};
+use crate::engine::{ActiveEngine, Opened, ProcessLifetime};
 use crate::host::Host;
 
 /// The interval of the check that covers for lost wake-ups, and so the longest delay that losing one can cause.
-// RENAME: RECHECK_INTERVAL
-pub(crate) const SAFETY: Duration = Duration::from_secs(5);
+pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
@@ -124,7 +123,7 @@ impl Connection {
     /// # Errors
     /// `Invalid` if the state directory is unusable. `Unavailable` if the active backend is unreachable. `Refused` if
     /// it isn't the one that `config.backend` requires.
-    pub async fn open(config: Config, style: Style) -> Result<Self> {
+    pub async fn open(config: Config, style: ProcessLifetime) -> Result<Self> {
         let connection = Self::unopened(config, style)?;
         connection.ready().await?;
         Ok(connection)
@@ -154,14 +153,14 @@ impl Connection {
     /// # Errors
     /// `Invalid` if the state directory is unusable.
     #[cfg_attr(not(document_internals), doc(hidden))]
-    pub fn unopened(config: Config, style: Style) -> Result<Self> {
+    pub fn unopened(config: Config, style: ProcessLifetime) -> Result<Self> {
         let engine = ActiveEngine::new(config, style)?;
         Ok(Self::new_client(Link::new(engine, Notifications::default())))
     }
 
     /// Opens a workspace for a session. The session is a client of its own, but shares its link with the others.
     pub(crate) async fn for_session(config: Config) -> Result<Self> {
-        let connection = Self::new_client(Link::shared(ActiveEngine::new(config, Style::LongRunning)?));
+        let connection = Self::new_client(Link::shared(ActiveEngine::new(config, ProcessLifetime::LongRunning)?));
         connection.ready().await?;
         Ok(connection)
     }
@@ -285,7 +284,7 @@ impl Connection {
 
         // Hold the lock until the backend is open, so that tasks arriving in the meantime share it.
         let mut opened = link.opened.lock().await;
-        if let Some(opened) = opened.as_ref().filter(|opened| !self.has_moved_on(opened)) {
+        if let Some(opened) = opened.as_ref().filter(|opened| !self.is_outdated(opened)) {
             return Ok(Arc::clone(opened));
         }
 
@@ -440,7 +439,7 @@ impl Connection {
         let outcome = opened.store.engine().step(call).await;
         match &outcome {
             Ok(_) => self.inner.link.engine.report_reply(&opened, verb),
-            Err(error) => self.has_failed(&opened, error, started).await,
+            Err(error) => self.report_failure(&opened, error, started).await,
         }
         outcome
     }
@@ -448,8 +447,7 @@ impl Connection {
     /// Reports that a call that began at `started` failed on this backend. The backend will be reopened for the next
     /// call, unless it already has been.
     #[boxed]
-    // RENAME: report_failure
-    pub(crate) async fn has_failed(&self, failed: &Arc<Opened>, error: &Error, started: Instant) {
+    pub(crate) async fn report_failure(&self, failed: &Arc<Opened>, error: &Error, started: Instant) {
         // Reopening would give the same result.
         if error.disposition() == Disposition::Permanent {
             return;
@@ -469,13 +467,12 @@ impl Connection {
 
     /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this
     /// returns true and the row is read again.
-    // RENAME: is_outdated
-    pub(crate) fn has_moved_on(&self, opened: &Opened) -> bool {
+    pub(crate) fn is_outdated(&self, opened: &Opened) -> bool {
         let engine = match opened.serving.engine {
             EngineKind::Redis => ModeEngine::Redis,
             EngineKind::Files | EngineKind::Memory => ModeEngine::Files,
         };
-        let mode_word = self.host().namespace().word();
+        let mode_word = self.host().namespace().mode_word();
         mode_word.is_none_or(|word| !word.serves(opened.epoch, engine))
     }
 
@@ -518,7 +515,7 @@ impl Connection {
 
         self.inner.link.unsubscribe_departed(&opened).await;
         if let Err(error) = opened.wakes.subscribe(&Channel::Client(self.client().clone())).await {
-            self.has_failed(&opened, &error, started).await;
+            self.report_failure(&opened, &error, started).await;
             return Err(error);
         }
 
@@ -577,14 +574,14 @@ mod tests {
         let dir = tempfile::tempdir().map_err(|e| Error::backend("no directory", e))?;
         let mut config = Config::new(dir.path(), dir.path().join("state"));
         config.backend = BackendChoice::Files;
-        let connection = Connection::open(config, Style::OneShot).await?;
+        let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
 
         let failed = connection.opened().await?;
-        connection.has_failed(&failed, &fenced(), Instant::now()).await;
+        connection.report_failure(&failed, &fenced(), Instant::now()).await;
         let fresh = connection.opened().await?;
         assert!(!Arc::ptr_eq(&failed, &fresh));
 
-        connection.has_failed(&failed, &fenced(), Instant::now()).await;
+        connection.report_failure(&failed, &fenced(), Instant::now()).await;
         assert!(Arc::ptr_eq(&fresh, &connection.opened().await?));
         Ok(())
     }

@@ -15,8 +15,8 @@ use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
 use super::housekeeping::Blockers;
-use super::{Connection, SAFETY};
-use crate::engine::Style;
+use super::{Connection, RECHECK_INTERVAL};
+use crate::engine::ProcessLifetime;
 
 /// The longest check interval, for a client with many waits.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -86,10 +86,12 @@ impl QueuedReply for Claim {
 fn check_interval(blockers: &Blockers, waits: usize) -> Duration {
     match blockers {
         // Checking on a lock can grant it or detect a deadlock, without any wake-up.
-        Blockers::Holders(_) => SAFETY,
+        Blockers::Holders(_) => RECHECK_INTERVAL,
         Blockers::Workers(_) => {
             let waits = u32::try_from(waits).unwrap_or(u32::MAX);
-            CHECK_SPACING.saturating_mul(waits).clamp(SAFETY, MAX_CHECK_INTERVAL)
+            CHECK_SPACING
+                .saturating_mul(waits)
+                .clamp(RECHECK_INTERVAL, MAX_CHECK_INTERVAL)
         }
     }
 }
@@ -112,7 +114,7 @@ pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
         Ok(reply) => reply.is_blocked(),
         Err(error) => matches!(error, Error::Held { .. }),
     };
-    let is_command = connection.engine().style() == Style::OneShot;
+    let is_command = connection.engine().style() == ProcessLifetime::OneShot;
     if is_blocked && is_command && connection.evict_dead(blockers).await > 0 {
         return wait_in_queue(connection, actor, body, wait, blockers).await;
     }
@@ -142,7 +144,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     let mut subscribe_retries = None;
     let mut switches = None;
 
-    let mut should_check_blockers = connection.engine().style() == Style::OneShot;
+    let mut should_check_blockers = connection.engine().style() == ProcessLifetime::OneShot;
     let _wait_guard = Arc::clone(connection.wait_counter());
 
     let withdraw = |cancelled| Some(V::Reply::cancellation(actor.clone(), cancelled));
@@ -174,7 +176,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
         in_flight.if_dropped = withdraw(CancelledRequest::queued(number, None));
         is_queued = true;
 
-        let switches = switches.get_or_insert_with(|| connection.engine().switches());
+        let switches = switches.get_or_insert_with(|| connection.engine().watch_switches());
         let was_subscribed = match connection.subscribe_to_tickets().await {
             Ok(serial) => {
                 subscribe_retries = None;
@@ -224,9 +226,9 @@ mod tests {
     fn many_task_waits_are_checked_less_often() {
         let task_interval = |waits| check_interval(&Blockers::Workers(None), waits);
 
-        assert_eq!([1, 10].map(task_interval), [SAFETY; 2]);
+        assert_eq!([1, 10].map(task_interval), [RECHECK_INTERVAL; 2]);
         assert_eq!(task_interval(32), Duration::from_secs(16));
         assert_eq!([60, 5_000, usize::MAX].map(task_interval), [MAX_CHECK_INTERVAL; 3]);
-        assert_eq!(check_interval(&Blockers::Holders(Vec::new()), 5_000), SAFETY);
+        assert_eq!(check_interval(&Blockers::Holders(Vec::new()), 5_000), RECHECK_INTERVAL);
     }
 }

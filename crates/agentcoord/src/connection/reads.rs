@@ -38,7 +38,7 @@ impl ActiveReads {
                 Ok(opened) => match read(Arc::clone(opened.store.engine())).await {
                     Ok(value) => return Ok(value),
                     Err(error) => {
-                        self.connection.has_failed(&opened, &error, started).await;
+                        self.connection.report_failure(&opened, &error, started).await;
                         error
                     }
                 },

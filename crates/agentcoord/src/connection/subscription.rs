@@ -7,7 +7,7 @@ use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::{Connection, SAFETY};
+use super::{Connection, RECHECK_INTERVAL};
 use crate::engine::notifications::Interest;
 
 /// A subscription to one or more channels.
@@ -34,7 +34,7 @@ impl<'a> Subscription<'a> {
             channels,
             interests,
             subscribed: None,
-            switches: connection.engine().switches(),
+            switches: connection.engine().watch_switches(),
         }
     }
 
@@ -52,7 +52,7 @@ impl<'a> Subscription<'a> {
             }
         }
 
-        let next_check = Instant::now() + SAFETY;
+        let next_check = Instant::now() + RECHECK_INTERVAL;
         let wake_at = deadline.map_or(next_check, |at| at.min(next_check));
         tokio::select! {
             _ = select_all(self.interests.iter().map(|interest| Box::pin(interest.changed()))) => {}
@@ -86,7 +86,7 @@ impl<'a> Subscription<'a> {
 
         for channel in &self.channels {
             if let Err(error) = opened.wakes.subscribe(channel).await {
-                self.connection.has_failed(&opened, &error, started).await;
+                self.connection.report_failure(&opened, &error, started).await;
                 return Err(error);
             }
         }

@@ -26,7 +26,7 @@ impl Connection {
     /// Returns whether the configured Redis server is out of memory.
     #[doc(hidden)]
     pub async fn is_redis_full(&self) -> bool {
-        matches!(self.host().probe().await, Ok(ProbeResult::Away(error)) if is_out_of_memory(&error))
+        matches!(self.host().probe().await, Ok(ProbeResult::Unresponsive(error)) if is_out_of_memory(&error))
     }
 
     /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit
@@ -98,10 +98,10 @@ impl Connection {
     /// `Refused` if the current namespace has a live session.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn join(&self, namespace: &str) -> Result<()> {
-        if let Some(row) = self.host().namespace().row()? {
+        if let Some(row) = self.host().namespace().mode_row()? {
             engine::ensure_no_live_sessions(self.engine(), &row).await?;
         }
-        self.host().state_dir().use_namespace(namespace)
+        self.host().state_dir().set_default_namespace(namespace)
     }
 
     /// Opens the Redis workspace to other hosts, and records that in the audit log. A shared workspace never fails over

@@ -10,26 +10,23 @@ use crate::engine::notifications::Interest;
 
 /// Watches for anything that may affect one ticket.
 #[derive(Debug)]
-// RENAME: TicketWatcher
-pub(crate) struct News {
+pub(crate) struct TicketWatcher {
     interest: Interest,
     switches: watch::Receiver<u64>,
 }
 
-impl News {
+impl TicketWatcher {
     /// Starts watching a ticket. Without one, this only watches for backend switches.
-    // RENAME: new
-    pub(crate) fn about(ticket: Option<&Ticket>, connection: &Connection) -> Self {
+    pub(crate) fn new(ticket: Option<&Ticket>, connection: &Connection) -> Self {
         let topic = ticket.map_or("", Ticket::as_str);
         Self {
             interest: connection.notifications().subscribe(topic),
-            switches: connection.engine().switches(),
+            switches: connection.engine().watch_switches(),
         }
     }
 
     /// Waits for a wake-up or a backend switch, but no longer than `timeout`, because wake-ups can be lost.
-    // RENAME: wait
-    pub(crate) async fn next(&mut self, timeout: Duration) {
+    pub(crate) async fn wait(&mut self, timeout: Duration) {
         tokio::select! {
             () = self.interest.changed() => {}
             _ = self.switches.changed() => {}

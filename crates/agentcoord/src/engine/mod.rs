@@ -46,10 +46,6 @@ pub enum ProcessLifetime {
     LongRunning,
 }
 
-/// The old name of [`ProcessLifetime`].
-#[deprecated(note = "renamed to `ProcessLifetime`")]
-pub type Style = ProcessLifetime;
-
 /// The workspace's active backend, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Serving {
@@ -129,7 +125,7 @@ pub(crate) struct ActiveEngine {
 
 struct Inner {
     host: Host,
-    style: Style,
+    style: ProcessLifetime,
     serial: AtomicU64,
     /// Notifies waiting tasks when the backend changes.
     switches: watch::Sender<u64>,
@@ -138,7 +134,7 @@ struct Inner {
 }
 
 impl ActiveEngine {
-    pub(crate) fn new(config: Config, style: Style) -> Result<Self> {
+    pub(crate) fn new(config: Config, style: ProcessLifetime) -> Result<Self> {
         let inner = Inner {
             host: Host::new(config)?,
             style,
@@ -153,13 +149,12 @@ impl ActiveEngine {
         &self.inner.host
     }
 
-    pub(crate) fn style(&self) -> Style {
+    pub(crate) fn style(&self) -> ProcessLifetime {
         self.inner.style
     }
 
     /// Returns a receiver that's notified when the backend or epoch changes.
-    // RENAME: watch_switches
-    pub(crate) fn switches(&self) -> watch::Receiver<u64> {
+    pub(crate) fn watch_switches(&self) -> watch::Receiver<u64> {
         self.inner.mode_watch.get_or_init(|| {
             let sender = self.inner.switches.clone();
             let started = ModeWatch::start(self.host().namespace(), move || sender.send_modify(|n| *n += 1));
@@ -181,7 +176,7 @@ impl ActiveEngine {
 
         let detector = self.host().detector();
         detector.suspect(opened.epoch, started);
-        if let Some(gap) = Gap::behind(error) {
+        if let Some(gap) = Gap::from_error(error) {
             detector.record_gap(opened.epoch, gap);
         }
     }
@@ -189,7 +184,7 @@ impl ActiveEngine {
     /// Reports a reply from Redis. Only verbs that a full Redis would refuse count, because the others succeed even on
     /// a server that accepts no writes.
     pub(crate) fn report_reply(&self, opened: &Opened, verb: &str) {
-        let is_write = Script::of(verb).is_some_and(|script| !script.allow_oom);
+        let is_write = Script::for_verb(verb).is_some_and(|script| !script.allow_oom);
         let detector = self.host().detector();
         if is_write && opened.serving.engine == EngineKind::Redis && detector.is_suspected(opened.epoch) {
             detector.clear(opened.epoch);
@@ -255,14 +250,14 @@ impl ActiveEngine {
             });
         }
 
-        let engine = host.redis_engine(&row)?.waking(notifications.sink());
+        let engine = host.redis_engine(&row)?.with_wake_sink(notifications.sink());
         let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
-        let is_command = self.style() == Style::OneShot && !row.is_journaled();
+        let is_command = self.style() == ProcessLifetime::OneShot && !row.is_journaled();
 
         // A server that lost changes without restarting would be admitted again. Only the check below detects the loss.
         let admitted = if host.detector().is_suspected(row.epoch) {
             None
-        } else if is_first && is_command && host.url()?.names_the_server() {
+        } else if is_first && is_command && host.url()?.is_direct() {
             // The admission is sent along with the command's first read. If it fails, the backend is reopened.
             Some(Ok(()))
         } else {
@@ -308,7 +303,7 @@ impl ActiveEngine {
     /// Opens Redis exactly as the row describes it, or returns an error.
     #[boxed]
     async fn open_redis_exactly(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
-        let engine = self.host().redis_engine(row)?.waking(notifications.sink());
+        let engine = self.host().redis_engine(row)?.with_wake_sink(notifications.sink());
         engine.admit().await?;
         self.wrap_redis(row, engine).await
     }
@@ -338,10 +333,10 @@ impl ActiveEngine {
 
         let journal = host.journal()?;
         let replica = host.namespace().csn()?;
-        journal.begin(epoch, replica);
+        journal.begin_epoch(epoch, replica);
 
-        if self.style() == Style::OneShot {
-            let known = journal.known(epoch);
+        if self.style() == ProcessLifetime::OneShot {
+            let known = journal.high_watermark(epoch);
             if let Err(error) = replicate::advance_if_behind(host, &engine, known, replica).await {
                 tracing::debug!(%error, "the replica is behind");
             }

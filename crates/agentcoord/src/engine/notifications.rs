@@ -77,7 +77,7 @@ impl Notifications {
         let channel = Some(Channel::Client(client.clone()));
 
         for (topic, waiting) in self.topics.lock().iter() {
-            if Channel::of(topic) == channel {
+            if Channel::from_topic(topic) == channel {
                 waiting.notify();
             }
         }

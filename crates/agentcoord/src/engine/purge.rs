@@ -10,12 +10,12 @@ use agentcoord_core::mode::Goal;
 use agentcoord_core::record::Counts;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase, StateDir};
-use agentcoord_redis::{Closing, Deadlines, Meta, upgrade};
+use agentcoord_redis::{Deadlines, Meta, RetireOutcome, upgrade};
 use agentcoord_system::files::MOVES_WHILE_OPEN;
 
 use super::notifications::Notifications;
 use super::switch::ensure_no_live_sessions;
-use super::{ActiveEngine, Style};
+use super::{ActiveEngine, ProcessLifetime};
 use crate::config::{BackendChoice, Config};
 use crate::host::Host;
 use crate::mode;
@@ -87,7 +87,7 @@ impl Purge {
             ..config
         };
         Ok(Self {
-            engine: ActiveEngine::new(config, Style::OneShot)?,
+            engine: ActiveEngine::new(config, ProcessLifetime::OneShot)?,
         })
     }
 
@@ -195,7 +195,8 @@ impl Purge {
 
                 let url = host.url()?;
                 let name = host.namespace().name();
-                Ok(deleted + agentcoord_redis::purge(&url, name, &meta.instance, Deadlines::default()).await?)
+                Ok(deleted
+                    + agentcoord_redis::purge_namespace(&url, name, &meta.instance, Deadlines::default()).await?)
             }
             // Redis holds an unrelated namespace, or an interrupted purge already deleted this one.
             _ if !is_active => Ok(0),
@@ -213,11 +214,12 @@ impl Purge {
         let name = host.namespace().name();
 
         for _ in 0..MAX_CLOSE_ATTEMPTS {
-            match agentcoord_redis::retire(&host.url()?, name, meta, !is_active, Deadlines::default()).await? {
-                Closing::Closed(deleted) => return Ok(deleted),
+            match agentcoord_redis::retire_namespace(&host.url()?, name, meta, !is_active, Deadlines::default()).await?
+            {
+                RetireOutcome::Closed(deleted) => return Ok(deleted),
                 // Expired sessions don't count.
-                Closing::Lived(_) => ensure_no_live_sessions(&self.engine, row).await?,
-                Closing::Changed => {}
+                RetireOutcome::HasSessions(_) => ensure_no_live_sessions(&self.engine, row).await?,
+                RetireOutcome::Changed => {}
             }
         }
 
@@ -237,9 +239,9 @@ pub(crate) async fn delete_old_copies(host: &Host) -> Result<bool> {
     let lock = host.lock_mode().await?;
     let row = lock.publish()?;
 
-    let mut has_deleted = agentcoord_fs::upgrade::forget_earlier(namespace)?;
+    let mut has_deleted = agentcoord_fs::upgrade::delete_backups(namespace)?;
     if row.is_some_and(|row| row.engine == ModeEngine::Redis && row.phase == Phase::Serving) {
-        has_deleted |= upgrade::forget_earlier(&host.url()?, namespace.name(), host.deadlines()).await?;
+        has_deleted |= upgrade::delete_leftovers(&host.url()?, namespace.name(), host.deadlines()).await?;
     }
     Ok(has_deleted)
 }

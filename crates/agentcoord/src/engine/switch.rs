@@ -53,7 +53,7 @@ pub(crate) async fn switch_backend(engine: &ActiveEngine, to: EngineKind, by: &s
         from: EngineKind::Redis,
         to,
         epoch: row.epoch,
-        records: host.namespace().records()?,
+        records: host.namespace().count_records()?,
     })
 }
 

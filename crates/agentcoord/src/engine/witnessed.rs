@@ -11,7 +11,7 @@ use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result};
 use agentcoord_fs::SeenChanges;
-use agentcoord_redis::{RedisEngine, Stepped};
+use agentcoord_redis::{RedisEngine, StepOutcome};
 use async_trait::async_trait;
 use serde::de::IgnoredAny;
 
@@ -43,7 +43,7 @@ impl Engine for WitnessedEngine {
     }
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
-        let Stepped::Done(reply) = self.redis.step_if_whole(&call, self.seen.last()).await? else {
+        let StepOutcome::Done(reply) = self.redis.step_unless_lost(&call, self.seen.last()).await? else {
             self.host.detector().record_loss(self.epoch());
             return Err(Error::unavailable("Redis has lost changes that it had acknowledged"));
         };

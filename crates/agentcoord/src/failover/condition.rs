@@ -67,7 +67,7 @@ pub enum RedisNow {
 /// `Unavailable` if the state directory can't be read.
 #[boxed]
 pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
-    let Some(row) = host.namespace().row()? else {
+    let Some(row) = host.namespace().mode_row()? else {
         return Ok(None);
     };
     let wants_redis = host.backend_choice() != BackendChoice::Files;
@@ -76,13 +76,13 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
     let (journal_bytes, journals) = journal::size(host.namespace());
     let replica = host.namespace().csn()?;
     // This mark can lag behind the replica.
-    let known = journal::known(host.namespace(), row.epoch).unwrap_or(replica);
+    let known = journal::high_watermark(host.namespace(), row.epoch).unwrap_or(replica);
 
     let mut risks = Vec::new();
     let mut redis = RedisNow::NotAsked;
     if is_redis || wants_redis {
         let probe = host.probe().await?;
-        if is_redis && let ProbeResult::There(server) = &probe {
+        if is_redis && let ProbeResult::Ready(server) = &probe {
             risks = relevant_risks(row.is_journaled(), server.risks.clone());
         }
         redis = classify_redis(host, &row, probe).await;
@@ -111,14 +111,14 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
 
 async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> RedisNow {
     let server = match probe {
-        ProbeResult::There(server) => server,
-        ProbeResult::Gone(error) | ProbeResult::Away(error) | ProbeResult::Replica(error) => {
+        ProbeResult::Ready(server) => server,
+        ProbeResult::Down(error) | ProbeResult::Unresponsive(error) | ProbeResult::Replica(error) => {
             return RedisNow::Away(error_reason(&error));
         }
         ProbeResult::Unusable(error) => return RedisNow::Other(error_reason(&error)),
     };
 
-    let problem = match row.compare(&server.found()) {
+    let problem = match row.compare(&server.to_found()) {
         Finding::Same => return RedisNow::Serves,
         _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
             if row.instance.is_none()

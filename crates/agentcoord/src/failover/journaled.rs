@@ -14,8 +14,8 @@ use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::Journal;
-use agentcoord_fs::journal::Noted;
-use agentcoord_redis::{RedisEngine, RedisFeed, RedisFollower, Stepped};
+use agentcoord_fs::journal::RecordOutcome;
+use agentcoord_redis::{RedisEngine, RedisFeed, RedisFollower, StepOutcome};
 use async_trait::async_trait;
 use tokio::sync::{Mutex, Notify};
 
@@ -57,7 +57,7 @@ impl JournaledEngine {
     /// Fails if Redis is no longer active. Called before sending a request and after journaling its reply.
     fn ensure_active(&self) -> Result<()> {
         let epoch = self.epoch();
-        let mode_word = self.host.namespace().word();
+        let mode_word = self.host.namespace().mode_word();
         if mode_word.is_some_and(|word| word.serves(epoch, ModeEngine::Redis)) {
             return Ok(());
         }
@@ -79,11 +79,11 @@ impl JournaledEngine {
             after,
             events,
         };
-        match self.journal.note(epoch, request, changes)? {
-            Noted::Kept => self.advanced.notify_waiters(),
+        match self.journal.record_reply(epoch, request, changes)? {
+            RecordOutcome::Stored => self.advanced.notify_waiters(),
             // Replies can arrive out of order, and a failover couldn't apply this one without the earlier events.
-            Noted::Early(_) => self.wait_for_journal(last).await?,
-            Noted::Over => self.ensure_active()?,
+            RecordOutcome::OutOfOrder(_) => self.wait_for_journal(last).await?,
+            RecordOutcome::StaleEpoch => self.ensure_active()?,
         }
         failpoint::reached("request/noted");
         self.journal.sync(epoch)?;
@@ -99,7 +99,7 @@ impl JournaledEngine {
 
     /// Advances the replica in the background if the journal is large, in case there's no leader.
     fn advance_replica(&self) {
-        if !self.journal.holds_much() {
+        if !self.journal.is_oversized() {
             return;
         }
         let Ok(guard) = Arc::clone(&self.advancing).try_lock_owned() else {
@@ -160,7 +160,7 @@ impl JournaledEngine {
     async fn catch_up(&self) -> Result<()> {
         loop {
             let after = self.last_journaled();
-            let events = self.redis.log(after, PAGE_SIZE).await?;
+            let events = self.redis.read_log(after, PAGE_SIZE).await?;
             let is_last_page = events.len() < PAGE_SIZE;
 
             self.journal_events(after, events)?;
@@ -178,7 +178,7 @@ impl JournaledEngine {
             after,
             events,
         };
-        if self.journal.note(self.epoch(), None, changes)? == Noted::Over {
+        if self.journal.record_reply(self.epoch(), None, changes)? == RecordOutcome::StaleEpoch {
             return self.ensure_active();
         }
 
@@ -189,7 +189,7 @@ impl JournaledEngine {
 
     /// Returns the last change that this host has journaled.
     fn last_journaled(&self) -> Csn {
-        self.journal.known(self.epoch())
+        self.journal.high_watermark(self.epoch())
     }
 
     /// Journals the reply to a read, along with the changes that it may reflect.
@@ -238,13 +238,13 @@ impl Engine for JournaledEngine {
 
         // If Redis runs the request and then fails, SQLite will need its texts, and the log only has their names.
         self.journal
-            .intend(call.epoch, &call.client, call.request, &call.blobs)?;
+            .record_intent(call.epoch, &call.client, call.request, &call.blobs)?;
         failpoint::reached("request/intended");
 
         loop {
             let known = self.last_journaled();
             match self.redis.step_with_log(&call, known).await? {
-                Stepped::Done(reply) => {
+                StepOutcome::Done(reply) => {
                     failpoint::reached("request/answered");
                     let journaled = self.journal_reply(Some((&call.client, call.request)), reply).await;
 
@@ -256,8 +256,8 @@ impl Engine for JournaledEngine {
                 }
                 // Redis has counted a later change. If the log doesn't have it, it's lost, and reading again would loop
                 // forever.
-                Stepped::Behind => self.catch_up_to(Csn(known.0 + 1)).await?,
-                Stepped::Lost => return Err(self.report_loss()),
+                StepOutcome::Behind => self.catch_up_to(Csn(known.0 + 1)).await?,
+                StepOutcome::Lost => return Err(self.report_loss()),
             }
         }
     }
@@ -296,7 +296,7 @@ impl Engine for JournaledEngine {
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.ensure_active()?;
-        let logged = self.redis.log(after, limit).await?;
+        let logged = self.redis.read_log(after, limit).await?;
         if let Some(last) = logged.last() {
             self.catch_up_to(last.csn).await?;
         }
@@ -349,7 +349,7 @@ struct JournaledFollower {
 #[async_trait]
 impl Follower for JournaledFollower {
     async fn next(&mut self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        let logged = self.follower.log(after, limit).await?;
+        let logged = self.follower.next_logged(after, limit).await?;
         if let Some(last) = logged.last() {
             if self.journaled.last_journaled() < last.csn {
                 self.journaled.catch_up_to(last.csn).await?;

@@ -33,7 +33,7 @@ pub(crate) async fn follow(host: &Host, redis: &Arc<RedisEngine>, is_epoch_over:
     let mut follower = RedisFeed::new(Arc::clone(redis)).follower().await?;
 
     loop {
-        let events = follower.log(csn, PAGE_SIZE).await?;
+        let events = follower.next_logged(csn, PAGE_SIZE).await?;
         failpoint::reached("replica/read");
 
         if events.is_empty() {
@@ -84,7 +84,7 @@ pub(super) async fn apply_log(
     let mut csn = host.namespace().csn()?;
 
     loop {
-        let events = redis.log(csn, PAGE_SIZE).await?;
+        let events = redis.read_log(csn, PAGE_SIZE).await?;
         let is_last_page = events.len() < PAGE_SIZE;
 
         (replica, csn) = apply_page(replica, redis, epoch, events).await?;

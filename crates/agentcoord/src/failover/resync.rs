@@ -22,7 +22,7 @@ const END_OF_LOG: Csn = Csn(u64::MAX);
 /// `Unavailable` on failure. Redis stays active, usually in the same epoch.
 #[boxed]
 pub(crate) async fn resync(host: &Host) -> Result<()> {
-    let row = host.namespace().row()?.ok_or_else(missing_mode_error)?;
+    let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
     if row.engine != ModeEngine::Redis || row.is_journaled() || !row.right_to_take_over {
         return Ok(());
     }
@@ -34,7 +34,7 @@ pub(crate) async fn resync(host: &Host) -> Result<()> {
     let mut replica = Replica::open(host.namespace(), host.config().durability)?;
 
     // Do this before raising the epoch, so that a full disk can't stop the agents, which carry on in Redis.
-    replica.begin_anew(row.epoch, snapshot)?;
+    replica.load_snapshot(row.epoch, snapshot)?;
     let replica = replicate::apply_log(host, replica, &host.redis_engine(&row)?, row.epoch, END_OF_LOG).await?;
 
     let next = ModeRow {

@@ -52,7 +52,7 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     let deadlines = Deadlines::default();
 
     let candidate = (access == Access::Register).then_some(&own);
-    let founder = agentcoord_redis::founder(&url, &commit, candidate, deadlines).await?;
+    let founder = agentcoord_redis::find_founder(&url, &commit, candidate, deadlines).await?;
     let Some(founder) = founder.filter(|founder| !is_named && founder.namespace != own.namespace) else {
         if access == Access::Register {
             agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), deadlines).await?;
@@ -74,7 +74,7 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     }
 
     // Clones on the same machine are separate workspaces, just as they are with SQLite.
-    if choice == BackendChoice::Fallback && founder.is_beside(&own) {
+    if choice == BackendChoice::Fallback && founder.is_on_same_machine(&own) {
         return Ok(());
     }
     Err(owned_elsewhere_error(host, &founder.host))
@@ -85,7 +85,7 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
 #[boxed]
 pub(crate) async fn find_founder(host: &Host) -> Result<Option<Founder>> {
     match first_commit(host).await {
-        Some(commit) => agentcoord_redis::founder(&host.url()?, &commit, None, Deadlines::default()).await,
+        Some(commit) => agentcoord_redis::find_founder(&host.url()?, &commit, None, Deadlines::default()).await,
         None => Ok(None),
     }
 }

@@ -63,7 +63,7 @@ impl Host {
             url => url?,
         };
 
-        let relocated = workspace::settle(&config.root, &config.state_dir)?;
+        let relocated = workspace::create_relocated_state_dir(&config.root, &config.state_dir)?;
         if let Some((settled, _)) = &relocated {
             config.state_dir.clone_from(settled);
         }
@@ -76,17 +76,17 @@ impl Host {
             }
 
             // Record it, so that processes without the URL use the same namespace.
-            state_dir.own_namespace(Some(named))?;
+            state_dir.default_namespace(Some(named))?;
             config.namespace = Some(named.to_owned());
         }
 
         let name = match &config.namespace {
             Some(name) => name.clone(),
-            None => state_dir.own_namespace(None)?,
+            None => state_dir.default_namespace(None)?,
         };
         let namespace = Namespace::open(&state_dir, &name)?;
         if let Some((_, beside)) = &relocated {
-            relocation::refuse_older(beside, &namespace)?;
+            relocation::block_older_releases(beside, &namespace)?;
         }
         upgrade::upgrade(&namespace)?;
 
@@ -117,7 +117,7 @@ impl Host {
 
     /// Returns whether other machines use the repository but can't see its state.
     pub(crate) fn is_isolated(&self) -> bool {
-        let beside = relocation::beside(self.state_dir().path());
+        let beside = relocation::default_location(self.state_dir().path());
         beside.is_some_and(|beside| relocation::is_foreign(&beside)) && self.backend_choice() != BackendChoice::Redis
     }
 
@@ -156,7 +156,7 @@ impl Host {
     /// Abandons a request whose outcome is no longer needed, so that the journal stops waiting for its reply.
     pub(crate) fn abandon_request(&self, client: &Id, request: RequestNo) {
         if let Some(journal) = self.journal_if_open() {
-            journal.give_up(client, request);
+            journal.abandon_request(client, request);
         }
     }
 
@@ -181,13 +181,13 @@ impl Host {
 
     /// Saves the URL for processes that aren't given one.
     pub(crate) fn save_url(&self) -> Result<()> {
-        self.namespace().keep_redis_url(&self.url()?.to_string())
+        self.namespace().save_redis_url(&self.url()?.to_string())
     }
 
     /// Returns which backends this workspace uses, which is never [`BackendChoice::Auto`]. The settings apply until the
     /// workspace has been created in Redis, and from then on its creator's choice does.
     pub(crate) fn backend_choice(&self) -> BackendChoice {
-        let row = self.namespace().row().ok().flatten();
+        let row = self.namespace().mode_row().ok().flatten();
         let created_in_redis = row.filter(|row| row.instance.is_some());
 
         match (self.config().backend, created_in_redis) {
@@ -220,10 +220,10 @@ impl Host {
     #[boxed]
     pub(crate) async fn probe_allowing_full(&self) -> Result<ProbeResult> {
         match self.probe().await? {
-            ProbeResult::Away(error) if agentcoord_redis::is_out_of_memory(&error) => {
+            ProbeResult::Unresponsive(error) if agentcoord_redis::is_out_of_memory(&error) => {
                 let server =
                     agentcoord_redis::server_info(&self.url()?, self.namespace().name(), self.deadlines()).await;
-                Ok(server.map_or_else(ProbeResult::Away, ProbeResult::There))
+                Ok(server.map_or_else(ProbeResult::Unresponsive, ProbeResult::Ready))
             }
             other => Ok(other),
         }
@@ -232,7 +232,7 @@ impl Host {
     /// Probes Redis, and fails unless it's a primary. It may be out of memory.
     #[boxed]
     pub(crate) async fn probe_primary(&self) -> Result<ServerInfo> {
-        self.probe_allowing_full().await?.server()
+        self.probe_allowing_full().await?.into_server_info()
     }
 
     /// Returns the timeouts for Redis. If SQLite may take over, a call times out after half the detection window, to

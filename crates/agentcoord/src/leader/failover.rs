@@ -20,7 +20,7 @@ const REPLICA_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Runs the failover checks for as long as it's polled.
 #[boxed]
 pub(crate) async fn run(connection: &Connection) {
-    let mut switches = connection.engine().switches();
+    let mut switches = connection.engine().watch_switches();
     let mut timer = FailbackTimer::default();
 
     loop {
@@ -60,7 +60,7 @@ async fn check(connection: &Connection, timer: &mut FailbackTimer) -> Result<Dur
 /// Keeps the replica up to date for as long as it is polled.
 #[boxed]
 pub(super) async fn replicate(connection: &Connection) {
-    let mut switches = connection.engine().switches();
+    let mut switches = connection.engine().watch_switches();
 
     loop {
         let outcome = tokio::select! {
@@ -74,7 +74,7 @@ pub(super) async fn replicate(connection: &Connection) {
             Ok(()) => drop(tokio::time::timeout(CHECK_INTERVAL, switches.changed()).await),
             Err(error) => {
                 tracing::debug!(%error, "could not update the replica");
-                if let Some(gap) = Gap::behind(&error) {
+                if let Some(gap) = Gap::from_error(&error) {
                     mark_incomplete(connection, gap).await;
                 }
                 tokio::time::sleep(REPLICA_RETRY_DELAY).await;
@@ -95,5 +95,5 @@ async fn mark_incomplete(connection: &Connection, gap: Gap) {
 async fn follow_log(connection: &Connection) -> Result<()> {
     let opened = connection.opened().await?;
     let Some(redis) = opened.journaled() else { return Ok(()) };
-    replicate::follow(connection.host(), redis, || connection.has_moved_on(&opened)).await
+    replicate::follow(connection.host(), redis, || connection.is_outdated(&opened)).await
 }

@@ -73,7 +73,7 @@ impl Connection {
 #[boxed]
 async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
     let namespace = connection.host().namespace();
-    let Some(_leadership) = LeaderLock::take_if_free(namespace) else {
+    let Some(_leadership) = LeaderLock::try_take(namespace) else {
         return Ok(());
     };
 

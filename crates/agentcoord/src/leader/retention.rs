@@ -74,7 +74,7 @@ fn update_recorded(connection: &Connection, change: impl FnOnce(&mut PruneHistor
     change(&mut recorded);
 
     let text = serde_json::json!(recorded).to_string();
-    if let Err(error) = connection.host().namespace().keep_retention(&text) {
+    if let Err(error) = connection.host().namespace().save_retention(&text) {
         // A read-only state directory mustn't stop the caller, and the next one will try again.
         tracing::debug!(%error, "could not record the retention");
     }

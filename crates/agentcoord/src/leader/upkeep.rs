@@ -185,7 +185,7 @@ impl Leader<'_> {
         let namespace = self.connection.host().namespace();
         for session in sessions::locked_sessions(namespace) {
             if !live.contains_key(&session) && sessions::liveness(namespace, &session) == Liveness::Dead {
-                sessions::forget(namespace, &session);
+                sessions::remove_lock_file(namespace, &session);
             }
         }
     }

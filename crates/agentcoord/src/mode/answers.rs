@@ -58,7 +58,7 @@ impl Decision<'_> {
     fn record_meta(&mut self, meta: Meta) {
         if let Some(server) = &mut self.server {
             server.meta = Some(meta);
-            self.known.redis = Some(Probed::There(server.found()));
+            self.known.redis = Some(Probed::There(server.to_found()));
         }
     }
 
@@ -83,12 +83,12 @@ impl Decision<'_> {
         };
 
         let name = self.host.namespace().name();
-        let meta = agentcoord_redis::found(&self.host.url()?, name, &wanted, Deadlines::default()).await?;
+        let meta = agentcoord_redis::create_namespace(&self.host.url()?, name, &wanted, Deadlines::default()).await?;
         failpoint::reached("mode/founded");
 
         if meta.instance == wanted.instance {
             // What's in SQLite belongs to a namespace that no longer exists.
-            self.host.namespace().begin_anew()?;
+            self.host.namespace().reset()?;
             self.known.has_founded = true;
         }
         self.record_meta(meta);
@@ -97,7 +97,7 @@ impl Decision<'_> {
 
     async fn upgrade_format(&mut self) -> Result<()> {
         let (url, name, server, meta) = self.latest_meta()?;
-        if upgrade::is_earlier(&url, name, meta, self.host.deadlines()).await? {
+        if upgrade::needs_upgrade(&url, name, meta, self.host.deadlines()).await? {
             let meta = upgrade::upgrade(&url, name, server, self.host.copy_deadlines()).await?;
             self.record_meta(meta);
         }
@@ -122,7 +122,7 @@ impl Decision<'_> {
             Deadlines::default()
         };
 
-        let meta = agentcoord_redis::raise(&url, name, meta, &wanted, deadlines).await?;
+        let meta = agentcoord_redis::raise_epoch(&url, name, meta, &wanted, deadlines).await?;
         self.record_meta(meta);
         Ok(())
     }
@@ -136,7 +136,7 @@ impl Decision<'_> {
         let (state, _) = self.host.redis_engine(&meta.served())?.state().await?;
         self.known.is_unused = state.csn == Csn(0);
         if self.known.is_unused {
-            self.host.namespace().begin_anew()?;
+            self.host.namespace().reset()?;
         }
         Ok(())
     }
@@ -150,10 +150,10 @@ impl Decision<'_> {
         failpoint::reached("failover/read");
 
         let now = self.host.clock().read();
-        let installed = match self.lock.install(journals, &now, &failover_entry(row)?) {
+        let installed = match self.lock.complete_failover(journals, &now, &failover_entry(row)?) {
             Ok(installed) => installed,
             Err(error) => {
-                let Some(gap) = Gap::behind(&error) else {
+                let Some(gap) = Gap::from_error(&error) else {
                     return Err(error);
                 };
                 self.known.has_gap = true;
@@ -163,7 +163,7 @@ impl Decision<'_> {
             }
         };
 
-        tracing::info!(epoch = %installed.row.epoch, carried = installed.carried, "SQLite has taken over");
+        tracing::info!(epoch = %installed.row.epoch, carried = installed.replayed_events, "SQLite has taken over");
         if let Goal::CheckRedis(_) | Goal::Serve = self.goal {
             let reason = installed.row.reason.as_deref().unwrap_or("not reachable");
             tracing::warn!("{}", describe_outage(&self.host.redacted_url(), reason));
@@ -193,7 +193,11 @@ impl Decision<'_> {
 
         let context = format!("redis to files, epoch {}", row.epoch);
         let entry = Entry::new(by, "engine_switch", context, reason).encode()?;
-        self.known.row = Some(self.lock.install(journals, &self.host.clock().read(), &entry)?.row);
+        self.known.row = Some(
+            self.lock
+                .complete_failover(journals, &self.host.clock().read(), &entry)?
+                .row,
+        );
         Ok(())
     }
 
@@ -231,14 +235,14 @@ impl Decision<'_> {
                 run: server.run_id.clone(),
                 ..meta.clone()
             };
-            agentcoord_redis::raise(&url, name, meta, &wanted, deadlines).await?
+            agentcoord_redis::raise_epoch(&url, name, meta, &wanted, deadlines).await?
         } else {
             // Other state directories would just carry on in the new epoch, so close the namespace instead.
             let closing = Meta {
                 epoch: row.epoch,
                 ..meta.clone()
             };
-            agentcoord_redis::close(&url, name, &closing, row.attempt, deadlines).await?
+            agentcoord_redis::close_namespace(&url, name, &closing, row.attempt, deadlines).await?
         };
 
         let snapshot = agentcoord_redis::read_snapshot(&url, name, &fenced.generation, deadlines).await?;
@@ -284,7 +288,8 @@ impl Decision<'_> {
         let name = self.host.namespace().name();
         let wanted = self.failback_meta()?;
 
-        let closed = agentcoord_redis::close(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
+        let closed =
+            agentcoord_redis::close_namespace(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
         let is_ours = closed.closed && closed.epoch == wanted.epoch && closed.instance == wanted.instance;
         if !is_ours || closed.schema > SCHEMA_AFTER_FIRST {
             return Err(errors::foreign_namespace_error(self.host));
@@ -299,7 +304,8 @@ impl Decision<'_> {
         let name = self.host.namespace().name();
         let wanted = self.failback_meta()?;
 
-        let opened = agentcoord_redis::reopen(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
+        let opened =
+            agentcoord_redis::reopen_namespace(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
         if opened != wanted {
             return Err(Error::unavailable(
                 "the Redis namespace was changed or flushed during the switch",

@@ -31,8 +31,8 @@ const PROBE_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Returns the current mode row. Only takes the mode lock if there's work to do, such as finishing an interrupted
 /// switch.
 pub(crate) async fn current_row(host: &Host) -> Result<ModeRow> {
-    let word = host.namespace().word();
-    match host.namespace().row()? {
+    let word = host.namespace().mode_word();
+    match host.namespace().mode_row()? {
         Some(row) if row.phase == Phase::Serving && word == Some(row.word()) => Ok(row),
         _ => {
             let host = host.clone();
@@ -116,7 +116,7 @@ pub(crate) async fn reach_goal_with_copy(
 
 /// Returns whether the state in SQLite may replace what's in Redis.
 pub(crate) fn may_fail_back(host: &Host, row: &ModeRow, server: &ServerInfo) -> bool {
-    row.may_replace(&server.found(), allowed_backends(host), host.state_dir().host_id())
+    row.may_replace(&server.to_found(), allowed_backends(host), host.state_dir().host_id())
 }
 
 pub(crate) fn epoch_age(epoch: Epoch) -> Duration {
@@ -153,7 +153,7 @@ fn gather_facts(host: &Host, row: Option<&ModeRow>) -> Result<Known> {
 
     Ok(Known {
         row: None,
-        last: host.namespace().word(),
+        last: host.namespace().mode_word(),
         has_database: true,
         engines: allowed_backends(host),
         host: host.state_dir().host_id().clone(),
@@ -192,7 +192,7 @@ struct Decision<'a> {
 impl<'a> Decision<'a> {
     fn begin(host: &'a Host, lock: &'a ModeLock, goal: Goal) -> Result<Self> {
         let row = lock.publish()?;
-        let has_database = row.is_some() || lock.row()?.is_some();
+        let has_database = row.is_some() || lock.read_row()?.is_some();
 
         let mut known = gather_facts(host, row.as_ref())?;
         known.has_database = has_database;
@@ -297,8 +297,8 @@ async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<
         };
 
         let error = match result {
-            ProbeResult::There(server) => return Ok((Probed::There(server.found()), Ok(server))),
-            ProbeResult::Gone(error) => return Ok((Probed::Gone(error_reason(&error)), Err(error))),
+            ProbeResult::Ready(server) => return Ok((Probed::There(server.to_found()), Ok(server))),
+            ProbeResult::Down(error) => return Ok((Probed::Gone(error_reason(&error)), Err(error))),
             ProbeResult::Unusable(error) => return Err(error),
             // There's no failover in progress that could explain a replica.
             ProbeResult::Replica(error) if known.row.is_none() => {
@@ -307,7 +307,7 @@ async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<
                     reason: error_reason(&error),
                 });
             }
-            ProbeResult::Away(error) | ProbeResult::Replica(error) => error,
+            ProbeResult::Unresponsive(error) | ProbeResult::Replica(error) => error,
         };
 
         if failover_epoch.is_none_or(|epoch| host.detector().record_failed_probe(epoch, host.config().detection)) {

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
-use super::{CoordinationClient, HeldLocks, Pending, Session, Standing};
+use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
 use crate::approver::Approvers;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
@@ -187,8 +187,7 @@ impl SessionBuilder {
     }
 
     /// Keeps a temporary directory for as long as the session.
-    // RENAME: with_temp_dir
-    pub(crate) fn keeping(mut self, dir: Arc<TempDir>) -> Self {
+    pub(crate) fn with_temp_dir(mut self, dir: Arc<TempDir>) -> Self {
         self.temporary = Some(dir);
         self
     }
@@ -279,7 +278,7 @@ impl SessionBuilder {
 
 impl IntoFuture for SessionBuilder {
     type Output = Result<CoordinationClient>;
-    type IntoFuture = Pending<'static, CoordinationClient>;
+    type IntoFuture = BuilderFuture<'static, CoordinationClient>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.open())

@@ -9,17 +9,15 @@ use super::standing::Standing;
 /// Signals when a session has been closed by a call to `close`. It doesn't keep the session open.
 ///
 /// Read-only waits don't need the session, so they continue if it expires or is dropped.
-// RENAME: CloseSignal
-pub(crate) struct Closing {
+pub(crate) struct CloseSignal {
     pub(super) session: Id,
     pub(super) is_requested: watch::Receiver<bool>,
     pub(super) standing: watch::Receiver<Standing>,
 }
 
-impl Closing {
+impl CloseSignal {
     /// Runs `wait` until it finishes. Returns `None` as soon as the session is closed.
-    // RENAME: run_until_closed
-    pub(crate) async fn or<T>(&mut self, wait: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn run_until_closed<T>(&mut self, wait: impl Future<Output = T>) -> Option<T> {
         let closed = async {
             self.is_requested.wait_for(|requested| *requested).await.ok()?;
             drop(self.standing.wait_for(|standing| *standing == Standing::Ended).await);

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use agentcoord_core::agent::{Deregister, Heartbeat};
-use agentcoord_core::engine::end_of;
+use agentcoord_core::engine::session_end_topic;
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, boxed};
@@ -39,7 +39,7 @@ impl Heartbeats {
     ) -> Result<Self> {
         let (close_requests, inbox) = mpsc::unbounded_channel();
         let actor = Actor::Session(session.clone());
-        let topic = end_of(session.as_str(), connection.client());
+        let topic = session_end_topic(session.as_str(), connection.client());
         let candidacy = leader::join(connection);
 
         connection.spawn_background(|connection| {
@@ -83,7 +83,7 @@ impl HeartbeatTask {
         // Send the first heartbeat early, since it subscribes to wake-ups. Short commands will exit before it's due.
         let mut next_heartbeat = Instant::now() + ttl / 30;
         let notifications = connection.notifications().subscribe(topic);
-        let mut switches = connection.engine().switches();
+        let mut switches = connection.engine().watch_switches();
 
         loop {
             tokio::select! {

@@ -30,29 +30,27 @@ pub(crate) struct HeldLocks {
 
 /// The entry for a held lock. Dropping it removes the entry.
 #[derive(Debug)]
-// RENAME: HeldLockEntry
-pub(crate) struct TakenHere {
+pub(crate) struct HeldLockEntry {
     held_locks: HeldLocks,
     id: u64,
 }
 
 impl HeldLocks {
     /// Records a lock and where it was acquired.
-    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, call_site: CallSite) -> TakenHere {
+    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, call_site: CallSite) -> HeldLockEntry {
         let mut state = self.state.lock();
         state.last_id += 1;
 
         let id = state.last_id;
         state.locks.insert(id, HeldLock { paths, mode, call_site });
-        TakenHere {
+        HeldLockEntry {
             held_locks: self.clone(),
             id,
         }
     }
 
     /// Returns a locked path that conflicts with a request, and where it was acquired.
-    // RENAME: find_conflict
-    pub(crate) fn blocking(&self, paths: &[LockPath], mode: LockMode) -> Option<(LockPath, CallSite)> {
+    pub(crate) fn find_conflict(&self, paths: &[LockPath], mode: LockMode) -> Option<(LockPath, CallSite)> {
         let is_requested = |held: &&LockPath| paths.iter().any(|path| path.overlaps(held));
 
         self.state.lock().locks.values().find_map(|lock| {
@@ -65,7 +63,7 @@ impl HeldLocks {
     }
 }
 
-impl Drop for TakenHere {
+impl Drop for HeldLockEntry {
     fn drop(&mut self) {
         self.held_locks.state.lock().locks.remove(&self.id);
     }

@@ -22,10 +22,10 @@ use agentcoord_core::owner::Owner;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, Store};
 pub use builder::SessionBuilder;
-pub(crate) use close_signal::Closing;
+pub(crate) use close_signal::CloseSignal;
 use heartbeat::Heartbeats;
+pub(crate) use held_locks::HeldLockEntry;
 use held_locks::HeldLocks;
-pub(crate) use held_locks::TakenHere;
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -34,8 +34,7 @@ use crate::audit_entry::Entry;
 use crate::connection::Connection;
 
 /// The boxed future that builders return.
-// RENAME: BuilderFuture
-pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
+pub(crate) type BuilderFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// An agent's session, which gives it access to locks, tasks, the message board, approvals and the audit log.
 ///
@@ -200,22 +199,19 @@ impl CoordinationClient {
         self.session.standing.clone()
     }
 
-    // RENAME: close_signal
-    pub(crate) fn closing(&self) -> Closing {
-        Closing {
+    pub(crate) fn close_signal(&self) -> CloseSignal {
+        CloseSignal {
             session: self.session_id().clone(),
             is_requested: self.session.is_closing.subscribe(),
             standing: self.standing(),
         }
     }
 
-    // RENAME: stale_session_error
-    pub(crate) fn lost_session(&self) -> Error {
-        self.closing().error()
+    pub(crate) fn stale_session_error(&self) -> Error {
+        self.close_signal().error()
     }
 
-    // RENAME: held_locks
-    pub(crate) fn taken(&self) -> &HeldLocks {
+    pub(crate) fn held_locks(&self) -> &HeldLocks {
         &self.session.held_locks
     }
 
@@ -236,8 +232,7 @@ impl CoordinationClient {
     }
 
     /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
-    // RENAME: retrying_forever
-    pub(crate) fn patient(&self) -> Self {
+    pub(crate) fn retrying_forever(&self) -> Self {
         Self {
             connection: self.connection.waiting_until(None),
             session: Arc::clone(&self.session),
@@ -260,7 +255,6 @@ impl CoordinationClient {
 }
 
 /// Converts a timeout to milliseconds. `Duration::MAX` means no limit, and becomes `None`.
-// RENAME: timeout_millis
-pub(crate) fn waits(wait: Duration) -> Option<u64> {
+pub(crate) fn timeout_millis(wait: Duration) -> Option<u64> {
     (wait < Duration::MAX).then(|| millis(wait))
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{Failure, Outcome, Tags, Task, encode_result};
-use crate::session::{Pending, waits};
+use crate::session::{BuilderFuture, timeout_millis};
 
 /// Builds a request that finishes a task and claims the next one. Await it to send the request.
 #[derive(Debug)]
@@ -90,7 +90,7 @@ impl Task {
 impl CompleteAndClaimBuilder<'_> {
     /// Sets how long to wait for the next task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
-        self.claim.wait = waits(wait);
+        self.claim.wait = timeout_millis(wait);
         self
     }
 
@@ -120,7 +120,7 @@ impl CompleteAndClaimBuilder<'_> {
                     claim: Some(next),
                 };
 
-                let (replies, mut claims) = connection.turn(client.actor(), batch).await?;
+                let (replies, mut claims) = connection.finish_and_claim(client.actor(), batch).await?;
                 // If the batch's only outcome was refused, it won't have claimed anything.
                 for reply in replies {
                     reply?;
@@ -140,7 +140,7 @@ impl CompleteAndClaimBuilder<'_> {
 
 impl<'a> IntoFuture for CompleteAndClaimBuilder<'a> {
     type Output = Result<Option<Task>>;
-    type IntoFuture = Pending<'a, Option<Task>>;
+    type IntoFuture = BuilderFuture<'a, Option<Task>>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {

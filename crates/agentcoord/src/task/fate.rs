@@ -16,7 +16,7 @@ use agentcoord_core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Tas
 use agentcoord_core::{Result, boxed, limits};
 
 use super::{Outcome, RetryPolicy, Task};
-use crate::connection::{News, SAFETY};
+use crate::connection::{RECHECK_INTERVAL, TicketWatcher};
 
 /// The verbs that only a claim's holder can end it with.
 const HOLDER_VERBS: [&str; 5] = [
@@ -104,19 +104,19 @@ impl Task {
     #[boxed]
     async fn wait_until_over(&self, time_left: Option<Duration>) -> Option<TaskRecord> {
         let ended = async {
-            let mut news = News::about(self.detail.task.ticket.as_ref(), self.client.connection());
+            let mut news = TicketWatcher::new(self.detail.task.ticket.as_ref(), self.client.connection());
             if let Some(left) = time_left {
-                news.next(left.min(SAFETY)).await;
+                news.wait(left.min(RECHECK_INTERVAL)).await;
             }
 
             loop {
                 let pause = match self.check_claim().await {
                     Ok((ClaimStatus::Over, record)) => return record,
-                    Ok((ClaimStatus::Held(left), _)) => left.min(SAFETY),
+                    Ok((ClaimStatus::Held(left), _)) => left.min(RECHECK_INTERVAL),
                     // A failed check says nothing about the claim. If the session ends, we hear about that separately.
-                    Ok((ClaimStatus::Delegated, _)) | Err(_) => SAFETY,
+                    Ok((ClaimStatus::Delegated, _)) | Err(_) => RECHECK_INTERVAL,
                 };
-                news.next(pause).await;
+                news.wait(pause).await;
             }
         };
 

@@ -37,11 +37,11 @@ pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 
 use crate::audit_entry::Entry;
-use crate::connection::Claimed;
+use crate::connection::UnreadClaim;
 use crate::lock::{FileLock, LockBuilder};
 use crate::lock_paths::lock_paths;
 use crate::path_like::PathLike;
-use crate::session::{CoordinationClient, Pending, waits};
+use crate::session::{BuilderFuture, CoordinationClient, timeout_millis};
 
 impl CoordinationClient {
     /// Creates a task from a title or a [`NewTask`].
@@ -193,7 +193,7 @@ pub struct ClaimBuilder<'a> {
 impl ClaimBuilder<'_> {
     /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
-        self.request.wait = waits(wait);
+        self.request.wait = timeout_millis(wait);
         self
     }
 
@@ -207,7 +207,7 @@ impl ClaimBuilder<'_> {
 
 impl<'a> IntoFuture for ClaimBuilder<'a> {
     type Output = Result<Option<Task>>;
-    type IntoFuture = Pending<'a, Option<Task>>;
+    type IntoFuture = BuilderFuture<'a, Option<Task>>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move { claim(self.client, self.request).await })
@@ -218,7 +218,7 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
 pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
     match client.connection().claim(client.actor(), request).await? {
         Claim::Claimed(claim) => {
-            let claimed = Claimed::new(client.connection().clone(), client.actor().clone(), claim);
+            let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);
             Task::read(client.clone(), claimed).await.map(Some)
         }
         Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => Ok(None),
@@ -262,7 +262,7 @@ impl Drop for Task {
 
 impl Task {
     /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
-    pub(crate) async fn read(client: CoordinationClient, claimed: Claimed) -> Result<Self> {
+    pub(crate) async fn read(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
         let detail = claimed.read().await?;
 
         Ok(Self {

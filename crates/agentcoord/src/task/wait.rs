@@ -16,7 +16,7 @@ use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_
 use crate::engine::ProcessLifetime;
 use crate::events::StreamItem;
 use crate::leader;
-use crate::session::{Closing, CoordinationClient, Pending};
+use crate::session::{BuilderFuture, CloseSignal, CoordinationClient};
 
 impl CoordinationClient {
     /// Waits until all the tasks have finished, and returns their outcomes in the same order.
@@ -35,7 +35,7 @@ impl CoordinationClient {
     /// This method is cancel safe. Dropping the future stops the wait, but not the tasks.
     pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
         WaitTasksBuilder {
-            closing: Some(self.closing()),
+            closing: Some(self.close_signal()),
             ..self.connection().wait_tasks(ids)
         }
     }
@@ -68,7 +68,7 @@ impl Connection {
 #[must_use = "the wait only starts when it's awaited"]
 pub struct WaitTasksBuilder {
     connection: Connection,
-    closing: Option<Closing>,
+    closing: Option<CloseSignal>,
     ids: Vec<String>,
     any: bool,
     timeout: Duration,
@@ -104,7 +104,7 @@ impl WaitTasksBuilder {
             return self.wait(self.timeout).await;
         };
 
-        if let Some(outcomes) = closing.or(self.wait(self.timeout)).await {
+        if let Some(outcomes) = closing.run_until_closed(self.wait(self.timeout)).await {
             return outcomes;
         }
 
@@ -170,7 +170,7 @@ impl WaitTasksBuilder {
 
 impl IntoFuture for WaitTasksBuilder {
     type Output = Result<Vec<TaskOutcome>>;
-    type IntoFuture = Pending<'static, Vec<TaskOutcome>>;
+    type IntoFuture = BuilderFuture<'static, Vec<TaskOutcome>>;
 
     fn into_future(self) -> Self::IntoFuture {
         self.run()
@@ -213,7 +213,7 @@ impl WaitTaskBuilder {
 
 impl IntoFuture for WaitTaskBuilder {
     type Output = Result<TaskOutcome>;
-    type IntoFuture = Pending<'static, TaskOutcome>;
+    type IntoFuture = BuilderFuture<'static, TaskOutcome>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move { Ok(self.0.await?.swap_remove(0)) })

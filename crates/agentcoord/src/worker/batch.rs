@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::claim_guard::ClaimGuard;
-use crate::connection::{Claimed, Ended};
+use crate::connection::{FinishResult, UnreadClaim};
 use crate::session::CoordinationClient;
 
 /// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.
@@ -29,7 +29,7 @@ pub(super) struct Entry {
 }
 
 /// The reply to an outcome, and the next task if the slot wanted one.
-type Reply = (Ended, Option<Claimed>);
+type Reply = (FinishResult, Option<UnreadClaim>);
 
 /// A message to a waiting slot.
 enum Message {
@@ -141,7 +141,10 @@ impl Batch {
         }
 
         let client = &self.batcher.client;
-        let result = client.connection().turn(client.actor(), self.to_request()).await;
+        let result = client
+            .connection()
+            .finish_and_claim(client.actor(), self.to_request())
+            .await;
 
         let entries = std::mem::take(&mut self.entries);
         let others = std::mem::take(&mut self.others);

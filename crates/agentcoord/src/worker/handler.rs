@@ -15,16 +15,14 @@ use crate::task::{Failure, Fate, Task};
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A handler with its types erased, so that the worker is compiled here rather than in the user's crate.
-pub(super) type RawHandler = Arc<dyn Fn(Arc<Task>, ClaimOver) -> BoxFuture<'static, Handled> + Send + Sync>;
+pub(super) type RawHandler = Arc<dyn Fn(Arc<Task>, ClaimLost) -> BoxFuture<'static, HandlerResult> + Send + Sync>;
 
 /// Resolves when a running handler's claim is lost, but not if the handler has settled the task itself. The handler
 /// keeps its slot until it returns.
-// RENAME: ClaimLost
-pub type ClaimOver = oneshot::Receiver<()>;
+pub type ClaimLost = oneshot::Receiver<()>;
 
 /// What a handler returns. A result is JSON text. It's ignored if the claim is already over.
-// RENAME: HandlerResult
-pub type Handled = Result<Option<String>, Failure>;
+pub type HandlerResult = Result<Option<String>, Failure>;
 
 pub(super) struct Handler {
     pub(super) start: RawHandler,
@@ -35,7 +33,7 @@ pub(super) struct Handler {
 /// How a handler's run ended.
 pub(super) enum HandlerExit {
     /// It left this outcome for the worker to record.
-    Returned(Handled),
+    Returned(HandlerResult),
     /// The claim ended before the handler returned.
     ClaimEnded(Fate),
 }
@@ -87,7 +85,7 @@ impl Handler {
     }
 }
 
-async fn abort(mut running: JoinSet<Handled>, task: &Task) {
+async fn abort(mut running: JoinSet<HandlerResult>, task: &Task) {
     if tokio::time::timeout(ABORT_TIMEOUT, running.shutdown()).await.is_err() {
         tracing::warn!(
             task = task.id(),

@@ -20,7 +20,7 @@ use std::time::Duration;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
-pub use handler::{ClaimOver, Handled};
+pub use handler::{ClaimLost, HandlerResult};
 use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
 use serde::Serialize;
@@ -41,7 +41,7 @@ impl CoordinationClient {
     /// [`Worker::run`] to start it.
     pub fn worker(&self, tags: impl Tags) -> Worker {
         Worker {
-            client: self.patient(),
+            client: self.retrying_forever(),
             config: SlotConfig {
                 claim: ClaimTask::new(tags.into_list()),
                 limit: u64::MAX,
@@ -318,7 +318,7 @@ impl Worker {
 
         // When the session ends, the slots may stop without an error, which would look like a clean shutdown.
         if client.is_lost() {
-            return Err(client.lost_session());
+            return Err(client.stale_session_error());
         }
 
         let summary = slots.summary();

@@ -181,7 +181,7 @@ impl Slots {
         };
 
         // The last task to finish may have unblocked another, which was offered to the claim that we just dropped.
-        self.client.connection().cancellations().all_over().await;
+        self.client.connection().cancellations().wait_until_empty().await;
         let claimed = self.claim(Some(0)).await?;
         if claimed.is_none() {
             self.pace.stop_if_still_idle(started);
@@ -228,7 +228,7 @@ impl Slots {
     /// Waits for dropped claims to be withdrawn. If that takes too long, it carries on in the background.
     pub(super) async fn wait_for_withdrawals(&self) {
         let connection = self.client.connection();
-        let withdrawn = connection.cancellations().all_over();
+        let withdrawn = connection.cancellations().wait_until_empty();
 
         // A timeout is fine, since the withdrawals don't depend on this call.
         drop(tokio::time::timeout(connection.config().patience, withdrawn).await);

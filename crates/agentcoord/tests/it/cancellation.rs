@@ -6,9 +6,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use agentcoord::{
-    Backend, BackendChoice, Ballot, CoordinationClient, Decision, Error, Live, NewTask, Task, TaskStatus,
+    Backend, BackendChoice, Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus,
 };
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::FutureExt;
@@ -56,7 +56,7 @@ async fn repeat<T>(random: &mut Random, mut call: impl AsyncFnMut() -> T) -> T {
 
 /// Waits until the session has withdrawn its dropped requests, which a new lock request does first.
 async fn withdrawn(client: &CoordinationClient) {
-    let lock = client.lock_file("@unrelated").wait(PATIENCE).await.unwrap();
+    let lock = client.lock_file("@unrelated").wait(TEST_TIMEOUT).await.unwrap();
     lock.release().await.unwrap();
 }
 
@@ -76,7 +76,7 @@ async fn an_approval_is_reported_exactly_once(place: &Place) {
         };
         let (first, second, ()) = tokio::join!(
             repeat(&mut one, async || approval.decision().await.unwrap()),
-            repeat(&mut two, async || approval.decision_within(PATIENCE).await.unwrap()),
+            repeat(&mut two, async || approval.decision_within(TEST_TIMEOUT).await.unwrap()),
             approve,
         );
 
@@ -94,13 +94,13 @@ async fn locks_and_permits_are_never_left_behind(place: &Place) {
     let mut random = Random::new(3);
 
     for round in 0..ROUNDS * 3 {
-        let lock = rival.lock_file("a").wait(PATIENCE).await.unwrap();
+        let lock = rival.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
         let permit = rival.semaphore("model", 1).acquire().await.unwrap();
         let hand_over = async { (lock.release().await.unwrap(), permit.release().await.unwrap()) };
         let request = async {
             match round % 3 {
-                0 => client.lock_file("a").wait(PATIENCE).await?.release().await,
-                1 => client.lock_file("a").wait(PATIENCE).until_free().await,
+                0 => client.lock_file("a").wait(TEST_TIMEOUT).await?.release().await,
+                1 => client.lock_file("a").wait(TEST_TIMEOUT).until_free().await,
                 _ => client.semaphore("model", 1).acquire().await?.release().await,
             }
         };
@@ -130,7 +130,7 @@ async fn claims_never_strand_a_task_or_use_up_an_attempt(place: &Place) {
             match round % 4 {
                 0 => client
                     .claim_task(tag)
-                    .wait(PATIENCE)
+                    .wait(TEST_TIMEOUT)
                     .await
                     .map(|task| drop(task.map(Task::release_on_drop))),
                 1 => client
@@ -155,7 +155,7 @@ async fn claims_never_strand_a_task_or_use_up_an_attempt(place: &Place) {
         let finish = client.worker(tag).run(async |task| Ok(task.attempt()));
         tokio::select! {
             stopped = finish => panic!("the worker has stopped: {stopped:?}"),
-            outcomes = client.wait_tasks(&ids).timeout(PATIENCE) => {
+            outcomes = client.wait_tasks(&ids).timeout(TEST_TIMEOUT) => {
                 for outcome in outcomes.unwrap() {
                     assert_eq!(outcome.result::<u32>().unwrap(), 1, "round {round}");
                 }
@@ -193,7 +193,9 @@ async fn streams_lose_and_repeat_nothing(place: &Place) {
             let event = repeat(&mut random, async || events.next().await.unwrap()).await;
             let raw_event = repeat(&mut random, async || raw_events.next().await.unwrap()).await;
             for (live, last) in [event, raw_event].into_iter().zip(&mut last) {
-                let Live::Event(event) = live else { panic!("{live:?}") };
+                let StreamItem::Event(event) = live else {
+                    panic!("{live:?}")
+                };
                 assert!(last.replace(event.csn.0).is_none_or(|last| event.csn.0 == last + 1));
             }
         }
@@ -253,5 +255,5 @@ async fn wait_that_is_cancelled_during_an_outage_leaves_the_approval_alone() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, nothing_runs).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, nothing_runs).await.unwrap();
 }

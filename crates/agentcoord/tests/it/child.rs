@@ -5,7 +5,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::{BackendChoice, CoordinationClient};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
@@ -117,7 +117,7 @@ async fn locks_and_releases_as_it_is_told() {
     for line in std::io::stdin().lines() {
         let line = line.unwrap();
         match line.split_once(' ') {
-            Some(("lock", path)) => match session.lock_file(path).wait(PATIENCE).await {
+            Some(("lock", path)) => match session.lock_file(path).wait(TEST_TIMEOUT).await {
                 Ok(lock) => {
                     held = Some(lock);
                     say("held");

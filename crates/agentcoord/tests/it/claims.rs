@@ -4,7 +4,7 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
@@ -53,7 +53,7 @@ async fn claimed_task_is_told_as_it_is_stored(place: &Place) {
     assert_is_stored(&session, &next).await;
     assert_eq!(next.detail().depends_on.len(), 1);
     next.fail(Failure::retry("no luck")).await.unwrap();
-    let again = session.claim_task(["a"]).wait(PATIENCE).await.unwrap().unwrap();
+    let again = session.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
     assert_is_stored(&session, &again).await;
     assert_eq!(again.detail().failed_attempts.len(), 1);
     again.release().await.unwrap();
@@ -67,7 +67,7 @@ async fn waited_for_task_is_told_as_it_is_stored(place: &Place) {
         place.session("lead").await.unwrap(),
         place.session("worker").await.unwrap(),
     );
-    let waiting = async { worker.claim_task(["a"]).wait(PATIENCE).await.unwrap().unwrap() };
+    let waiting = async { worker.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap() };
     let giving = async {
         while lead.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {
             tokio::task::yield_now().await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
@@ -52,8 +52,8 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
                 async { approval.decision().await.map(drop) },
                 async { mailbox.next().await.map(drop) },
                 async { feed.next().await.map(drop) },
-                async { client.lock_file("a").wait(PATIENCE).await.map(drop) },
-                async { client.claim_task("none").wait(PATIENCE).await.map(drop) },
+                async { client.lock_file("a").wait(TEST_TIMEOUT).await.map(drop) },
+                async { client.claim_task("none").wait(TEST_TIMEOUT).await.map(drop) },
                 last_event,
             )
         };
@@ -63,7 +63,7 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
             }
             client.close().await
         };
-        let (waits, closed) = tokio::join!(tokio::time::timeout(PATIENCE, waits), close);
+        let (waits, closed) = tokio::join!(tokio::time::timeout(TEST_TIMEOUT, waits), close);
         closed.unwrap();
         let outcomes: [Result<()>; 7] = waits.unwrap().into();
         assert!(outcomes.iter().all(is_closed), "{outcomes:?}");
@@ -102,7 +102,7 @@ async fn dropped_task_is_only_released_on_request(place: &Place) {
         .create_tasks(["Work"; 3].map(NewTask::titled).into())
         .await
         .unwrap();
-    let claim = async || client.claim_task([]).wait(PATIENCE).await.unwrap().unwrap();
+    let claim = async || client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
 
     drop(claim().await);
     let first = claim().await.release_on_drop();
@@ -122,7 +122,7 @@ async fn dropping_a_failed_task_leaves_its_next_attempt_alone(place: &Place) {
         .create_task(NewTask::titled("Work").backoff(Duration::from_millis(1)))
         .await
         .unwrap();
-    let claim = async || client.claim_task([]).wait(PATIENCE).await.unwrap().unwrap();
+    let claim = async || client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
 
     let first = claim().await.release_on_drop();
     first.fail(Failure::retry("broken")).await.unwrap();
@@ -130,7 +130,7 @@ async fn dropping_a_failed_task_leaves_its_next_attempt_alone(place: &Place) {
     drop(first);
 
     // A lock request waits until the release has been sent.
-    let _lock = client.lock_file("a").wait(PATIENCE).await.unwrap();
+    let _lock = client.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
     second.complete(()).await.unwrap();
     client.close().await.unwrap();
 }

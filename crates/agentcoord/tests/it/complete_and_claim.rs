@@ -8,7 +8,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, Task, TaskStatus};
 use agentcoord::{CoordinationClient, Error, Failure};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -81,7 +81,7 @@ async fn end_of_a_task_waits_for_the_next_one(place: &Place) {
     );
     create(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
-    let waiting = tokio::spawn(async move { task.complete_and_claim((), ["a"]).wait(PATIENCE).await });
+    let waiting = tokio::spawn(async move { task.complete_and_claim((), ["a"]).wait(TEST_TIMEOUT).await });
     let second = create(&lead, "second", "a").await;
     assert_eq!(waiting.await.unwrap().unwrap().unwrap().id(), second);
     session.close().await.unwrap();
@@ -118,7 +118,7 @@ async fn dropped_wait_for_the_next_task_has_ended_the_first(place: &Place) {
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
     let waited = tokio::time::timeout(
         Duration::from_millis(100),
-        task.complete_and_claim((), ["a"]).wait(PATIENCE).into_future(),
+        task.complete_and_claim((), ["a"]).wait(TEST_TIMEOUT).into_future(),
     )
     .await;
     assert!(waited.is_err(), "there is no other task");
@@ -140,7 +140,7 @@ async fn end_dropped_at_once_happens_all_the_same_and_claims_nothing(place: &Pla
         let second = create(&lead, "second", "a").await;
         let answered = tokio::select! {
             biased;
-            ended = task.complete_and_claim((), ["a"]).wait(PATIENCE).into_future() => Some(ended),
+            ended = task.complete_and_claim((), ["a"]).wait(TEST_TIMEOUT).into_future() => Some(ended),
             () = std::future::ready(()) => None,
         };
         // The thread of an engine can answer during the first poll. Then nothing was dropped, and the next task is ended.
@@ -166,7 +166,7 @@ async fn end_under_a_lock_that_has_ended_does_not_happen_when_it_is_repeated() {
     let session = place
         .session("worker")
         .redis_url(proxy.url())
-        .patience(PATIENCE)
+        .patience(TEST_TIMEOUT)
         .await
         .unwrap();
     let first = create(&lead, "first", "a").await;

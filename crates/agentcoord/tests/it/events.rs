@@ -6,7 +6,7 @@ use agentcoord::core::audit::AppendAudit;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::{Csn, RequestNo};
 use agentcoord::core::op::{Actor, Op};
-use agentcoord::{EventStream, Live, Store};
+use agentcoord::{EventStream, Store, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::place::Place;
@@ -14,7 +14,7 @@ use crate::place::Place;
 /// The time limit for an event. It is shorter than the interval of the slow poll, which is five seconds.
 const SOON: Duration = Duration::from_secs(4);
 
-async fn next(stream: &mut EventStream) -> Live {
+async fn next(stream: &mut EventStream) -> StreamItem {
     tokio::time::timeout(SOON, stream.next())
         .await
         .expect("told before the slow look")
@@ -24,7 +24,7 @@ async fn next(stream: &mut EventStream) -> Live {
 /// Returns the number of the next item, which must be an event.
 async fn number(stream: &mut EventStream) -> u64 {
     match next(stream).await {
-        Live::Event(event) => event.csn.0,
+        StreamItem::Event(event) => event.csn.0,
         other => panic!("{other:?}"),
     }
 }
@@ -81,9 +81,9 @@ async fn event_reaches_a_waiting_stream_without_a_poll() {
             let seq = other.log_decision("test", "x", "y").await.unwrap();
             let event = loop {
                 match next(&mut stream).await {
-                    Live::Event(event) if event.verb == "audit/append" => break event,
+                    StreamItem::Event(event) if event.verb == "audit/append" => break event,
                     // The leader seals the log at any time.
-                    Live::Event(_) => {}
+                    StreamItem::Event(_) => {}
                     other => panic!("{other:?}"),
                 }
             };
@@ -117,12 +117,12 @@ async fn switch_of_the_engine_is_followed() {
     let mut missing = Vec::new();
     loop {
         match next(&mut early).await {
-            Live::Event(event) if event.csn.0 <= end.0 => missing.push(event.csn.0),
-            Live::Gap { from, to } => {
+            StreamItem::Event(event) if event.csn.0 <= end.0 => missing.push(event.csn.0),
+            StreamItem::Gap { from, to } => {
                 assert_eq!((from.0, to.0), (missing.last().copied().unwrap_or(1) + 1, end.0));
                 break;
             }
-            Live::Event(event) => {
+            StreamItem::Event(event) => {
                 assert_eq!(missing.last().copied(), Some(end.0), "{event:?} came without a gap");
                 break;
             }
@@ -154,7 +154,7 @@ async fn cursor_older_than_the_log_gets_a_gap() {
     let mut stream = ada.connection().events(Some(Csn(2)));
     assert_eq!(
         next(&mut stream).await,
-        Live::Gap {
+        StreamItem::Gap {
             from: Csn(3),
             to: Csn(end - 3)
         }
@@ -173,7 +173,7 @@ async fn cursor_beyond_the_log_is_told_so() {
     let mut stream = ada.connection().events(Some(Csn(end + 5)));
     assert_eq!(
         next(&mut stream).await,
-        Live::Ahead {
+        StreamItem::Ahead {
             since: Csn(end + 5),
             last: Csn(end)
         }
@@ -209,7 +209,7 @@ async fn step_through_another_connection_is_heard_on_files() {
             .await
             .unwrap();
         let event = loop {
-            let Live::Event(event) = next(&mut stream).await else {
+            let StreamItem::Event(event) = next(&mut stream).await else {
                 panic!("no event")
             };
             // The leader of the session writes events of its own, such as seals.
@@ -228,7 +228,7 @@ async fn stream_of_a_client_begins_with_its_call() {
     let client = place.session("ada").await.unwrap();
     let mut events = client.events(None).await.unwrap();
     client.log_decision("test", "the first", "because").await.unwrap();
-    let Live::Event(event) = events.next().await.unwrap() else {
+    let StreamItem::Event(event) = events.next().await.unwrap() else {
         panic!("no event")
     };
     assert_eq!(event.verb, "audit/append");

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 use std::time::Duration;
 
-use agentcoord::{Backend, Ballot, CoordinationClient, EngineKind, Live};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{Backend, Ballot, CoordinationClient, EngineKind, StreamItem};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
@@ -63,7 +63,7 @@ async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClien
     let _workers = [start(place, "worker"), start(place, "worker")];
     let mut events = coord.events(None).await.unwrap();
     drop(all_permits);
-    while !matches!(events.next().await.unwrap(), Live::Event(event) if event.verb == "task/snooze") {}
+    while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/snooze") {}
     halfway();
 
     let mut output = BufReader::new(planner.stdout.take().unwrap()).lines();
@@ -92,7 +92,9 @@ async fn fan_out_survives_a_killed_worker() {
         return fan_out::run(&role).await.unwrap();
     }
 
-    timeout(PATIENCE, run_fan_out(&Place::files(), || {})).await.unwrap();
+    timeout(TEST_TIMEOUT, run_fan_out(&Place::files(), || {}))
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -100,7 +102,9 @@ async fn fan_out_survives_a_killed_worker_and_a_failover() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
 
-    let coord = timeout(PATIENCE, run_fan_out(&place, || server.kill9())).await.unwrap();
+    let coord = timeout(TEST_TIMEOUT, run_fan_out(&place, || server.kill9()))
+        .await
+        .unwrap();
     assert_eq!(coord.store().await.unwrap().kind(), EngineKind::Files);
 }
 

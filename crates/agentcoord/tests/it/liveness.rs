@@ -8,8 +8,8 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{ClaimTask, CompleteTask, CreateTasks, NewTask};
-use agentcoord::{Config, Connection, CoordinationClient, Error, FileLock, Style, process};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{Config, Connection, CoordinationClient, Error, FileLock, ProcessLifetime, process};
+use agentcoord_testkit::TEST_TIMEOUT;
 use rustix::process::Signal;
 
 use crate::child::Process;
@@ -32,18 +32,21 @@ on_both_engines!(
 );
 
 async fn taken(session: &CoordinationClient, path: &str) -> FileLock {
-    session.lock_file(path).wait(PATIENCE).await.unwrap()
+    session.lock_file(path).wait(TEST_TIMEOUT).await.unwrap()
 }
 
 async fn lock_of_a_killed_process_passes_on(place: &Place) {
     let waiter = place.session("waiter").await.unwrap();
     let mut holder = Process::start(place, "holder", LONG);
     assert_eq!(holder.ask("lock a"), "held");
-    let mut waiting = waiter.lock_file("a").wait(PATIENCE).into_future();
+    let mut waiting = waiter.lock_file("a").wait(TEST_TIMEOUT).into_future();
     let early = tokio::time::timeout(Duration::from_millis(50), &mut waiting).await;
     assert!(early.is_err(), "the lock is held");
     holder.kill();
-    let lock = tokio::time::timeout(PATIENCE, waiting).await.expect("in time").unwrap();
+    let lock = tokio::time::timeout(TEST_TIMEOUT, waiting)
+        .await
+        .expect("in time")
+        .unwrap();
     let store = waiter.store().await.unwrap();
     let why = AgentRegistry::find(&store, "holder").await.unwrap().ended.unwrap().1;
     assert!(why.starts_with("its process"), "{why}");
@@ -81,7 +84,7 @@ async fn command(place: &Place) -> Connection {
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url.clone_from(&place.redis_url);
     config.backend = place.backend;
-    Connection::open(config, Style::OneShot).await.unwrap()
+    Connection::open(config, ProcessLifetime::OneShot).await.unwrap()
 }
 
 fn shell_agent(name: &str, process: Option<agentcoord::core::agent::ProcessIdentity>) -> Register {
@@ -181,7 +184,7 @@ async fn shell_agent_ends_with_the_process_it_is_bound_to(place: &Place) {
         .run(&Actor::System, shell_agent("shell", None))
         .await
         .unwrap();
-    let bound = shell_agent("shell", process::of(host.id()));
+    let bound = shell_agent("shell", process::identify(host.id()));
     assert!(connection.run(&Actor::System, bound).await.unwrap().resumed);
     assert!(matches!(
         acquire(&connection, &shell, "a", Some(0)).await,
@@ -189,9 +192,12 @@ async fn shell_agent_ends_with_the_process_it_is_bound_to(place: &Place) {
     ));
     let refused = waiter.lock_file("a").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
-    let waiting = waiter.lock_file("a").wait(PATIENCE).into_future();
+    let waiting = waiter.lock_file("a").wait(TEST_TIMEOUT).into_future();
     host.kill().unwrap();
-    let lock = tokio::time::timeout(PATIENCE, waiting).await.expect("in time").unwrap();
+    let lock = tokio::time::timeout(TEST_TIMEOUT, waiting)
+        .await
+        .expect("in time")
+        .unwrap();
     host.wait().unwrap();
     lock.release().await.unwrap();
     waiter.close().await.unwrap();
@@ -278,7 +284,7 @@ async fn leader_deletes_records_beyond_the_limit(place: &Place) {
     config.redis_url.clone_from(&place.redis_url);
     config.backend = place.backend;
     config.retention.keep = 3;
-    let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     let session = CoordinationClient::session("next")
         .role("Engineer")
         .dir(place.dir.path())
@@ -291,7 +297,7 @@ async fn leader_deletes_records_beyond_the_limit(place: &Place) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, forgotten)
+    tokio::time::timeout(TEST_TIMEOUT, forgotten)
         .await
         .expect("the leader deletes more than one portion");
     session.close().await.unwrap();

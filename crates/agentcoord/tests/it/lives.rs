@@ -4,7 +4,7 @@ use agentcoord::core::limits;
 use agentcoord::core::task::{Backoff, NewTask, TaskFilter, TaskStatus};
 use agentcoord::core::{ids::IdPrefix, store::Backend};
 use agentcoord::{CoordinationClient, Error, Failure};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
@@ -26,7 +26,7 @@ async fn create(client: &CoordinationClient, task: NewTask) -> String {
 async fn claim(client: &CoordinationClient) -> agentcoord::Task {
     client
         .claim_task(Vec::<String>::new())
-        .wait(PATIENCE)
+        .wait(TEST_TIMEOUT)
         .await
         .unwrap()
         .unwrap()

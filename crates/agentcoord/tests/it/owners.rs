@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, Error, Failure};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
@@ -43,7 +43,7 @@ async fn two_tasks_of_one_client_exclude_each_other(place: &Place) {
     for _ in 0..8 {
         let (client, number) = (Arc::clone(&client), Arc::clone(&number));
         tasks.spawn(async move {
-            let lock = client.lock_file("counter").wait(PATIENCE).await.unwrap();
+            let lock = client.lock_file("counter").wait(TEST_TIMEOUT).await.unwrap();
             count(&number).await;
             lock.release().await.unwrap();
         });
@@ -78,7 +78,7 @@ async fn handlers_of_a_worker_lose_no_update(place: &Place) {
     let worker = client.worker([]).concurrency(4).until_empty().run(move |task| {
         let number = Arc::clone(&counted);
         async move {
-            let _lock = task.lock_file("counter").wait(PATIENCE).await?;
+            let _lock = task.lock_file("counter").wait(TEST_TIMEOUT).await?;
             count(&number).await;
             Ok::<_, Failure>(())
         }
@@ -96,7 +96,7 @@ async fn locks_of_a_task_end_with_it(place: &Place) {
     let below = place.session(client.name()).parent(task.owner()).await.unwrap();
     let kept = below.lock_file("b").await.unwrap();
     task.complete(()).await.unwrap();
-    tokio::time::timeout(PATIENCE, lock.lost())
+    tokio::time::timeout(TEST_TIMEOUT, lock.lost())
         .await
         .expect("the lock ends with the claim");
     client.lock_file("a").await.unwrap().release().await.unwrap();
@@ -107,12 +107,12 @@ async fn locks_of_a_task_end_with_it(place: &Place) {
 async fn two_tasks_that_wait_for_another_agent_in_a_cycle_are_told(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let (_a, _b) = (one.lock_file("a").await.unwrap(), two.lock_file("b").await.unwrap());
-    let waiting = one.lock_file("b").wait(PATIENCE).into_future();
+    let waiting = one.lock_file("b").wait(TEST_TIMEOUT).into_future();
     let closing = async {
         while waiters(&one).await == 0 {
             tokio::task::yield_now().await;
         }
-        two.lock_file("a").wait(PATIENCE).await
+        two.lock_file("a").wait(TEST_TIMEOUT).await
     };
     tokio::select! {
         outcome = waiting => panic!("it waits: {outcome:?}"),
@@ -130,7 +130,7 @@ async fn task_that_waits_for_its_own_lock_is_told_where_it_took_it(place: &Place
     let line = line!() + 1;
     let _held = client.lock_file("src/").await.unwrap();
     tokio::select! {
-        outcome = client.lock_file("src/a.rs").wait(PATIENCE) => panic!("it waits: {outcome:?}"),
+        outcome = client.lock_file("src/a.rs").wait(TEST_TIMEOUT) => panic!("it waits: {outcome:?}"),
         told = log.line("which this program locked at") => assert!(told.contains(&format!("owners.rs:{line}:")), "{told}"),
     }
 }
@@ -141,7 +141,7 @@ async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(place: &Place) {
         let mut random = Random::new(seed);
         for _ in 0..15 {
             let path = *random.pick(&["f", "f", "g"]).unwrap();
-            let lock = client.lock_file(path).wait(PATIENCE).await.unwrap();
+            let lock = client.lock_file(path).wait(TEST_TIMEOUT).await.unwrap();
             lock.release().await.unwrap();
         }
     };
@@ -165,7 +165,7 @@ async fn tasks_of_one_session_that_wait_for_each_other_are_told(place: &Place) {
         tasks.spawn(async move {
             let _first = client.lock_file(first).await?;
             both_hold.wait().await;
-            client.lock_file(second).wait(PATIENCE).await.map(drop)
+            client.lock_file(second).wait(TEST_TIMEOUT).await.map(drop)
         });
     }
 

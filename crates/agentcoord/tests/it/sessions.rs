@@ -7,7 +7,7 @@ use agentcoord::core::lock::{FileLocks, RevokeLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::NewTask;
 use agentcoord::{Ballot, Decision, Error};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 
 use crate::place::Place;
@@ -31,7 +31,7 @@ async fn lock_passes_from_one_session_to_the_next(place: &Place) {
     let first = one.lock_file("src/a.rs").intent("first").await.unwrap();
     let refused = two.lock_file("./src/a.rs").await;
     assert!(matches!(refused, Err(Error::Held { holder, .. }) if holder.as_deref() == Some("one")));
-    let waiting = two.lock_file("src/a.rs").wait(PATIENCE);
+    let waiting = two.lock_file("src/a.rs").wait(TEST_TIMEOUT);
     let (second, released) = tokio::join!(waiting, first.release());
     released.unwrap();
     let second = second.unwrap();
@@ -46,7 +46,7 @@ async fn dropped_wait_leaves_the_queue(place: &Place) {
     let held = one.lock_file("a").await.unwrap();
     let waited = tokio::time::timeout(
         Duration::from_millis(100),
-        two.lock_file("a").wait(PATIENCE).into_future(),
+        two.lock_file("a").wait(TEST_TIMEOUT).into_future(),
     )
     .await;
     assert!(waited.is_err(), "the lock is held");
@@ -60,7 +60,7 @@ async fn dropped_wait_leaves_the_queue(place: &Place) {
 async fn dropped_guard_gives_the_lock_back(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     drop(one.lock_file("a").await.unwrap());
-    let taken = two.lock_file("a").wait(PATIENCE).await.unwrap();
+    let taken = two.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
     taken.release().await.unwrap();
     one.close().await.unwrap();
     two.close().await.unwrap();
@@ -80,7 +80,7 @@ async fn lock_after_a_dropped_guard_is_a_grant_of_its_own(place: &Place) {
 async fn closing_a_session_passes_its_lock_on(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let held = one.lock_file("a").await.unwrap();
-    let (taken, closed) = tokio::join!(two.lock_file("a").wait(PATIENCE).into_future(), one.close());
+    let (taken, closed) = tokio::join!(two.lock_file("a").wait(TEST_TIMEOUT).into_future(), one.close());
     closed.unwrap();
     held.lost().await;
     assert!(matches!(held.release().await, Err(Error::Stale { .. })));
@@ -97,7 +97,7 @@ async fn waiting_claim_gets_the_task_that_is_created(place: &Place) {
     task.tags = vec!["backend".into()];
     task.description = Some("with care".into());
     let (claimed, created) = tokio::join!(
-        worker.claim_task(["backend"]).wait(PATIENCE).into_future(),
+        worker.claim_task(["backend"]).wait(TEST_TIMEOUT).into_future(),
         lead.create_task(task)
     );
     let claimed = claimed.unwrap().unwrap();
@@ -144,7 +144,7 @@ async fn session_lasts_as_long_as_a_guard_of_it(place: &Place) {
     assert!(matches!(two.lock_file("a").await, Err(Error::Held { .. })));
     drop(held);
     two.lock_file("a")
-        .wait(PATIENCE)
+        .wait(TEST_TIMEOUT)
         .await
         .unwrap()
         .release()
@@ -160,7 +160,7 @@ async fn short_reads_show_the_workspace(place: &Place) {
     assert_eq!(one.locks().await.unwrap()[0].0.as_str(), "a");
     assert_eq!(one.agents().await.unwrap()[0].name, "one");
     assert_eq!(one.tasks().await.unwrap()[0].title, "build it");
-    assert!(one.hung(PATIENCE).await.unwrap().is_empty());
+    assert!(one.hung(TEST_TIMEOUT).await.unwrap().is_empty());
     held.release().await.unwrap();
     one.close().await.unwrap();
 }
@@ -178,7 +178,7 @@ async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
     };
     let human = Actor::Human("ada".into());
     let (taken, revoked) = tokio::join!(
-        two.lock_file("a").wait(PATIENCE).into_future(),
+        two.lock_file("a").wait(TEST_TIMEOUT).into_future(),
         one.connection().run(&human, revoke)
     );
     assert_eq!(revoked.unwrap().grants[0].token, held.token());

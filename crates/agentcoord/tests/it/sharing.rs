@@ -3,8 +3,8 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use agentcoord::{BackendChoice, Connection, Error, Style, TempWorkspace};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{BackendChoice, Connection, Error, ProcessLifetime, TempWorkspace};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
@@ -43,7 +43,7 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
         // Each session waits, is woken up, and has its lock released in the background.
         let turns = sessions
             .iter()
-            .map(async |session| session.lock_file("a").wait(PATIENCE).await.map(drop));
+            .map(async |session| session.lock_file("a").wait(TEST_TIMEOUT).await.map(drop));
         try_join_all(turns).await.unwrap();
 
         #[cfg(target_os = "linux")]
@@ -108,8 +108,12 @@ async fn callers_share_one_attempt_to_reach_a_server_that_hangs() {
     let server = RedisServer::start();
     let mut place = Place::on(&server.url());
     place.backend = BackendChoice::Redis;
-    drop(Connection::open(place.config(), Style::OneShot).await.unwrap());
-    let connection = Connection::unopened(place.config(), Style::LongRunning).unwrap();
+    drop(
+        Connection::open(place.config(), ProcessLifetime::OneShot)
+            .await
+            .unwrap(),
+    );
+    let connection = Connection::unopened(place.config(), ProcessLifetime::LongRunning).unwrap();
 
     server.pause();
     let outcomes = join_all((0..CALLERS).map(|_| connection.opened())).await;

@@ -10,8 +10,8 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::limits::SEAL_RUN;
 use agentcoord::core::op::{Actor, decode, encode_compact};
 use agentcoord::core::record::{AuditRecord, SealRecord, Shape, State};
-use agentcoord::{BackendChoice, Config, Connection, Style};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 /// More than one run of seals.
@@ -172,7 +172,7 @@ impl Scene {
         if let Some(server) = &server {
             (config.redis_url, config.backend) = (Some(server.url()), BackendChoice::Redis);
         }
-        let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+        let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
         for n in 1..=ENTRIES {
             let entry = format!("{{\"decision_type\":\"test\",\"reason\":\"{n}\"}}");
             connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
@@ -423,7 +423,7 @@ async fn seals_are_the_same_on_both_engines_and_move_with_the_log() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = Config::new(dir.path(), dir.path().join("state"));
     config.redis_url = Some(server.url());
-    let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     for n in 0..5 {
         let entry = format!("{{\"n\": {n}}}");
         connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
@@ -471,7 +471,7 @@ async fn leader_seals_what_is_logged() {
     let one = place.session("one").await.unwrap();
     let seq = one.log_decision("design", "seals", "because").await.unwrap();
     let store = one.store().await.unwrap();
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + TEST_TIMEOUT;
     while store.extent().await.unwrap().sealed < seq {
         assert!(std::time::Instant::now() < deadline, "the leader has not sealed it");
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;

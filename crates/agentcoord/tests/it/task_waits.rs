@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
-use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, OutcomeKind, Style, TaskOutcome};
-use agentcoord_testkit::{PATIENCE, size};
+use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, OutcomeKind, ProcessLifetime, TaskOutcome};
+use agentcoord_testkit::{TEST_TIMEOUT, size};
 use tokio::task::JoinHandle;
 
 use crate::place::Place;
@@ -36,7 +36,7 @@ pub(crate) async fn complete(coord: &CoordinationClient, id: &str, result: impl 
 pub(crate) async fn start_waiting(coord: &CoordinationClient, ids: &[&String]) -> JoinHandle<Vec<TaskOutcome>> {
     let wait = coord.wait_tasks(ids);
     // A timeout of the wait itself would read the outcomes again, and hide a missed event.
-    let wait = tokio::spawn(async { tokio::time::timeout(PATIENCE, wait).await.unwrap().unwrap() });
+    let wait = tokio::spawn(async { tokio::time::timeout(TEST_TIMEOUT, wait).await.unwrap().unwrap() });
     catch_up(coord).await;
     wait
 }
@@ -83,7 +83,9 @@ async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) 
     );
     assert_eq!(outcomes[3].result::<Option<u8>>().unwrap(), None);
 
-    let connection = Connection::open(place.config(), Style::OneShot).await.unwrap();
+    let connection = Connection::open(place.config(), ProcessLifetime::OneShot)
+        .await
+        .unwrap();
     assert_eq!(connection.wait_tasks(ids).await.unwrap(), outcomes);
 }
 
@@ -265,7 +267,7 @@ async fn all_waits_share_one_follower_that_stops_with_the_last() {
     let waits = tasks.iter().map(|task| coord.wait_task(task).into_future());
     let waits: Vec<_> = waits.map(tokio::spawn).collect();
     catch_up(&coord).await;
-    tokio::time::timeout(PATIENCE, until_followers(1)).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, until_followers(1)).await.unwrap();
 
     let worker = coord.worker([]).concurrency(16).until_empty();
     worker
@@ -275,5 +277,5 @@ async fn all_waits_share_one_follower_that_stops_with_the_last() {
     for (task, wait) in tasks.iter().zip(waits) {
         assert_eq!(wait.await.unwrap().unwrap().result::<String>().unwrap(), task.key);
     }
-    tokio::time::timeout(PATIENCE, until_followers(0)).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, until_followers(0)).await.unwrap();
 }

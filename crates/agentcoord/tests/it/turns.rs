@@ -9,8 +9,8 @@ use agentcoord::core::ids::{Csn, IdPrefix};
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskDetail, TaskStatus, TurnTasks};
-use agentcoord::{CoordinationClient, Error, NewTask, Result, Worked};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{CoordinationClient, Error, NewTask, Result, WorkerSummary};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::Barrier;
@@ -60,7 +60,7 @@ impl Stage {
 
     /// Works on all tasks at the same time, and ends after this many. The result of each is its title. Two turns with
     /// one end each are under way when the other ends come.
-    fn work(&self, limit: usize) -> impl Future<Output = Result<Worked>> + use<> {
+    fn work(&self, limit: usize) -> impl Future<Output = Result<WorkerSummary>> + use<> {
         let (ended, together) = (Arc::clone(&self.ended), Arc::new(Barrier::new(SLOTS)));
         let (proxy, places) = (Arc::clone(&self.proxy), Arc::new(AtomicUsize::new(0)));
         self.agent
@@ -128,10 +128,10 @@ async fn ends_that_wait_go_together_and_each_has_its_own_answer() {
     let (worked, ()) = tokio::join!(stage.work(SLOTS), releasing);
     assert_eq!(
         worked.unwrap(),
-        Worked {
+        WorkerSummary {
             completed: SLOTS as u64 - 1,
             lost: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     for (n, key) in stage.keys[..SLOTS - 1].iter().enumerate() {
@@ -149,7 +149,7 @@ async fn dropped_worker_records_the_ends_that_are_under_way_and_puts_the_others_
         () = stage.all_wait() => {}
     }
     stage.proxy.release_requests();
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let mut tasks = Vec::new();
         for key in &stage.keys {

@@ -10,7 +10,7 @@ use agentcoord::core::audit::AuditLog;
 use agentcoord::core::failpoint;
 use agentcoord::core::snapshot::Snapshot;
 use agentcoord::core::table::Table;
-use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot, server_info};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -44,7 +44,7 @@ async fn opens_the_workspace_that_it_is_told() {
     } else {
         BackendChoice::Files
     };
-    let connection = Connection::unopened(config, Style::OneShot).unwrap();
+    let connection = Connection::unopened(config, ProcessLifetime::OneShot).unwrap();
     assert_eq!(connection.store().await.unwrap().extent().await.unwrap().entries, 5);
 }
 
@@ -181,7 +181,7 @@ fn record_that_cannot_be_read_leaves_the_workspace_as_it_is() {
     let mut config = Config::new(dir.path(), dir.path().join("state"));
     config.namespace = Some("shop".to_owned());
     for _ in 0..2 {
-        let error = Connection::unopened(config.clone(), Style::OneShot)
+        let error = Connection::unopened(config.clone(), ProcessLifetime::OneShot)
             .unwrap_err()
             .to_string();
         assert!(error.contains("lock/"), "{error}");

@@ -2,7 +2,7 @@
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, SettleTask};
-use agentcoord::{Connection, CoordinationClient, NewTask, Style};
+use agentcoord::{Connection, CoordinationClient, NewTask, ProcessLifetime};
 
 use crate::place::Place;
 
@@ -10,7 +10,7 @@ use crate::place::Place;
 async fn connect_with_history(place: &Place) -> Connection {
     let mut config = place.config();
     config.retention.keep = 1;
-    let connection = Connection::open(config, Style::OneShot).await.unwrap();
+    let connection = Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
 
     let person = Actor::Human("eve".to_owned());
     let tasks = CreateTasks::new(["a", "b", "c"].map(NewTask::titled).into());
@@ -62,7 +62,7 @@ async fn a_limit_that_a_session_raised_outlasts_it() {
     let place = Place::files();
     let mut config = place.config();
     config.retention.keep *= 2;
-    let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     let session = CoordinationClient::session("archivist").dir(place.dir.path());
     session.on(connection).await.unwrap().close().await.unwrap();
 

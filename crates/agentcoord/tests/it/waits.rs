@@ -9,7 +9,7 @@ use agentcoord::core::lock::FileLocks;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CreateTasks, NewTask, TaskStatus};
 use agentcoord::{BackendChoice, CoordinationClient, Error, lock_path};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::task::JoinSet;
@@ -58,8 +58,8 @@ async fn a_long_wait_holds_up_nothing_else(place: &Place) {
     };
     let waits = async {
         tokio::join!(
-            agent.claim_task([]).wait(PATIENCE).into_future(),
-            agent.lock_file("a").wait(PATIENCE).into_future()
+            agent.claim_task([]).wait(TEST_TIMEOUT).into_future(),
+            agent.lock_file("a").wait(TEST_TIMEOUT).into_future()
         )
     };
     let ((task, lock), ()) = in_time(async { tokio::join!(waits, others) }).await;
@@ -81,7 +81,7 @@ async fn a_client_has_more_waits_than_answers_are_kept(place: &Place) {
         claims.spawn(async move {
             agent
                 .claim_task([])
-                .wait(PATIENCE)
+                .wait(TEST_TIMEOUT)
                 .await
                 .unwrap()
                 .unwrap()
@@ -108,8 +108,8 @@ async fn a_wait_that_is_dropped_after_many_requests_is_withdrawn(place: &Place) 
     let held = holder.lock_file("a").await.unwrap();
     in_time(async {
         tokio::select! {
-            _ = agent.claim_task([]).wait(PATIENCE).into_future() => panic!("there is no task"),
-            _ = agent.lock_file("a").wait(PATIENCE).into_future() => panic!("the lock is held"),
+            _ = agent.claim_task([]).wait(TEST_TIMEOUT).into_future() => panic!("there is no task"),
+            _ = agent.lock_file("a").wait(TEST_TIMEOUT).into_future() => panic!("the lock is held"),
             () = ask_much(&agent) => {}
         }
         // A new lock is acquired only after everything that was dropped is withdrawn.
@@ -176,11 +176,11 @@ async fn a_task_that_comes_while_another_wait_begins_to_listen_is_taken_at_once(
     let agent = Arc::new(place.session("agent").redis_url(proxy.url()).await.unwrap());
     let claim = |tag: &'static str| {
         let agent = Arc::clone(&agent);
-        tokio::spawn(async move { agent.claim_task([tag]).wait(PATIENCE).await })
+        tokio::spawn(async move { agent.claim_task([tag]).wait(TEST_TIMEOUT).await })
     };
     proxy.hold_requests(Requests::naming("SUBSCRIBE"));
     let _other = claim("other");
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     let claimed = claim("t");
     while lead.store().await.unwrap().state().await.unwrap().counts.task_waiters < 2 {}
     let task = NewTask {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskDetail, TaskStatus};
-use agentcoord::{CoordinationClient, Error, Failure, Task, Worked};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{CoordinationClient, Error, Failure, Task, WorkerSummary};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
@@ -89,9 +89,9 @@ async fn worker_gets_tasks_as_they_are_created_and_keeps_their_results(place: &P
     let (worked, keys) = tokio::join!(worker, creating);
     assert_eq!(
         worked.unwrap(),
-        Worked {
+        WorkerSummary {
             completed: 3,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     for (n, key) in keys.iter().enumerate() {
@@ -116,11 +116,11 @@ async fn handler_that_fails_or_panics_fails_its_task_with_the_reason(place: &Pla
     let worked = agent.worker([]).limit(6).run(handler).await.unwrap();
     assert_eq!(
         worked,
-        Worked {
+        WorkerSummary {
             completed: 3,
             retried: 2,
             failed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     let mut said = Vec::new();
@@ -206,11 +206,11 @@ async fn worker_until_empty_tries_again_what_it_has_failed(place: &Place) {
     let worked = worker.await.unwrap();
     assert_eq!(
         worked,
-        Worked {
+        WorkerSummary {
             completed: 1,
             retried: 2,
             failed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     assert_eq!(show(&agent, &created[0].key).await.task.status, TaskStatus::Completed);
@@ -251,14 +251,14 @@ async fn worker_until_empty_ends_when_another_one_has_its_retry(place: &Place) {
     });
     let waiting = async {
         begun.await.unwrap();
-        two.claim_task([]).wait(PATIENCE).await.unwrap().unwrap()
+        two.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap()
     };
     let (worked, task) = tokio::join!(worker, waiting);
     assert_eq!(
         worked.unwrap(),
-        Worked {
+        WorkerSummary {
             retried: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     task.complete(()).await.unwrap();
@@ -300,9 +300,9 @@ async fn stopped_worker_finishes_what_runs_and_claims_no_more(place: &Place) {
     });
     assert_eq!(
         worker.await.unwrap(),
-        Worked {
+        WorkerSummary {
             completed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     assert_eq!(show(&agent, &keys[0]).await.task.status, TaskStatus::Completed);
@@ -310,7 +310,7 @@ async fn stopped_worker_finishes_what_runs_and_claims_no_more(place: &Place) {
     let waiting = agent.worker(["other"]).until(async {}).run(|_| async { Ok(()) });
     assert_eq!(
         waiting.await.unwrap(),
-        Worked::default(),
+        WorkerSummary::default(),
         "a worker that waits for tasks stops as well"
     );
 }
@@ -336,9 +336,9 @@ async fn worker_past_its_grace_puts_back_what_runs(place: &Place) {
         });
     assert_eq!(
         worker.await.unwrap(),
-        Worked {
+        WorkerSummary {
             released: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     dropped
@@ -367,7 +367,7 @@ async fn dropped_worker_puts_back_what_runs(place: &Place) {
         ended = worker => panic!("the worker has ended: {ended:?}"),
         _ = begun.recv() => {}
     }
-    let task = two.claim_task([]).wait(PATIENCE).await.unwrap().unwrap();
+    let task = two.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
     assert_eq!(task.id(), keys[0]);
     task.complete(()).await.unwrap();
 }
@@ -391,9 +391,9 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
         });
     assert_eq!(
         worker.await.unwrap(),
-        Worked {
+        WorkerSummary {
             lost: 2,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     dropped.await.expect("the handler is dropped");
@@ -402,9 +402,9 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
     let worked = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
     assert_eq!(
         worked,
-        Worked {
+        WorkerSummary {
             completed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     let task = show(&agent, &keys[0]).await.task;
@@ -483,10 +483,10 @@ async fn end_whose_answer_was_lost_counts_as_what_it_was() {
     });
     assert_eq!(
         worker.await.unwrap(),
-        Worked {
+        WorkerSummary {
             completed: 1,
             failed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     assert!(proxy.cuts() >= 2, "both answers were lost");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus};
-use agentcoord::{CoordinationClient, Failure, NewTask, Task, Worked};
+use agentcoord::{CoordinationClient, Failure, NewTask, Task, WorkerSummary};
 use tokio::sync::mpsc;
 
 use crate::place::Place;
@@ -51,7 +51,7 @@ async fn handler_that_settles_its_own_task_runs_to_its_end_and_is_counted(place:
         }
     });
 
-    let expected = Worked {
+    let expected = WorkerSummary {
         completed: 1,
         retried: 1,
         failed: 2,

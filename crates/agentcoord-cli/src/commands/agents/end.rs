@@ -100,7 +100,7 @@ fn add_descendants(tree: &mut Vec<ProcessIdentity>, visit: impl Fn(&ProcessIdent
         let children: Vec<_> = process::all()
             .into_iter()
             .filter(|entry| entry.parent == parent.pid)
-            .filter_map(|entry| process::of(entry.pid))
+            .filter_map(|entry| process::identify(entry.pid))
             .filter(|child| !tree.contains(child))
             .collect();
         tree.extend(children);

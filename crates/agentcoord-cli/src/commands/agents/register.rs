@@ -101,6 +101,6 @@ fn already_registered_error(existing: &Identity) -> CliError {
 /// Returns the identity of a running process. One that has exited is refused, because it would end the session
 /// immediately.
 fn find_running_process(pid: u32) -> Result<ProcessIdentity, CliError> {
-    let found = process::of(pid).filter(|found| process::is_alive(found) == Liveness::Alive);
+    let found = process::identify(pid).filter(|found| process::is_alive(found) == Liveness::Alive);
     Ok(found.ok_or_else(|| Error::invalid("watch-pid", pid.to_string(), "the ID of a running process"))?)
 }

@@ -192,7 +192,10 @@ mod tests {
                         at: 0,
                         entry: entry.to_string(),
                     };
-                    (label::of(&stored.entry), EntryView::read(&stored).expect("an entry"))
+                    (
+                        label::for_entry(&stored.entry),
+                        EntryView::read(&stored).expect("an entry"),
+                    )
                 }));
             }
         }

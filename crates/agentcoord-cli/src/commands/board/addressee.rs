@@ -11,7 +11,7 @@ use crate::error::CliError;
 /// # Errors
 /// Returns a message for the user if the address has no name.
 pub(super) fn parse(typed: &str) -> Result<String, String> {
-    let address = address::plain(typed);
+    let address = address::normalize(typed);
     if address::split(&address).1.is_empty() {
         return Err("expected @NAME, agent:NAME, role:ROLE or human:NAME".to_owned());
     }

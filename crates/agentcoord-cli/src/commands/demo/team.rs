@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::time::millis;
 use agentcoord::{Ballot, CoordinationClient, Decision, Error, audit};
-use agentcoord_system::signals::that_ended;
+use agentcoord_system::signals::exit_signal;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
@@ -99,7 +99,7 @@ impl<'a> Team<'a> {
 
         // Waiting closes its stdin, which is its cue to die.
         let status = victim.wait().await.map_err(failed)?;
-        if that_ended(status).is_none() {
+        if exit_signal(status).is_none() {
             return Err(CliError::internal(&first, status));
         }
         let crashed = Instant::now();

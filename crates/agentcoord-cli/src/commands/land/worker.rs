@@ -2,7 +2,7 @@
 //! next `land` starts another.
 
 use agentcoord_land::{LandError, Worker, WorkerError};
-use agentcoord_system::signals::leave_terminal;
+use agentcoord_system::signals::detach_from_terminal;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -30,7 +30,7 @@ pub(crate) struct Args {
 /// If the queue can't be read or written. Any other error becomes the outcome.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     // Signals from the terminal no longer reach us, and a program that asks for a passphrase fails instead of hanging.
-    leave_terminal();
+    detach_from_terminal();
 
     // The agent doesn't read our log, so its news and messages have to stay unread.
     let context = &Context::silent(context.settings().clone(), context.options().clone());

@@ -80,7 +80,7 @@ pub(super) struct WaiterView {
 
 impl WaiterView {
     fn new(waiter: Waiter, roles: &Roles) -> Self {
-        let takes = waiter.takes();
+        let takes = waiter.acquires();
         let waiter = waiter.record;
 
         let agent = LockAgent::new(waiter.agent, waiter.name, roles);

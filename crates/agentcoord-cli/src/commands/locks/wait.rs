@@ -65,7 +65,7 @@ async fn is_free(context: &Context, paths: &[LockPath]) -> Result<bool, CliError
         let overlapping = store.locks().around(path).await?;
         let is_taken = overlapping
             .iter()
-            .any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|waiter| waiter.takes()));
+            .any(|(_, state)| !state.holders.is_empty() || state.waiters.iter().any(|waiter| waiter.acquires()));
         if is_taken {
             return Ok(false);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agentcoord::core::agent::AgentRegistry;
 use agentcoord::escape::escape_line;
-use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_caller::require_person;
 use serde_json::json;
 
@@ -38,7 +38,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         backend: BackendChoice::Fallback,
         ..config.clone()
     };
-    let local = Connection::unopened(local_config, Style::OneShot)?;
+    let local = Connection::unopened(local_config, ProcessLifetime::OneShot)?;
     let Some((namespace, founder)) = local.of_clones().await? else {
         let message = format!("no clone of this repository has used {}", local.shown_redis_url());
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
@@ -49,7 +49,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         backend: BackendChoice::Redis,
         ..config
     };
-    let shared = Connection::open(config, Style::OneShot).await?;
+    let shared = Connection::open(config, ProcessLifetime::OneShot).await?;
     let agents = shared.store().await?.list(false).await?;
 
     // Include the host that created the workspace, even if it has no agents right now.

@@ -1,6 +1,6 @@
 //! `store recover`: starts a new workspace after its database was lost.
 
-use agentcoord::{Connection, Style};
+use agentcoord::{Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
 
 use crate::backend_name::display_name;
@@ -28,7 +28,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store recover")?;
 
     // The workspace can't be opened without its database.
-    let connection = Connection::unopened(context.settings().connection_config()?, Style::OneShot)?;
+    let connection = Connection::unopened(context.settings().connection_config()?, ProcessLifetime::OneShot)?;
     connection.recover(&shell_principal(context.environment())).await?;
 
     let serving = &connection.opened().await?.serving;

@@ -1,7 +1,7 @@
 //! `store share`: lets other hosts use the workspace, which means giving up the SQLite fallback.
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{Config, Connection, Style};
+use agentcoord::{Config, Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
 
 use crate::context::Context;
@@ -32,7 +32,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     require_person(context.settings(), "store share")?;
 
     let config = context.settings().connection_config()?;
-    let local = Connection::unopened(config.clone(), Style::OneShot)?;
+    let local = Connection::unopened(config.clone(), ProcessLifetime::OneShot)?;
     let by = shell_principal(context.environment());
 
     if !args.owner_is_gone {
@@ -51,7 +51,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         namespace: Some(namespace.clone()),
         ..config
     };
-    let shared = Connection::unopened(shared_config, Style::OneShot)?;
+    let shared = Connection::unopened(shared_config, ProcessLifetime::OneShot)?;
 
     // Join last, so that this clone is unaffected if the workspace can't be shared.
     shared.share(&by).await?;

@@ -1,7 +1,7 @@
 //! `store use`: moves the workspace, with all its data, to the other backend.
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{BackendChoice, Connection, Error, Style};
+use agentcoord::{BackendChoice, Connection, Error, ProcessLifetime};
 use agentcoord_caller::shell_principal;
 
 use crate::backend_name::{display_name, is_sqlite};
@@ -44,7 +44,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     }
 
     // Don't open it yet. After an interrupted move, neither backend is active until this command finishes the move.
-    let connection = Connection::unopened(config, Style::OneShot)?;
+    let connection = Connection::unopened(config, ProcessLifetime::OneShot)?;
     context.invocation().report_if_copied(&connection);
 
     let by = shell_principal(context.environment());

@@ -107,7 +107,7 @@ pub(crate) async fn describe_blockers(store: &Store, paths: &[LockPath], session
             let ahead = state
                 .waiters
                 .iter()
-                .filter(|waiter| waiter.takes() && waiter.session != *session)
+                .filter(|waiter| waiter.acquires() && waiter.session != *session)
                 .count();
             let position = if ahead > 0 {
                 format!(", {ahead} ahead of you")

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::Value;
 
 use crate::terminal::{Repository, Running, Said, Terminal, named_pipe};
@@ -75,7 +75,7 @@ impl Project {
             .variable("PATH", &path)
             .variable("GIT_CONFIG_NOSYSTEM", "1")
             .variable("TOP", top.to_str().unwrap())
-            .variable("PATIENCE", &format!("{}s", PATIENCE.as_secs()));
+            .variable("PATIENCE", &format!("{}s", TEST_TIMEOUT.as_secs()));
 
         let project = Self { repository, terminal };
         project.sh("repo", &format!("git init --quiet; put f old; save start\n{script}"));
@@ -255,14 +255,16 @@ impl Gate {
 
     #[track_caller]
     pub(crate) fn wait_for_arrival(&self) {
-        self.arrivals.recv_timeout(PATIENCE).expect("nothing reached the gate");
+        self.arrivals
+            .recv_timeout(TEST_TIMEOUT)
+            .expect("nothing reached the gate");
     }
 
     /// Waits until the process that arrived is gone.
     #[track_caller]
     pub(crate) fn wait_for_exit(&self) {
         assert_eq!(
-            self.arrivals.recv_timeout(PATIENCE),
+            self.arrivals.recv_timeout(TEST_TIMEOUT),
             Err(RecvTimeoutError::Disconnected),
             "it's still running"
         );

@@ -1,7 +1,7 @@
 //! What landings add to the event log.
 
 use agentcoord::outcome::{Landing, LandingResult};
-use agentcoord::{BackendChoice, Config, Connection, Style};
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_history::{History, Span, SpanKind, Wait};
 use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, kill_process};
@@ -30,7 +30,7 @@ impl Recorded {
             .build()
             .unwrap();
         let timeline = runtime.block_on(async {
-            let connection = Connection::open(config, Style::OneShot).await.unwrap();
+            let connection = Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
             History::read(&connection.store().await.unwrap(), 0)
                 .await
                 .unwrap()

@@ -4,7 +4,7 @@ mod ntfy;
 
 use std::os::unix::fs::PermissionsExt;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
@@ -211,7 +211,7 @@ fn approval_that_is_deleted_before_its_message_ends_nothing() {
     let _notify = repository
         .on_redis(&proxy.url())
         .start(&["notify", "--server", &ntfy.url()]);
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     assert_eq!(
         server.command(&["DEL", &format!("ac:{{shared}}:1:approval:{}", ids[1])]),
         ":1"

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
 
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
 /// Published messages by topic, in order.
@@ -28,7 +28,7 @@ impl Topics {
 
     /// Waits for a message that fits, after those that were seen. Returns its place and the message.
     fn wait(&self, seen: usize, fits: impl Fn(&str, &Value) -> bool) -> Option<(usize, Value)> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         let mut messages = self.messages.lock().unwrap();
         loop {
             let found = messages

@@ -8,7 +8,7 @@ use crate::limits;
 use crate::lock::{LockMode, LockPath};
 use crate::machine::lock::overlap::{Overlap, OverlapScan, PAGE_SIZE, holder_kinds};
 use crate::machine::step::{Step, StepResult};
-use crate::owner::lineage;
+use crate::owner::ancestors_and_self;
 use crate::record::{LockRecord, LockTicketRecord};
 use crate::table::Range;
 
@@ -96,11 +96,13 @@ impl<'a> Lineage<'a> {
     fn load_holders(&mut self, step: &mut Step<'_>) -> StepResult<&[(&'a str, bool)]> {
         if self.holders.is_none() {
             let mut holders = Vec::new();
-            for owner in lineage(self.owner) {
+            for owner in ancestors_and_self(self.owner) {
                 let held = step.scan(&Range::under(&["held", owner]), PAGE_SIZE)?;
                 // There may be a shared lock beyond a full page, so let `is_upgrade` search for it.
-                let has_shared =
-                    held.len() == PAGE_SIZE || held.iter().any(|entry| entry.parts()[3] == LockMode::Shared.holding());
+                let has_shared = held.len() == PAGE_SIZE
+                    || held
+                        .iter()
+                        .any(|entry| entry.parts()[3] == LockMode::Shared.holder_kind());
                 if !held.is_empty() {
                     holders.push((owner, has_shared));
                 }
@@ -150,7 +152,7 @@ impl<'a> Lineage<'a> {
             return Ok(None);
         }
 
-        let range = Range::under(&["held", owner, first.as_str(), request.mode.holding()]);
+        let range = Range::under(&["held", owner, first.as_str(), request.mode.holder_kind()]);
         for entry in step.scan(&range, limits::WORK_PER_STEP)?.iter().rev() {
             let lock = step.get::<LockRecord>(entry.key())?;
             let is_same = |lock: &LockRecord| lock.paths == request.paths && lock.checkout == request.checkout;

@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::error::{Policy, Waits};
 use crate::ids::Ticket;
 use crate::limits;
-use crate::lock::{LockMode, LockPath, ONLOOKING};
+use crate::lock::{LockMode, LockPath, WATCHER_KIND};
 use crate::machine::lock::blockers::{Blocker, Lineage, resolve_blocker};
 use crate::machine::lock::overlap::{OverlapScan, holder_kinds, waiter_kinds};
 use crate::machine::step::{Step, StepResult};
-use crate::owner::{lane_of, lineage};
+use crate::owner::{ancestors_and_self, strip_guards};
 use crate::record::LockTicketRecord;
 use crate::table::index;
 use crate::time::NEVER;
@@ -78,7 +78,7 @@ pub(super) fn find_cycle(
     }
 
     let requester = Node {
-        lane: lane_of(&request.owner).to_owned(),
+        lane: strip_guards(&request.owner).to_owned(),
         agent: request.agent.clone(),
         name: request.name.clone(),
         incoming: None,
@@ -118,8 +118,8 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
     let mut paths = BTreeSet::new();
     // The owners above only finish after the requester, so anything that waits for them also waits for it. Their other
     // lanes don't count, or every task of a busy session would search the whole queue.
-    for owner in lineage(lane_of(&request.owner)) {
-        let held = step.scan(&index::guards("held", owner), MAX_LOCKS_CHECKED)?;
+    for owner in ancestors_and_self(strip_guards(&request.owner)) {
+        let held = step.scan(&index::owner_and_guards("held", owner), MAX_LOCKS_CHECKED)?;
         if held.len() == MAX_LOCKS_CHECKED {
             return Ok(true);
         }
@@ -128,7 +128,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
         }
 
         // Scan two extra: one for the ticket itself, and one to detect that there are too many.
-        let mut waits = step.scan(&index::guards("waits", owner), MAX_WAITS_CHECKED + 2)?;
+        let mut waits = step.scan(&index::owner_and_guards("waits", owner), MAX_WAITS_CHECKED + 2)?;
         waits.retain(|entry| entry.key() != ticket.as_str());
         if waits.len() <= MAX_WAITS_CHECKED {
             for entry in &waits {
@@ -140,10 +140,10 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
     }
 
     for path in paths {
-        let mut scan = OverlapScan::new(step, &["path"], &[path], &[ONLOOKING, "w", "ws"], NEVER);
+        let mut scan = OverlapScan::new(step, &["path"], &[path], &[WATCHER_KIND, "w", "ws"], NEVER);
         while let Some(overlap) = scan.next(step)? {
             let waiter = step.get::<LockTicketRecord>(&overlap.key)?;
-            if waiter.is_some_and(|waiter| !request.owner.starts_with(lane_of(&waiter.owner))) {
+            if waiter.is_some_and(|waiter| !request.owner.starts_with(strip_guards(&waiter.owner))) {
                 return Ok(true);
             }
         }
@@ -207,7 +207,7 @@ impl Search<'_> {
                 }
             };
 
-            let lane = lane_of(&owner);
+            let lane = strip_guards(&owner);
             if self.request.owner.starts_with(lane) {
                 // Waiting for a guard in the same lane isn't a cycle, because guards are async tasks in one process
                 // that take turns.
@@ -256,7 +256,10 @@ impl Search<'_> {
         }
 
         let mut waits = Vec::new();
-        for entry in step.scan(&index::below("waits", &self.nodes[node_index].lane), self.edges_left)? {
+        for entry in step.scan(
+            &index::owner_and_descendants("waits", &self.nodes[node_index].lane),
+            self.edges_left,
+        )? {
             self.spend_budget()?;
             let Some(waiter) = step.get::<LockTicketRecord>(entry.key())? else {
                 continue;

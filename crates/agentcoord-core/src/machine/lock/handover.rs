@@ -6,7 +6,7 @@
 
 use crate::ids::Ticket;
 use crate::limits;
-use crate::lock::{LockPath, Look, ONLOOKING};
+use crate::lock::{LockPath, Look, WATCHER_KIND};
 use crate::machine::lock::blockers::{Blocker, Lineage, MAX_CONFLICTS, find_blockers};
 use crate::machine::lock::grant::grant_lock;
 use crate::machine::lock::overlap::{Region, conflicting_kinds};
@@ -119,7 +119,7 @@ fn check_overlapping_waiters(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>
 /// Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
 /// shared waiters ahead of it.
 fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<Option<Vec<u8>>> {
-    let mut watchers = Range::under(&["path", path, ONLOOKING]);
+    let mut watchers = Range::under(&["path", path, WATCHER_KIND]);
     watchers.from = watchers.from.max(from.to_vec());
     let after_watchers = watchers.to.clone();
     let resume_at = check_waiters_in(step, watchers)?;
@@ -166,7 +166,7 @@ fn check_waiters_in(step: &mut Step<'_>, mut range: Range) -> StepResult<Option<
 /// it's waiting for their owners. Any waiter that's skipped here is found when it asks again.
 fn check_waiter(step: &mut Step<'_>, key: &str, follow_holders: bool) -> StepResult<()> {
     step.work.checks_left = step.work.checks_left.saturating_sub(1);
-    let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::waits) else {
+    let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::is_queued) else {
         return Ok(());
     };
 
@@ -183,7 +183,10 @@ fn check_waiter(step: &mut Step<'_>, key: &str, follow_holders: bool) -> StepRes
     if follow_holders {
         for blocker in &found.first {
             let Blocker::Holder(_, lock) = blocker else { continue };
-            for entry in step.scan(&index::below("waits", &lock.owner), limits::WORK_PER_STEP)? {
+            for entry in step.scan(
+                &index::owner_and_descendants("waits", &lock.owner),
+                limits::WORK_PER_STEP,
+            )? {
                 check_waiter(step, entry.key(), false)?;
             }
         }

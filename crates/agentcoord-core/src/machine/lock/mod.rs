@@ -30,7 +30,7 @@ use crate::lock::{
 use crate::machine::audit;
 use crate::machine::step::{SessionActor, Step, StepError, StepResult};
 use crate::op::{Actor, Answer, decode};
-use crate::owner::{Lane, lineage};
+use crate::owner::{Lane, ancestors_and_self};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
@@ -99,7 +99,7 @@ pub(super) fn resolve_owner(
     lane: &Lane,
 ) -> StepResult<String> {
     // Ending the claim released its locks. One acquired afterwards would last until the session ends.
-    if let Some((key, token)) = lane.claim() {
+    if let Some((key, token)) = lane.parse_claim() {
         let task = step
             .get::<TaskRecord>(key)?
             .filter(|task| task.session.as_ref() == Some(session));
@@ -116,7 +116,7 @@ pub(super) fn resolve_owner(
     }
 
     let owner = record.owner(session.as_str()) + lane.as_str();
-    if lineage(&owner).count() > limits::OWNER_DEPTH {
+    if ancestors_and_self(&owner).count() > limits::OWNER_DEPTH {
         return Err(Policy::TooDeep.into());
     }
     Ok(owner)
@@ -443,8 +443,7 @@ pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
 }
 
 /// Lists the index ranges of everything that may conflict with a path.
-// RENAME: overlapping_ranges
-pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
+pub(crate) fn overlapping_ranges(path: &LockPath) -> Vec<Range> {
     Region::overlapping(path, true)
         .iter()
         .map(|region| region.range(&["path"]))
@@ -452,8 +451,7 @@ pub(crate) fn overlapping(path: &LockPath) -> Vec<Range> {
 }
 
 /// Lists index ranges that cover all the holders that may conflict with a path, but not the path's own wait queue.
-// RENAME: overlapping_holder_ranges
-pub(crate) fn overlapping_holders(path: &LockPath) -> Vec<Range> {
+pub(crate) fn overlapping_holder_ranges(path: &LockPath) -> Vec<Range> {
     let holders_at = |path: &str| Range {
         from: Range::under(&["path", path, "h"]).from,
         to: Range::under(&["path", path, "hs"]).to,

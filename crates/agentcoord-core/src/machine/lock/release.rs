@@ -68,12 +68,12 @@ pub(in crate::machine) fn release_claim_locks(
 
 /// Releases up to a step's worth of an owner's locks and waits, leaving the rest to later steps.
 pub(super) fn release_owner_locks(step: &mut Step<'_>, owner: String) -> StepResult<()> {
-    let waits = step.scan(&index::within("waits", &owner), limits::WORK_PER_STEP)?;
+    let waits = step.scan(&index::owner_and_lanes("waits", &owner), limits::WORK_PER_STEP)?;
     for entry in &waits {
         time_out_waiter(step, entry.key())?;
     }
 
-    let held = step.scan(&index::within("held", &owner), limits::WORK_PER_STEP)?;
+    let held = step.scan(&index::owner_and_lanes("held", &owner), limits::WORK_PER_STEP)?;
     for entry in &held {
         release_lock(step, entry.key())?;
     }
@@ -120,7 +120,7 @@ pub(super) fn revoke_path(
     let mut revoked = Vec::new();
     for mode in [LockMode::Exclusive, LockMode::Shared] {
         let limit = limits::WORK_PER_STEP - revoked.len();
-        for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holding()]), limit)? {
+        for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holder_kind()]), limit)? {
             let Some(lock) = step.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
                 continue;
             };

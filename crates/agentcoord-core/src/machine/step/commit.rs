@@ -3,14 +3,13 @@
 use super::{Step, StepResult};
 use crate::error::Result;
 use crate::ids::Csn;
-use crate::op::{encode, with_more};
+use crate::op::{encode, with_attachment};
 use crate::record::{Event, Image};
 use crate::table::Table;
 
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: StepOutput
-pub struct Stepped {
+pub struct StepOutput {
     /// The encoded reply.
     pub answer: Vec<u8>,
     /// The topics, such as tickets and approvals, that waiters should check again now that the step has committed.
@@ -22,7 +21,7 @@ pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 
 impl Step<'_> {
     /// Writes everything. Appends an event if the step changed more than heartbeats, or if the request is a retry.
-    pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> StepResult<Stepped> {
+    pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> StepResult<StepOutput> {
         let changed = self.call.again || self.has_changed();
         if changed {
             self.state.csn.0 += 1;
@@ -40,7 +39,7 @@ impl Step<'_> {
                 .into_iter()
                 .filter_map(stored)
                 .collect();
-            answer = with_more(&answer, &encode(&self.now)?, &tasks);
+            answer = with_attachment(&answer, &encode(&self.now)?, &tasks);
         }
 
         // This has to follow the last record change, because any change can add a deadline.
@@ -97,7 +96,7 @@ impl Step<'_> {
         }
 
         self.rows.set_state(&self.state)?;
-        Ok(Stepped {
+        Ok(StepOutput {
             answer,
             wakes: self.wakes,
         })

@@ -2,7 +2,7 @@
 
 use super::{Step, StepResult};
 use crate::error::{Noun, Policy, Refusal};
-use crate::ids::{Id, KEY_LENGTHS, candidate_keys, is_filler};
+use crate::ids::{Id, KEY_LENGTHS, candidate_keys, is_ignored_in_id};
 use crate::record::KeyRecord;
 use crate::table::Record;
 
@@ -72,7 +72,7 @@ impl Step<'_> {
 
         let existing = self.get::<KeyRecord>(idempotency_key)?;
         match existing.filter(|existing| existing.expires > self.now) {
-            Some(existing) if existing.digest != digest => Err(Policy::KeyReused.about(idempotency_key).into()),
+            Some(existing) if existing.digest != digest => Err(Policy::KeyReused.refuse_value(idempotency_key).into()),
             existing => Ok(existing),
         }
     }
@@ -97,7 +97,7 @@ impl Step<'_> {
 fn normalize_id(prefix: &str) -> String {
     prefix
         .chars()
-        .filter(|c| !is_filler(*c))
+        .filter(|c| !is_ignored_in_id(*c))
         .map(|c| c.to_ascii_lowercase())
         .collect()
 }

@@ -4,7 +4,7 @@ use super::{Step, StepResult};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::op::Actor;
-use crate::owner::sessions;
+use crate::owner::session_ids;
 use crate::record::{PulseRecord, SessionRecord};
 use crate::time::LeaseMs;
 
@@ -46,7 +46,7 @@ impl Step<'_> {
     pub(crate) fn record_actor_heartbeat(&mut self, actor: &SessionActor, progress: bool) -> StepResult<()> {
         self.record_heartbeat(&actor.id, progress)?;
 
-        for id in actor.session.parent.iter().flat_map(|parent| sessions(parent)) {
+        for id in actor.session.parent.iter().flat_map(|parent| session_ids(parent)) {
             // An ended session's heartbeat record has been deleted, and must not be recreated.
             if let Some(mut heartbeat) = self.get::<PulseRecord>(id)? {
                 heartbeat.beat = self.now;

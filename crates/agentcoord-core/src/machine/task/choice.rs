@@ -16,7 +16,7 @@ use crate::lock::LockPath;
 use crate::machine::lock;
 use crate::machine::step::{SessionActor, Step, StepResult};
 use crate::record::TaskRecord;
-use crate::table::{Entry, Range, unwords};
+use crate::table::{Entry, Range, split_words};
 use crate::task::TaskStatus;
 
 /// Chooses up to `limit` ready tasks for a claim. Each has at least one of the tags and requires only these
@@ -182,7 +182,7 @@ fn find_best_tasks(
             let [_, _, required, _, _] = entry.parts()[..] else {
                 break;
             };
-            let words = unwords(required);
+            let words = split_words(required);
             let seek_to = match words.iter().position(|word| !has_capability(capabilities, word)) {
                 None => {
                     let same_combination = Range::under(&["ready", tag, required]).after(&entry);

@@ -17,7 +17,7 @@ use crate::ids::{Id, RequestNo, Ticket};
 use crate::machine::step::{SessionActor, Step, StepResult};
 use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
-use crate::table::{Range, unwords};
+use crate::table::{Range, split_words};
 use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
 use crate::time::NEVER;
 
@@ -53,7 +53,7 @@ fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &Cl
         .iter()
         .find(|required| !has_capability(&capabilities, required))
     {
-        return Err(Policy::NotCapable.about(missing).into());
+        return Err(Policy::NotCapable.refuse_value(missing).into());
     }
     assign_to_actor(step, actor, key, task, request.lease, request.fallback).map(Claim::Claimed)
 }
@@ -296,7 +296,7 @@ fn find_matching_partitions(
             // A partition's first claim has waited longest and has the same capabilities as the rest, so skip those.
             range.from.clone_from(&partition.to);
 
-            let words = unwords(capabilities);
+            let words = split_words(capabilities);
             if task.requires.iter().all(|required| words.contains(&required.as_str())) {
                 partitions.push(Partition {
                     seq: seq.to_owned(),
@@ -346,7 +346,7 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> 
     let Some(mut waiter) = waiter.filter(|waiter| waiter.session == actor.id) else {
         return Ok(Claim::Lapsed { ticket });
     };
-    if waiter.is_in_line() {
+    if waiter.is_queued() {
         return Ok(queued_reply(step, ticket, &waiter));
     }
 

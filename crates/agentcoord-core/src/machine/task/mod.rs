@@ -41,7 +41,7 @@ pub(super) fn create(step: &mut Step<'_>, request: CreateTasks) -> StepResult<Cr
 }
 
 fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<CreatedTask> {
-    let idempotency_key = new.key.as_deref().map(KeyRecord::of_task);
+    let idempotency_key = new.key.as_deref().map(KeyRecord::task_key);
     if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &new.digest)? {
         return Ok(CreatedTask {
             key: existing.key,

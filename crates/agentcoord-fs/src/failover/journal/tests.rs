@@ -24,7 +24,7 @@ fn publish(namespace: &Namespace, row: &ModeRow) {
 /// Opens a journal as another process would, at the start of an epoch.
 fn open_journal(namespace: &Namespace, epoch: Epoch) -> Journal {
     let journal = Journal::open(namespace, Durability::Process).expect("a slot");
-    journal.begin(epoch, Csn(0));
+    journal.begin_epoch(epoch, Csn(0));
     journal
 }
 
@@ -40,8 +40,8 @@ fn other_journals_are_ignored_once_a_failover_starts() {
     publish(&namespace, &preparing);
 
     // The failover may have read this journal already, so the event isn't acknowledged.
-    one.note(EPOCH, None, reply_with_events(0, 1)).expect("written");
-    assert_eq!(two.known(EPOCH), Csn(0));
+    one.record_reply(EPOCH, None, reply_with_events(0, 1)).expect("written");
+    assert_eq!(two.high_watermark(EPOCH), Csn(0));
 }
 
 fn reply_with_events(after: u64, to: u64) -> WithLog<()> {
@@ -57,7 +57,7 @@ fn reply_with_events(after: u64, to: u64) -> WithLog<()> {
     }
 }
 
-fn event_numbers(found: &Found) -> Vec<u64> {
+fn event_numbers(found: &JournalContents) -> Vec<u64> {
     found.events.keys().map(|csn| csn.0).collect()
 }
 
@@ -66,17 +66,17 @@ fn journaled_events_are_visible_to_other_processes() {
     let (_dir, namespace) = redis_namespace();
     let one = open_journal(&namespace, EPOCH);
     let two = open_journal(&namespace, EPOCH);
-    one.begin(EPOCH, Csn(4));
-    two.begin(EPOCH, Csn(4));
+    one.begin_epoch(EPOCH, Csn(4));
+    two.begin_epoch(EPOCH, Csn(4));
 
     assert_eq!(
-        one.note(EPOCH, None, reply_with_events(4, 6)).expect("written"),
-        Noted::Kept
+        one.record_reply(EPOCH, None, reply_with_events(4, 6)).expect("written"),
+        RecordOutcome::Stored
     );
-    assert_eq!(two.known(EPOCH), Csn(6));
+    assert_eq!(two.high_watermark(EPOCH), Csn(6));
     assert_eq!(
-        two.note(EPOCH, None, reply_with_events(6, 7)).expect("written"),
-        Noted::Kept
+        two.record_reply(EPOCH, None, reply_with_events(6, 7)).expect("written"),
+        RecordOutcome::Stored
     );
 
     assert_eq!(
@@ -95,16 +95,20 @@ fn early_events_are_journaled_after_the_missing_ones() {
     let journal = open_journal(&namespace, EPOCH);
 
     assert_eq!(
-        journal.note(EPOCH, None, reply_with_events(2, 3)).expect("kept back"),
-        Noted::Early(Csn(1))
+        journal
+            .record_reply(EPOCH, None, reply_with_events(2, 3))
+            .expect("kept back"),
+        RecordOutcome::OutOfOrder(Csn(1))
     );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
 
     assert_eq!(
-        journal.note(EPOCH, None, reply_with_events(0, 2)).expect("written"),
-        Noted::Kept
+        journal
+            .record_reply(EPOCH, None, reply_with_events(0, 2))
+            .expect("written"),
+        RecordOutcome::Stored
     );
-    assert_eq!(journal.known(EPOCH), Csn(3));
+    assert_eq!(journal.high_watermark(EPOCH), Csn(3));
     assert_eq!(
         event_numbers(&read_all(&namespace, EPOCH).expect("readable")),
         [1, 2, 3]
@@ -117,8 +121,10 @@ fn events_from_a_past_epoch_are_not_written() {
     let journal = open_journal(&namespace, Epoch(9));
 
     assert_eq!(
-        journal.note(EPOCH, None, reply_with_events(0, 1)).expect("no error"),
-        Noted::Over
+        journal
+            .record_reply(EPOCH, None, reply_with_events(0, 1))
+            .expect("no error"),
+        RecordOutcome::StaleEpoch
     );
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
 }
@@ -135,16 +141,16 @@ fn requests_and_blobs_outlive_their_process() {
     };
 
     for number in 1..=3 {
-        dead.intend(EPOCH, &client, RequestNo(number), std::slice::from_ref(&blob))
+        dead.record_intent(EPOCH, &client, RequestNo(number), std::slice::from_ref(&blob))
             .expect("written");
     }
-    dead.note(EPOCH, Some((&client, RequestNo(2))), reply_with_events(0, 1))
+    dead.record_reply(EPOCH, Some((&client, RequestNo(2))), reply_with_events(0, 1))
         .expect("written");
-    assert!(own.orphaned(EPOCH).is_empty(), "its process is alive");
+    assert!(own.orphaned_slots(EPOCH).is_empty(), "its process is alive");
 
     drop(dead);
-    let mut orphaned = own.orphaned(EPOCH).pop().expect("a slot without a process");
-    let requests = orphaned.requests();
+    let mut orphaned = own.orphaned_slots(EPOCH).pop().expect("a slot without a process");
+    let requests = orphaned.in_doubt_requests();
     assert_eq!(
         requests.iter().map(|request| request.request.0).collect::<Vec<_>>(),
         [1, 3]
@@ -154,16 +160,16 @@ fn requests_and_blobs_outlive_their_process() {
         [7; 3]
     );
 
-    orphaned.settled(&requests, Csn(2)).expect("written");
-    orphaned.tidy(Csn(1));
+    orphaned.mark_resolved(&requests, Csn(2)).expect("written");
+    orphaned.prune(Csn(1));
     assert!(
         !read_all(&namespace, EPOCH).expect("readable").events.is_empty(),
         "the replica is behind"
     );
 
-    let orphaned = own.orphaned(EPOCH).pop().expect("still there");
-    assert_eq!(orphaned.requests(), [], "they are not settled twice");
-    orphaned.tidy(Csn(2));
+    let orphaned = own.orphaned_slots(EPOCH).pop().expect("still there");
+    assert_eq!(orphaned.in_doubt_requests(), [], "they are not settled twice");
+    orphaned.prune(Csn(2));
     assert!(read_all(&namespace, EPOCH).expect("readable").events.is_empty());
 }
 
@@ -178,23 +184,24 @@ fn blobs_are_kept_until_their_event_is_replicated() {
         bytes: vec![7; 3],
     };
 
-    one.intend(EPOCH, &client, RequestNo(1), &[blob]).expect("written");
-    two.note(EPOCH, None, reply_with_events(0, 1)).expect("written");
-    assert_eq!(one.known(EPOCH), Csn(1));
-    one.note(EPOCH, Some((&client, RequestNo(1))), reply_with_events(0, 1))
+    one.record_intent(EPOCH, &client, RequestNo(1), &[blob])
+        .expect("written");
+    two.record_reply(EPOCH, None, reply_with_events(0, 1)).expect("written");
+    assert_eq!(one.high_watermark(EPOCH), Csn(1));
+    one.record_reply(EPOCH, Some((&client, RequestNo(1))), reply_with_events(0, 1))
         .expect("written");
 
     let count_blobs = || read_all(&namespace, EPOCH).expect("readable").blobs.len();
-    one.begin(EPOCH, Csn(0));
+    one.begin_epoch(EPOCH, Csn(0));
     assert_eq!(count_blobs(), 1);
 
     drop(one);
     let next = Journal::open(&namespace, Durability::Process).expect("a slot");
-    assert_eq!(next.in_doubt(), []);
-    next.begin(EPOCH, Csn(0));
+    assert_eq!(next.in_doubt_requests(), []);
+    next.begin_epoch(EPOCH, Csn(0));
     assert_eq!(count_blobs(), 1, "the next process with this slot has kept them");
 
-    next.begin(EPOCH, Csn(1));
+    next.begin_epoch(EPOCH, Csn(1));
     assert_eq!(count_blobs(), 0);
 }
 
@@ -205,27 +212,27 @@ fn abandoned_request_is_kept_until_it_is_resolved() {
     let client = Id::random();
     let request = RequestNo(1);
 
-    journal.give_up(&client, request);
-    journal.intend(EPOCH, &client, request, &[]).expect("written");
-    assert_eq!(journal.in_doubt(), [], "its caller is still waiting");
+    journal.abandon_request(&client, request);
+    journal.record_intent(EPOCH, &client, request, &[]).expect("written");
+    assert_eq!(journal.in_doubt_requests(), [], "its caller is still waiting");
 
-    journal.give_up(&client, request);
-    let in_doubt = journal.in_doubt();
+    journal.abandon_request(&client, request);
+    let in_doubt = journal.in_doubt_requests();
     assert_eq!(in_doubt, [InDoubtRequest { client, request }]);
 
-    journal.begin(EPOCH, Csn(9));
+    journal.begin_epoch(EPOCH, Csn(9));
     assert!(size(&namespace).0 > 0, "its outcome is unknown");
 
-    journal.settled(&in_doubt, Csn(10)).expect("written");
-    assert_eq!(journal.in_doubt(), []);
+    journal.mark_resolved(&in_doubt, Csn(10)).expect("written");
+    assert_eq!(journal.in_doubt_requests(), []);
 
-    journal.begin(EPOCH, Csn(9));
+    journal.begin_epoch(EPOCH, Csn(9));
     assert!(
         size(&namespace).0 > 0,
         "it may have happened in an event that the replica lacks"
     );
 
-    journal.begin(EPOCH, Csn(10));
+    journal.begin_epoch(EPOCH, Csn(10));
     assert_eq!(size(&namespace).0, 0);
 }
 
@@ -234,7 +241,7 @@ fn request_from_a_past_epoch_is_not_written() {
     let (_dir, namespace) = redis_namespace();
     let journal = open_journal(&namespace, Epoch(9));
 
-    let refused = journal.intend(EPOCH, &Id::random(), RequestNo(1), &[]);
+    let refused = journal.record_intent(EPOCH, &Id::random(), RequestNo(1), &[]);
     assert!(
         matches!(refused, Err(Error::Fenced { epoch: EPOCH, .. })),
         "{refused:?}"
@@ -246,13 +253,17 @@ fn request_from_a_past_epoch_is_not_written() {
 fn known_events_are_not_written_again() {
     let (_dir, namespace) = redis_namespace();
     let journal = Journal::open(&namespace, Durability::Power).expect("a slot");
-    journal.begin(EPOCH, Csn(0));
-    journal.note(EPOCH, None, reply_with_events(0, 2)).expect("written");
+    journal.begin_epoch(EPOCH, Csn(0));
+    journal
+        .record_reply(EPOCH, None, reply_with_events(0, 2))
+        .expect("written");
     let bytes = size(&namespace).0;
 
     assert_eq!(
-        journal.note(EPOCH, None, reply_with_events(1, 2)).expect("no error"),
-        Noted::Kept
+        journal
+            .record_reply(EPOCH, None, reply_with_events(1, 2))
+            .expect("no error"),
+        RecordOutcome::Stored
     );
     assert_eq!(size(&namespace).0, bytes);
 }
@@ -270,7 +281,7 @@ fn files_are_rotated_and_truncated_once_replicated() {
         for logged in &mut reply.events {
             logged.event = vec![0; 1_000];
         }
-        journal.note(EPOCH, None, reply).expect("written");
+        journal.record_reply(EPOCH, None, reply).expect("written");
 
         csn += 10;
         if csn % 100 == 0 {

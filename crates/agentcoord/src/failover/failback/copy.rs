@@ -58,7 +58,7 @@ impl StateCopy {
 
     /// Deletes an unfinished copy, so that it doesn't fill Redis.
     pub(super) async fn discard(self) {
-        if let Err(error) = self.writer.forget().await {
+        if let Err(error) = self.writer.discard().await {
             tracing::debug!(%error, "could not delete an unfinished copy from Redis");
         }
     }
@@ -84,7 +84,7 @@ impl StateCopy {
 
             let Some(last) = events.last() else { return Ok(()) };
             after = last.csn;
-            self.writer.log(&events).await?;
+            self.writer.append_events(&events).await?;
         }
     }
 
@@ -93,7 +93,7 @@ impl StateCopy {
 
         loop {
             let page = self.sqlite.blobs_after(&after, TEXT_PAGE_SIZE)?;
-            self.writer.blobs(&page).await?;
+            self.writer.write_blobs(&page).await?;
 
             match page.last() {
                 Some((name, _)) if page.len() == TEXT_PAGE_SIZE => after.clone_from(name),
@@ -107,7 +107,7 @@ impl StateCopy {
     async fn track_changes(&mut self) -> Result<()> {
         loop {
             let events = self.next_events()?;
-            self.writer.log(&events).await?;
+            self.writer.append_events(&events).await?;
 
             for image in events.iter().flat_map(|event| &event.images) {
                 self.changed.insert((image.table, image.key.clone()));
@@ -128,7 +128,7 @@ impl StateCopy {
         for keys in changed.chunks(PAGE_SIZE) {
             let read = |(table, key): &(Table, String)| Ok((*table, key.clone(), self.sqlite.record(*table, key)?));
             let changes: Vec<Change> = keys.iter().map(read).collect::<Result<_>>()?;
-            self.writer.changes(&changes).await?;
+            self.writer.write_changes(&changes).await?;
         }
         self.copy_changed_texts().await
     }
@@ -145,11 +145,11 @@ impl StateCopy {
 
         for name in std::mem::take(&mut self.texts) {
             match self.sqlite.blob(&name)? {
-                Some(bytes) => self.writer.blobs(&[(name, bytes)]).await?,
+                Some(bytes) => self.writer.write_blobs(&[(name, bytes)]).await?,
                 None => deleted.push(name),
             }
         }
-        self.writer.forget_blobs(&deleted).await
+        self.writer.delete_blobs(&deleted).await
     }
 
     /// Reads a page of events. Fails if the log has a gap.
@@ -179,12 +179,12 @@ impl StateCopy {
                 (image.table, image.key.clone(), record)
             })
             .collect();
-        self.writer.changes(&changes).await?;
+        self.writer.write_changes(&changes).await?;
 
         self.track_texts(&events);
         self.copy_changed_texts().await?;
 
-        self.writer.log(&events).await?;
+        self.writer.append_events(&events).await?;
         self.csn = last;
         Ok(events.len())
     }
@@ -202,7 +202,7 @@ impl StateCopy {
                 "the SQLite database changed after it was closed for the switch",
             ));
         }
-        self.writer.state(&encode_compact(&state)?).await?;
+        self.writer.write_state(&encode_compact(&state)?).await?;
 
         failpoint::reached("failback/written");
         self.is_complete = true;
@@ -216,7 +216,7 @@ impl StateCopy {
 
         loop {
             let page = self.sqlite.records_after(table, &after, PAGE_SIZE)?;
-            self.writer.records(table, &page).await?;
+            self.writer.write_records(table, &page).await?;
 
             // Heartbeats don't count as records. They're copied once SQLite is closed and they can't change.
             if table != Table::Pulse {

@@ -29,13 +29,13 @@ const MAX_CATCH_UP_ROUNDS: usize = 50;
 /// state, or a newer state of this one.
 #[boxed]
 pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
-    let row = host.namespace().row()?.ok_or_else(missing_mode_error)?;
+    let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
     if row.instance.is_none() {
         clones::register(host).await?;
     }
 
     // Check before copying, so as not to fill a Redis that this workspace mustn't use.
-    if !may_fail_back(host, &row, &host.probe().await?.server()?) {
+    if !may_fail_back(host, &row, &host.probe().await?.into_server_info()?) {
         return Err(foreign_namespace_error(host));
     }
 
@@ -78,15 +78,15 @@ async fn copy_and_switch(host: &Host, start_epoch: Epoch, copy: &mut StateCopy) 
 
 /// Returns whether Redis is healthy and its contents may be replaced with the state in SQLite.
 async fn is_redis_ready(host: &Host, row: &ModeRow) -> Result<bool> {
-    Ok(matches!(host.probe().await?, ProbeResult::There(server) if may_fail_back(host, row, &server)))
+    Ok(matches!(host.probe().await?, ProbeResult::Ready(server) if may_fail_back(host, row, &server)))
 }
 
 /// Deletes what earlier switches left behind in Redis. This runs after the mode lock has been released.
 async fn delete_old_generations(host: &Host, writer: &FailbackWriter, epoch: Epoch) {
     // No other generation can become valid during this epoch. A failback that lost the race to this one may still be
     // writing to its generation, but the next failback will clean that up.
-    let is_epoch_current = || Ok(host.namespace().row()?.is_some_and(|row| row.epoch == epoch));
-    if let Err(error) = writer.forget_others(is_epoch_current).await {
+    let is_epoch_current = || Ok(host.namespace().mode_row()?.is_some_and(|row| row.epoch == epoch));
+    if let Err(error) = writer.delete_other_generations(is_epoch_current).await {
         tracing::debug!(%error, "could not delete leftovers of earlier switches from Redis");
     }
 }

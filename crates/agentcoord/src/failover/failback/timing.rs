@@ -86,23 +86,23 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     // Commands can run in quick succession, and each probe costs a round trip.
     let previous = RedisHealth::read(namespace, &now);
     let interval = millis(probe_interval(host.config().return_after));
-    if previous.is_some_and(|previous| now.boot < previous.looked.saturating_add(interval)) {
+    if previous.is_some_and(|previous| now.boot < previous.checked_at.saturating_add(interval)) {
         return Ok(None);
     }
 
     // If there's a leader, it handles the failback.
-    let Some(leadership) = LeaderLock::take_if_free(namespace) else {
+    let Some(leadership) = LeaderLock::try_take(namespace) else {
         return Ok(None);
     };
 
     let healthy_since = if is_redis_ready(host, &row).await? {
-        Some(previous.and_then(|previous| previous.since).unwrap_or(now.boot))
+        Some(previous.and_then(|previous| previous.healthy_since).unwrap_or(now.boot))
     } else {
         None
     };
     let health = RedisHealth {
-        looked: now.boot,
-        since: healthy_since,
+        checked_at: now.boot,
+        healthy_since: healthy_since,
     };
     health.write(namespace, &now)?;
 
@@ -133,7 +133,7 @@ pub(crate) async fn withdraw_outage_report(host: &Host) -> Result<()> {
 /// # Errors
 /// Fails if the row can't be read.
 fn read_fallback_row(host: &Host) -> Result<Option<ModeRow>> {
-    let Some(row) = host.namespace().row()? else {
+    let Some(row) = host.namespace().mode_row()? else {
         return Ok(None);
     };
 

@@ -2,8 +2,8 @@
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Config, Connection, CoordinationClient, Style};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{Config, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -47,7 +47,7 @@ impl Network {
     /// Kills the process after it has sent its request, which stays on its way.
     async fn process_dies(&mut self) {
         let_all_go(self.place.dir.path());
-        assert!(self.proxy.wait_held(1, PATIENCE), "it has not asked");
+        assert!(self.proxy.wait_held(1, TEST_TIMEOUT), "it has not asked");
         self.dies.is_killed().await;
     }
 
@@ -55,7 +55,10 @@ impl Network {
     fn arrives(&self) {
         let held = self.proxy.held();
         self.proxy.release_requests();
-        assert!(self.proxy.wait_delivered(held, PATIENCE), "the server has not got it");
+        assert!(
+            self.proxy.wait_delivered(held, TEST_TIMEOUT),
+            "the server has not got it"
+        );
     }
 
     /// Opens a session with a direct connection to Redis. It is the leader if there is no other.
@@ -96,7 +99,7 @@ async fn a_packet_of_a_dead_process_that_arrives_after_two_switches_does_nothing
     network.process_dies().await;
     let mut config = Config::new(network.place.dir.path(), network.place.dir.path().join("state"));
     config.redis_url.clone_from(&network.place.redis_url);
-    let person = Connection::unopened(config, Style::OneShot).unwrap();
+    let person = Connection::unopened(config, ProcessLifetime::OneShot).unwrap();
     for engine in [EngineKind::Files, EngineKind::Redis] {
         person.switch(engine, "human:eve").await.unwrap();
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord::SessionBuilder;
 use agentcoord::core::lock::LockPath;
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde::{Deserialize, Serialize};
 
@@ -29,9 +29,9 @@ const ERRORS: &str = "errors";
 /// slow.
 pub(super) fn quick(session: SessionBuilder) -> SessionBuilder {
     session
-        .detection(PATIENCE)
+        .detection(TEST_TIMEOUT)
         .return_after(Duration::from_millis(100))
-        .patience(PATIENCE)
+        .patience(TEST_TIMEOUT)
 }
 
 /// What happens to a process at its place.
@@ -255,7 +255,7 @@ impl Process {
     }
 
     async fn wait(&mut self, what: &str, has_come: impl Fn(&mut Self) -> bool) {
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TEST_TIMEOUT;
         while !has_come(self) {
             let process = self.orders.process;
             assert!(

@@ -8,8 +8,8 @@ use agentcoord::core::agent::Tick;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Condition, Config, Connection, CoordinationClient, Style};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{Condition, Config, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -44,7 +44,7 @@ pub(super) struct Scene {
 fn watch(place: &Place) -> Connection {
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url.clone_from(&place.redis_url);
-    Connection::unopened(config, Style::OneShot).unwrap()
+    Connection::unopened(config, ProcessLifetime::OneShot).unwrap()
 }
 
 impl Scene {
@@ -148,7 +148,7 @@ impl Scene {
 
     /// Waits until an engine serves.
     pub(super) async fn served_by(&self, engine: &str) {
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TEST_TIMEOUT;
         loop {
             let now = self.watch.condition().await.unwrap();
             if now
@@ -269,7 +269,7 @@ impl Scene {
     }
 
     async fn protected(&self) {
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TEST_TIMEOUT;
         while !self.condition().await.protected {
             assert!(Instant::now() < give_up, "the files do not hold everything");
             tokio::time::sleep(LOOK).await;

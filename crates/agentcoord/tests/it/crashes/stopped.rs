@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, TaskQueue, UpdateTask};
-use agentcoord::{Config, Connection, Error, NewTask, Style};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{Config, Connection, Error, NewTask, ProcessLifetime};
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use super::matrix::{Case, each};
 use super::process::{End, Fall, READY};
@@ -54,7 +54,7 @@ async fn error_names_the_stopped_process_that_holds_the_mode_lock() {
     let mut config = Config::new(scene.place.dir.path(), scene.place.dir.path().join("state"));
     config.redis_url.clone_from(&scene.place.redis_url);
     config.patience = Duration::from_millis(100);
-    let refused = Connection::open(config, Style::OneShot).await.unwrap_err();
+    let refused = Connection::open(config, ProcessLifetime::OneShot).await.unwrap_err();
     assert!(matches!(refused, Error::Unavailable { .. }), "{refused:?}");
     assert!(
         refused.to_string().contains(&scene.falling().pid().to_string()),
@@ -208,7 +208,7 @@ async fn a_leader_ends_the_sessions_of_the_dead_while_it_copies_a_state() {
     })
     .await;
     scene.other().is_killed().await;
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while scene.watch.store().await.unwrap().now().await.unwrap().0.sessions > 1 {
         assert!(Instant::now() < give_up, "the leader does not look");
         tokio::time::sleep(Duration::from_millis(20)).await;

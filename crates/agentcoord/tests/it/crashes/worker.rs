@@ -13,7 +13,7 @@ use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_testkit::history::Recorder;
 use agentcoord_testkit::history::locks::{Call, Outcome};
-use agentcoord_testkit::{PATIENCE, disturbance};
+use agentcoord_testkit::{TEST_TIMEOUT, disturbance};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 use super::process::{End, Fall, GOES_ON, ORDERS, Orders, READY, REST, RESTS, file, histories, kept_by, quick};
@@ -199,7 +199,7 @@ pub(super) async fn lock(session: &CoordinationClient, recorder: &mut Recorder, 
         owner: String::new(),
     };
     let asked = recorder.invoke(call);
-    let held = session.lock_file(path.as_str()).wait(PATIENCE).await.unwrap();
+    let held = session.lock_file(path.as_str()).wait(TEST_TIMEOUT).await.unwrap();
     recorder.complete(asked, Outcome::Granted(held.token()));
     held
 }

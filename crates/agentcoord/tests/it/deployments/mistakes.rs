@@ -5,7 +5,7 @@ use std::io::Write;
 use std::net::TcpListener;
 
 use agentcoord::{BackendChoice, Error};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -16,7 +16,7 @@ pub(super) async fn refused(url: &str, reason: &str) {
     for backend in [BackendChoice::Fallback, BackendChoice::Redis] {
         let mut place = Place::on(url);
         place.backend = backend;
-        let refused = place.session("one").patience(PATIENCE).await.map(drop);
+        let refused = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
             matches!(&refused, Err(Error::Refused { reason: why, .. }) if why.contains(reason)),
             "{url}: {refused:?}"
@@ -57,7 +57,7 @@ async fn password_that_has_changed_is_no_outage() {
         place.backend = backend;
         place.session("one").await.unwrap().close().await.unwrap();
         drop(server.command(&["ACL", "SETUSER", "bob", "resetpass", ">new"]));
-        let refused = place.session("one").patience(PATIENCE).await.map(drop);
+        let refused = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
             matches!(
                 &refused,

@@ -1,7 +1,7 @@
 //! Redis behind TLS, with an authority that the system does not know.
 
 use agentcoord::BackendChoice;
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -20,13 +20,13 @@ fn url(server: &RedisServer, authority: &Authority) -> String {
 
 #[tokio::test]
 async fn locks_and_wake_ups_work_with_certificates_of_a_private_authority() {
-    let authority = Authority::found();
+    let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
     let mut place = Place::on(&url(&server, &authority));
     place.backend = BackendChoice::Redis;
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let held = one.lock_file("a.rs").await.unwrap();
-    let wait = tokio::spawn(two.lock_file("a.rs").wait(PATIENCE).into_future());
+    let wait = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
     // The array of channels is empty until the wait has subscribed to its wake-up.
     while server.command(&["PUBSUB", "CHANNELS", "ac:*"]) == "*0" {
         tokio::task::yield_now().await;
@@ -49,7 +49,7 @@ async fn locks_and_wake_ups_work_with_certificates_of_a_private_authority() {
 
 #[tokio::test]
 async fn certificates_that_do_not_fit_are_no_outage() {
-    let authority = Authority::found();
+    let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
     let (port, trusted) = (server.port(), authority.certificate());
     refused(
@@ -57,7 +57,7 @@ async fn certificates_that_do_not_fit_are_no_outage() {
         "unknown issuer: specify the CA certificate",
     )
     .await;
-    let stranger = Authority::found();
+    let stranger = Authority::generate();
     let url = format!("rediss://localhost:{port}/?cacert={}", stranger.certificate());
     refused(&url, "has an invalid certificate").await;
     drop(stranger);
@@ -82,8 +82,8 @@ async fn certificates_that_do_not_fit_are_no_outage() {
 
 #[tokio::test]
 async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
-    let authority = Authority::found();
-    let server = RedisServer::start_with_own_certificate(&authority.own());
+    let authority = Authority::generate();
+    let server = RedisServer::start_with_own_certificate(&authority.self_signed_files());
     let (port, own) = (server.port(), authority.certificate());
     let mut place = Place::on(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
     place.backend = BackendChoice::Redis;
@@ -102,14 +102,14 @@ async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
         "self-signed certificate: trust it by passing its file",
     )
     .await;
-    let stranger = Authority::found();
+    let stranger = Authority::generate();
     let url = format!("rediss://127.0.0.1:{port}/?cacert={}", stranger.certificate());
     refused(&url, "trust it by passing its file").await;
 }
 
 #[tokio::test]
 async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
-    let authority = Authority::found();
+    let authority = Authority::generate();
     let server = RedisServer::start_with_own_certificate(&authority.issue_version_1());
     let url = format!(
         "rediss://localhost:{}/?cacert={}",
@@ -121,9 +121,9 @@ async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
 
 #[tokio::test]
 async fn url_without_tls_for_a_server_that_expects_it_is_no_outage() {
-    let authority = Authority::found();
+    let authority = Authority::generate();
     for server in [
-        RedisServer::start_with_own_certificate(&authority.own()),
+        RedisServer::start_with_own_certificate(&authority.self_signed_files()),
         RedisServer::start_with_tls(&authority, "localhost"),
     ] {
         refused(

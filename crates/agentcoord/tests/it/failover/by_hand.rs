@@ -7,10 +7,10 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::replica::{Logged, WithLog};
 use agentcoord::core::task::NewTask;
-use agentcoord::{Config, Connection, Durability, Error, Style, Switched};
+use agentcoord::{Config, Connection, Durability, Error, ProcessLifetime, Switched};
 use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -41,13 +41,13 @@ impl AfterAPowerCut {
         one.close().await.unwrap();
         let on_disk = namespace.read_snapshot().unwrap();
         let held = on_disk.state.csn;
-        server.keep_copy();
+        server.back_up();
         let two = quick(place.session("two")).await.unwrap();
         two.create_task(NewTask::titled("second")).await.unwrap();
         two.close().await.unwrap();
         let last = in_redis(&server, &namespace).await;
         leader_has_ended(&namespace).await;
-        let row = namespace.row().unwrap().unwrap();
+        let row = namespace.mode_row().unwrap().unwrap();
         let taking_over = row
             .begin_failover("process 1 1 boot 1 x", "Redis was restarted")
             .unwrap();
@@ -55,14 +55,14 @@ impl AfterAPowerCut {
         namespace.write_snapshot(on_disk).unwrap();
         std::fs::remove_dir_all(namespace.directory().join("journals")).unwrap();
         let journal = Journal::open(&namespace, Durability::Process).unwrap();
-        journal.begin(row.epoch, Csn(last.0 - 1));
+        journal.begin_epoch(row.epoch, Csn(last.0 - 1));
         let events = vec![Logged {
             csn: last,
             event: Vec::new(),
             state: Vec::new(),
         }];
         journal
-            .note(
+            .record_reply(
                 row.epoch,
                 None,
                 WithLog {
@@ -92,14 +92,14 @@ impl AfterAPowerCut {
 async fn moved_to_files(place: &Place) -> Result<Switched, Error> {
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url.clone_from(&place.redis_url);
-    Connection::unopened(config, Style::OneShot)
+    Connection::unopened(config, ProcessLifetime::OneShot)
         .unwrap()
         .switch(EngineKind::Files, EVE)
         .await
 }
 
 async fn in_redis(server: &RedisServer, namespace: &Namespace) -> Csn {
-    let generation = namespace.row().unwrap().unwrap().generation.to_string();
+    let generation = namespace.mode_row().unwrap().unwrap().generation.to_string();
     let url = RedisUrl::parse(&server.url()).unwrap();
     read_snapshot(&url, namespace.name(), &generation, Deadlines::default())
         .await
@@ -110,7 +110,7 @@ async fn in_redis(server: &RedisServer, namespace: &Namespace) -> Csn {
 
 /// Waits until the files have the changes up to a number.
 async fn replicated(namespace: &Namespace, csn: Csn) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while namespace.csn().unwrap() < csn {
         assert!(Instant::now() < give_up, "the files do not get to {csn}");
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -127,7 +127,7 @@ async fn changes_that_the_files_lack_after_a_power_cut_are_read_from_redis() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_are_not_set_back_by_an_older_redis_and_go_on_with_what_they_have() {
     let mut stage = AfterAPowerCut::set().await;
-    stage.server.restart_from_copy();
+    stage.server.restart_from_backup();
     moved_to_files(&stage.place).await.unwrap();
     assert_eq!(stage.titles().await, ["first"]);
     let client = quick(stage.place.session("four")).await.unwrap();
@@ -154,7 +154,7 @@ async fn files_that_lag_behind_a_lost_redis_are_kept_and_can_be_restored() {
     replicated(&namespace, in_redis(&server, &namespace).await).await;
     one.close().await.unwrap();
     leader_has_ended(&namespace).await;
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     ModeLock::take(&namespace)
         .unwrap()
         .write(&ModeRow {
@@ -187,7 +187,7 @@ async fn a_workspace_that_is_not_mirrored_stays_where_it_was_moved_by_hand() {
     one.create_task(NewTask::titled("kept")).await.unwrap();
     let namespace = namespace(&place, one.connection());
     one.close().await.unwrap();
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     ModeLock::take(&namespace)
         .unwrap()
         .write(&ModeRow {
@@ -214,15 +214,17 @@ async fn call_that_is_overtaken_by_a_failover_and_a_failback_goes_on_in_redis() 
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
-    let moves = Connection::open(place.config(), Style::LongRunning).await.unwrap();
+    let moves = Connection::open(place.config(), ProcessLifetime::LongRunning)
+        .await
+        .unwrap();
     let late = Config {
         redis_url: Some(proxy.url()),
         ..place.config()
     };
-    let late = Connection::unopened(late, Style::LongRunning).unwrap();
+    let late = Connection::unopened(late, ProcessLifetime::LongRunning).unwrap();
     proxy.hold_requests(Requests::all().times(1));
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.epoch) });
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     moves.switch(EngineKind::Files, EVE).await.unwrap();
     let back = moves.switch(EngineKind::Redis, EVE).await.unwrap();
     proxy.release_requests();

@@ -8,10 +8,10 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::snapshot::Snapshot;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Config, Connection, CoordinationClient, Style};
+use agentcoord::{Config, Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
@@ -92,7 +92,7 @@ async fn a_process_that_stays_without_a_session_lets_its_journal_not_grow_for_ev
     let place = Place::on(&server.url());
     let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
     config.redis_url = Some(server.url());
-    let connection = Connection::open(config, Style::LongRunning).await.unwrap();
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     let eve = Actor::Human("eve".into());
     let create = async || {
         let mut task = NewTask::titled("more");
@@ -101,7 +101,7 @@ async fn a_process_that_stays_without_a_session_lets_its_journal_not_grow_for_ev
         connection.condition().await.unwrap().unwrap().journal_bytes
     };
     while create().await <= MUCH {}
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while create().await > MUCH {
         assert!(Instant::now() < give_up, "{:?}", connection.condition().await);
     }
@@ -109,9 +109,9 @@ async fn a_process_that_stays_without_a_session_lets_its_journal_not_grow_for_ev
 
 /// Waits until the replica has caught up with Redis, and compares both.
 async fn same(server: &RedisServer, namespace: &Namespace) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
-        let row = namespace.row().unwrap().unwrap();
+        let row = namespace.mode_row().unwrap().unwrap();
         let url = RedisUrl::parse(&server.url()).unwrap();
         let redis = read_snapshot(
             &url,

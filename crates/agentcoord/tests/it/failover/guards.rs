@@ -6,9 +6,9 @@ use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Config, Connection, CoordinationClient, Error, Style, process};
+use agentcoord::{Config, Connection, CoordinationClient, Error, ProcessLifetime, process};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Namespace};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -36,7 +36,7 @@ async fn files_that_lack_something_do_not_take_over_and_are_filled() {
     namespace
         .write_snapshot(agentcoord::core::snapshot::Snapshot::default())
         .unwrap();
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     let lock = ModeLock::take(&namespace).unwrap();
     lock.write(&ModeRow {
         replica_complete: false,
@@ -64,7 +64,7 @@ async fn files_that_cannot_be_filled_leave_redis_in_its_epoch() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
     let namespace = left_on_redis(&place).await;
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     ModeLock::take(&namespace)
         .unwrap()
         .write(&ModeRow {
@@ -80,7 +80,7 @@ async fn files_that_cannot_be_filled_leave_redis_in_its_epoch() {
     drop(server.command(&["DEL", &unreadable]));
     is_protected(&two).await;
     assert_eq!(
-        namespace.row().unwrap().unwrap().epoch.0,
+        namespace.mode_row().unwrap().unwrap().epoch.0,
         row.epoch.0 + 1,
         "one for the files that hold everything"
     );
@@ -105,7 +105,7 @@ async fn files_that_cannot_be_continued_are_filled_anew() {
     let events = format!(
         "ac:{{{}}}:{}:events",
         namespace.name(),
-        namespace.row().unwrap().unwrap().generation
+        namespace.mode_row().unwrap().unwrap().generation
     );
     drop(server.command(&["XTRIM", &events, "MAXLEN", "1"]));
     let two = quick(place.session("two")).await.unwrap();
@@ -119,7 +119,7 @@ async fn files_that_cannot_be_continued_are_filled_anew() {
 
 /// Waits until the loss of Redis would lose no data.
 async fn is_protected(client: &CoordinationClient) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while !client.connection().condition().await.unwrap().unwrap().protected {
         assert!(Instant::now() < give_up, "the files were not filled");
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -192,7 +192,7 @@ async fn a_workspace_whose_purge_was_cut_off_says_so() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
     let namespace = left_on_redis(&place).await;
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     // The state after the first steps of a purge.
     ModeLock::take(&namespace)
         .unwrap()
@@ -208,7 +208,7 @@ async fn a_workspace_whose_purge_was_cut_off_says_so() {
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("store purge")),
         "{refused:?}"
     );
-    assert_eq!(namespace.row().unwrap().unwrap().epoch, row.epoch);
+    assert_eq!(namespace.mode_row().unwrap().unwrap().epoch, row.epoch);
 }
 
 /// Returns how long it takes until commands alone bring a workspace back to Redis, after a failover with the given
@@ -218,19 +218,19 @@ async fn commands_go_back(because_of: &str) -> Duration {
     let place = Place::on(&server.url());
     let namespace = left_on_redis(&place).await;
     let taken = namespace
-        .row()
+        .mode_row()
         .unwrap()
         .unwrap()
         .begin_failover(because_of, "gone")
         .and_then(|row| row.finish_failover());
     ModeLock::take(&namespace).unwrap().write(&taken.unwrap()).unwrap();
     let begun = Instant::now();
-    while namespace.row().unwrap().unwrap().engine != ModeEngine::Redis {
-        assert!(begun.elapsed() < PATIENCE, "no command goes back");
+    while namespace.mode_row().unwrap().unwrap().engine != ModeEngine::Redis {
+        assert!(begun.elapsed() < TEST_TIMEOUT, "no command goes back");
         let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
         config.redis_url.clone_from(&place.redis_url);
         config.return_after = RETURN_AFTER;
-        Connection::open(config, Style::OneShot).await.unwrap();
+        Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
         tokio::time::sleep(RETURN_AFTER / 10).await;
     }
     begun.elapsed()
@@ -260,7 +260,7 @@ async fn a_later_state_in_redis_is_not_written_over_by_an_old_copy() {
     let one = quick(place.session("one")).await.unwrap();
     one.create_task(NewTask::titled("kept")).await.unwrap();
     let namespace = namespace(&place, one.connection());
-    let row = namespace.row().unwrap().unwrap();
+    let row = namespace.mode_row().unwrap().unwrap();
     one.close().await.unwrap();
     // Redis has a later epoch than the state directory, as if that were an old copy.
     let meta = format!("ac:{{{}}}:meta", namespace.name());
@@ -287,7 +287,7 @@ async fn a_log_that_lacks_what_redis_has_counted_is_a_loss() {
     let open = |url: String| {
         let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
         config.redis_url = Some(url);
-        Connection::open(config, Style::OneShot)
+        Connection::open(config, ProcessLifetime::OneShot)
     };
     let near = open(server.url()).await.unwrap();
     let far = open(proxy.url()).await.unwrap();
@@ -297,14 +297,14 @@ async fn a_log_that_lacks_what_redis_has_counted_is_a_loss() {
     proxy.cut_replies(Requests::containing("unheard"));
     let (who, unheard) = (eve.clone(), create("unheard"));
     let asked = tokio::spawn(async move { far.run(&who, unheard).await });
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     asked.abort();
-    let generation = namespace(&place, &near).row().unwrap().unwrap().generation;
+    let generation = namespace(&place, &near).mode_row().unwrap().unwrap().generation;
     assert_eq!(
         server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", near.namespace())]),
         ":1"
     );
-    let created = tokio::time::timeout(PATIENCE, near.run(&eve, create("second"))).await;
+    let created = tokio::time::timeout(TEST_TIMEOUT, near.run(&eve, create("second"))).await;
     created.expect("it does not read the log for ever").unwrap();
     assert_eq!(near.opened().await.unwrap().serving.engine, EngineKind::Files);
 }
@@ -316,12 +316,12 @@ async fn workspace_does_not_begin_on_files_because_redis_is_slow() {
     server.pause();
     let refused = place
         .session("one")
-        .detection(PATIENCE)
+        .detection(TEST_TIMEOUT)
         .patience(Duration::from_millis(100))
         .await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
     server.resume();
-    let one = place.session("one").detection(PATIENCE).await.unwrap();
+    let one = place.session("one").detection(TEST_TIMEOUT).await.unwrap();
     assert_eq!(engine(&one).await, EngineKind::Redis);
     one.close().await.unwrap();
 }

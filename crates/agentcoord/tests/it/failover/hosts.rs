@@ -6,7 +6,7 @@ use agentcoord::core::audit::AuditLog;
 use agentcoord::core::ids::Epoch;
 use agentcoord::core::store::Backend;
 use agentcoord::{BackendChoice, CoordinationClient, Error, FileLock};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::place::{Place, SHARED};
@@ -89,7 +89,7 @@ pub(crate) async fn survive(urls: [&str; 3], in_new_epoch: bool, change: impl As
     let (one, two) = (session(&hosts[0], "one").await, session(&hosts[1], "two").await);
     let before = epoch(&one).await;
     let held = one.lock_file("a.rs").await.unwrap();
-    let waiting = tokio::spawn(two.lock_file("a.rs").wait(PATIENCE).into_future());
+    let waiting = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
     while one.store().await.unwrap().now().await.unwrap().0.lock_waiters == 0 {
         tokio::task::yield_now().await;
     }
@@ -148,7 +148,7 @@ async fn tokens_rise_when_a_new_host_finds_redis_empty() {
     let two = session(&there, "two").await;
     assert!(two.lock_file("a.rs").await.unwrap().token() > lost.token());
     assert!(!is_current(&two, &lost).await);
-    tokio::time::timeout(PATIENCE, lost.lost())
+    tokio::time::timeout(TEST_TIMEOUT, lost.lost())
         .await
         .expect("the holder is told");
 }

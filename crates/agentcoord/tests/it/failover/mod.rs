@@ -20,7 +20,7 @@ use agentcoord::core::task::{TaskFilter, TaskQueue};
 use agentcoord::{Connection, CoordinationClient, SessionBuilder};
 use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_fs::{Namespace, StateDir};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
@@ -43,7 +43,7 @@ async fn engine(client: &CoordinationClient) -> EngineKind {
 
 /// Waits until an engine serves.
 async fn served_by(client: &CoordinationClient, wanted: EngineKind) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while engine(client).await != wanted {
         assert!(
             Instant::now() < give_up,
@@ -56,7 +56,7 @@ async fn served_by(client: &CoordinationClient, wanted: EngineKind) {
 
 /// Waits until the log after `since` shows that a request of this client was settled.
 pub(crate) async fn settled(session: &CoordinationClient, since: Csn, client: &str) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let store = session.store().await.unwrap();
         let events = store.engine().events(since, 500).await.unwrap();
@@ -80,8 +80,8 @@ fn namespace(place: &Place, connection: &Connection) -> Namespace {
 
 /// Waits until no leader is left that might still write.
 async fn leader_has_ended(namespace: &Namespace) {
-    let give_up = Instant::now() + PATIENCE;
-    while LeaderLock::take_if_free(namespace).is_none() {
+    let give_up = Instant::now() + TEST_TIMEOUT;
+    while LeaderLock::try_take(namespace).is_none() {
         assert!(Instant::now() < give_up, "the leader does not end");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

@@ -9,7 +9,7 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{engine, quick, served_by, titles};
@@ -95,7 +95,7 @@ impl Stage {
             .unwrap();
         assert_eq!(pending.len(), 1, "it is still asked for");
         approval.cancel().await.unwrap();
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TEST_TIMEOUT;
         loop {
             let log = AuditLog::read(&store, 0, 100).await.unwrap().items;
             // The entry of the failback follows shortly after it. On a busy machine, Redis may seem to be away once more.
@@ -150,7 +150,7 @@ async fn agents_go_on_when_redis_is_restarted_at_once() {
 async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
     let stage = Stage::set(&[]).await;
     stage.one.create_task(NewTask::titled("after")).await.unwrap();
-    stage.server.keep_copy();
+    stage.server.back_up();
     let task = stage.one.claim_task(["none"]).await.unwrap();
     assert!(task.is_none());
     stage
@@ -168,7 +168,7 @@ async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
         one,
         two,
     } = stage;
-    server.restart_from_copy();
+    server.restart_from_backup();
     two.create_task(NewTask::titled("more")).await.unwrap();
     assert!(
         one.claim_task([])
@@ -208,7 +208,7 @@ async fn agents_go_on_when_redis_cannot_save() {
     let lose = |server: &mut RedisServer| {
         save(server, "1 1");
         drop(server.command(&["BGSAVE"]));
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TEST_TIMEOUT;
         while !server
             .command(&["SET", "somebody:elses", "refused"])
             .starts_with("-MISCONF")
@@ -232,8 +232,8 @@ async fn waiters_go_along_in_both_directions() {
     } = Stage::set(&[]).await;
     let lock = one.lock_file("a").await.unwrap();
     let asked = lock.token();
-    let waiter = two.lock_file("a").wait(PATIENCE).into_future();
-    let worker = two.claim_task(["t"]).wait(PATIENCE);
+    let waiter = two.lock_file("a").wait(TEST_TIMEOUT).into_future();
+    let worker = two.claim_task(["t"]).wait(TEST_TIMEOUT);
     let turn = async {
         while one.store().await.unwrap().now().await.unwrap().0.lock_waiters == 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -242,7 +242,7 @@ async fn waiters_go_along_in_both_directions() {
         lock.release().await.unwrap();
     };
     let both = async { tokio::join!(waiter, turn) };
-    let (lock, ()) = tokio::time::timeout(PATIENCE, both).await.expect("it is its turn");
+    let (lock, ()) = tokio::time::timeout(TEST_TIMEOUT, both).await.expect("it is its turn");
     let lock = lock.unwrap();
     assert!(lock.token() > asked);
     assert_eq!(engine(&one).await, EngineKind::Files);
@@ -258,7 +258,7 @@ async fn waiters_go_along_in_both_directions() {
         one.create_task(task).await.unwrap();
     };
     let both = async { tokio::join!(claiming, rest) };
-    let (claimed, ()) = tokio::time::timeout(PATIENCE, both).await.expect("it is its turn");
+    let (claimed, ()) = tokio::time::timeout(TEST_TIMEOUT, both).await.expect("it is its turn");
     assert_eq!(claimed.title(), "late");
     lock.release().await.unwrap();
 }

@@ -7,7 +7,7 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, Task, TaskStatus};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -85,7 +85,7 @@ async fn an_answer_that_was_lost_with_redis_is_found_on_files() {
         let created = far.create_task(NewTask::titled("once")).await;
         (far, created)
     });
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     while titles(&direct).await.is_empty() {}
     server.kill9();
     let (far, created) = asked.await.unwrap();
@@ -111,7 +111,7 @@ async fn a_black_hole_is_an_outage_after_the_detection_window() {
 /// Waits until the replica is complete.
 async fn replicated(client: &CoordinationClient) {
     let replica = async || client.connection().condition().await.unwrap().unwrap().replica.unwrap();
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     while let (known, replica) = replica().await
         && replica < known
     {
@@ -132,7 +132,7 @@ async fn a_request_whose_caller_has_gone_is_settled_and_no_journal_waits_for_it(
     settled(&direct, since, far.connection().client().as_str()).await;
     let held = proxy.held();
     proxy.release_requests();
-    assert!(proxy.wait_delivered(held, PATIENCE));
+    assert!(proxy.wait_delivered(held, TEST_TIMEOUT));
     const TEXT: usize = 64 << 10;
     const TASKS: usize = 60;
     for number in 0..TASKS {
@@ -169,7 +169,7 @@ async fn request_without_an_answer_stays_unknown_after_later_failures() {
         let lock = far.lock_file("a").await;
         (far, lock)
     });
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     direct
         .connection()
         .switch(EngineKind::Files, "human:eve")
@@ -187,7 +187,7 @@ async fn a_claim_whose_answer_was_lost_goes_back_once_its_engine_is_back() {
     let first = far.claim_task([]).await.unwrap().unwrap();
     proxy.cut_replies(Requests::containing("task_turn"));
     let asked = tokio::spawn(async move { first.complete_and_claim((), []).await.map(drop) });
-    assert!(proxy.wait_cuts(1, PATIENCE));
+    assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     direct
         .connection()
         .switch(EngineKind::Files, "human:eve")
@@ -201,7 +201,7 @@ async fn a_claim_whose_answer_was_lost_goes_back_once_its_engine_is_back() {
         .switch(EngineKind::Redis, "human:eve")
         .await
         .unwrap();
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     let mut task = find(&direct, &second).await;
     while task.status != TaskStatus::Pending {
         assert!(Instant::now() < give_up, "it stays claimed: {task:?}");

@@ -8,8 +8,10 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, TaskStatus};
-use agentcoord::{BackendChoice, Ballot, Connection, CoordinationClient, Decision, Error, Standing, Style, Worked};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{
+    BackendChoice, Ballot, Connection, CoordinationClient, Decision, Error, ProcessLifetime, Standing, WorkerSummary,
+};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::oneshot;
@@ -93,10 +95,10 @@ async fn call_that_checks_redis_while_the_workspace_moves_to_files_goes_on_there
     moves.close().await.unwrap();
     let mut config = connection.config().clone();
     (config.redis_url, config.backend) = (Some(proxy.url()), BackendChoice::Auto);
-    let late = Connection::unopened(config, Style::LongRunning).unwrap();
+    let late = Connection::unopened(config, ProcessLifetime::LongRunning).unwrap();
     proxy.hold_requests(Requests::all().times(1));
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.engine) });
-    assert!(proxy.wait_held(1, PATIENCE));
+    assert!(proxy.wait_held(1, TEST_TIMEOUT));
     connection.switch(EngineKind::Files, EVE).await.unwrap();
     proxy.release_requests();
     assert_eq!(opening.await.unwrap().unwrap(), EngineKind::Files);
@@ -112,7 +114,7 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
     let agent = here
         .session("agent")
         .patience(Duration::from_millis(300))
-        .ttl(PATIENCE)
+        .ttl(TEST_TIMEOUT)
         .await
         .unwrap();
     let lead = there.session("lead").await.unwrap();
@@ -120,12 +122,12 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let waits = async {
         tokio::join!(
-            agent.lock_file("a").wait(PATIENCE).into_future(),
-            agent.claim_task(["early"]).wait(PATIENCE).into_future(),
-            approval.decision_within(PATIENCE),
+            agent.lock_file("a").wait(TEST_TIMEOUT).into_future(),
+            agent.claim_task(["early"]).wait(TEST_TIMEOUT).into_future(),
+            approval.decision_within(TEST_TIMEOUT),
             agent
                 .connection()
-                .inbox("agent:agent", 10, Some(Instant::now() + PATIENCE)),
+                .inbox("agent:agent", 10, Some(Instant::now() + TEST_TIMEOUT)),
         )
     };
     let outage = async {
@@ -140,8 +142,8 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
         );
         let late = async {
             tokio::join!(
-                agent.lock_file("b").wait(PATIENCE).into_future(),
-                agent.claim_task(["late"]).wait(PATIENCE).into_future()
+                agent.lock_file("b").wait(TEST_TIMEOUT).into_future(),
+                agent.claim_task(["late"]).wait(TEST_TIMEOUT).into_future()
             )
         };
         let end = async {
@@ -207,9 +209,9 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
     });
     assert_eq!(
         worker.await.unwrap(),
-        Worked {
+        WorkerSummary {
             completed: 1,
-            ..Worked::default()
+            ..WorkerSummary::default()
         }
     );
     let store = agent.store().await.unwrap();
@@ -228,7 +230,7 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
         .session("agent")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(300))
-        .ttl(PATIENCE);
+        .ttl(TEST_TIMEOUT);
     let agent = agent.await.unwrap();
     let key = agent.create_task(NewTask::titled("done")).await.unwrap().key;
     let (stop, stopped) = oneshot::channel::<()>();
@@ -246,12 +248,12 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
         stop.send(()).unwrap();
     };
     let (worked, ()) = tokio::join!(worker, stopping);
-    assert_eq!(worked.unwrap(), Worked::default());
+    assert_eq!(worked.unwrap(), WorkerSummary::default());
     proxy.heal();
     // A lock is acquired only after everything that was dropped is settled.
     agent
         .lock_file("a")
-        .wait(PATIENCE)
+        .wait(TEST_TIMEOUT)
         .await
         .unwrap()
         .release()

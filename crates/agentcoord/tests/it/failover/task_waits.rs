@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{BackendChoice, CoordinationClient, Error, OutcomeKind};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{quick, served_by};
@@ -108,7 +108,7 @@ async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
     let limited = tokio::spawn(coord.wait_task(&id).timeout(Duration::from_millis(300)).into_future());
 
     server.kill9();
-    let timed_out = tokio::time::timeout(PATIENCE, limited).await.unwrap().unwrap();
+    let timed_out = tokio::time::timeout(TEST_TIMEOUT, limited).await.unwrap().unwrap();
     assert!(matches!(timed_out, Err(Error::Unavailable { .. })), "{timed_out:?}");
 
     server.restart();

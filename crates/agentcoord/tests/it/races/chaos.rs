@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Actor;
-use agentcoord::{BackendChoice, Config, Connection, SessionBuilder, Style};
-use agentcoord_testkit::PATIENCE;
+use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime, SessionBuilder};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -49,7 +49,7 @@ pub(super) fn episodes(usual: u64) -> impl Iterator<Item = (u64, u64)> {
 pub(super) fn quick_config(config: &mut Config) {
     config.detection = DETECTION;
     config.return_after = RETURN_AFTER;
-    config.patience = PATIENCE;
+    config.patience = TEST_TIMEOUT;
 }
 
 /// The faults of Redis.
@@ -116,13 +116,13 @@ impl Chaos {
     }
 
     async fn run(mut self) -> Outages {
-        let connection = Connection::unopened(self.config.clone(), Style::OneShot).unwrap();
+        let connection = Connection::unopened(self.config.clone(), ProcessLifetime::OneShot).unwrap();
         let (mut counts, mut taken_over, mut longest) = (BTreeMap::new(), 0, 0);
         served_by_redis(&connection).await;
         let is_shared = self.config.backend == BackendChoice::Redis;
         let faults = if is_shared { &WITHOUT_LOSS[..] } else { &FAULTS };
         for cycle in 0..self.cycles {
-            self.server.keep_copy();
+            self.server.back_up();
             tokio::time::sleep(Duration::from_millis(self.random.below(400) as u64)).await;
             // Each fault occurs about equally often.
             let fault = faults[(usize::try_from(cycle).unwrap() + self.random.below(2)) % faults.len()];
@@ -148,7 +148,7 @@ impl Chaos {
                 }
                 "flushed" => drop(self.server.command(&["FLUSHALL"])),
                 "emptied" => self.server.restart_empty(),
-                "set back" => self.server.restart_from_copy(),
+                "set back" => self.server.restart_from_backup(),
                 "replica" => {
                     // A replica of a server that does not exist.
                     drop(self.server.command(&["REPLICAOF", "127.0.0.1", "1"]));
@@ -184,7 +184,7 @@ async fn served_by_redis(connection: &Connection) {
         connection.run(&Actor::System, Tick { most: 1 }).await.unwrap();
         return;
     }
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let now = connection.condition().await.unwrap();
         if now

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use agentcoord::core::lock::{FileLocks, LockMode, LockPath};
 use agentcoord::{BackendChoice, CoordinationClient, Error, FileLock};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, Report, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;
@@ -167,7 +167,7 @@ async fn all_is_free(worker: Worker, mut judge: Recorder) {
                 owner: String::new(),
             };
             let asked = judge.invoke(call);
-            let lock = session.lock_file(paths[0].as_str()).wait(PATIENCE).await.unwrap();
+            let lock = session.lock_file(paths[0].as_str()).wait(TEST_TIMEOUT).await.unwrap();
             judge.complete(asked, Outcome::Granted(lock.token()));
             let released = judge.invoke(Call::Release {
                 paths,

@@ -16,7 +16,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use agentcoord::{BackendChoice, CoordinationClient};
-use agentcoord_testkit::PATIENCE;
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{disturbance, history};
 use serde::{Deserialize, Serialize};
@@ -112,7 +112,7 @@ impl Worker {
             .role("Engineer")
             .dir(&self.dir)
             .state_dir(self.dir.join(self.host()))
-            .patience(PATIENCE);
+            .patience(TEST_TIMEOUT);
         match &self.redis_url {
             Some(url) if self.falls_back => chaos::quick(session.redis_url(url)),
             Some(url) => session.redis_url(url).backend(BackendChoice::Redis).namespace(SHARED),
@@ -205,7 +205,7 @@ impl Crowd {
 
     /// Waits until all processes have ended successfully. Returns how many were killed before.
     fn wait(mut self) -> usize {
-        let give_up = history::now() + u64::try_from(PATIENCE.as_nanos()).unwrap();
+        let give_up = history::now() + u64::try_from(TEST_TIMEOUT.as_nanos()).unwrap();
         while !self.running.is_empty() {
             self.running.retain_mut(|(worker, child)| {
                 let ended = child.try_wait().unwrap();

@@ -14,7 +14,7 @@ use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{Event, TaskRecord};
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskStatus};
-use agentcoord::{BackendChoice, Connection, CoordinationClient, Error, Failure, Store, Style};
+use agentcoord::{BackendChoice, Connection, CoordinationClient, Error, Failure, ProcessLifetime, Store};
 use agentcoord_testkit::history::tasks::{Call, Outcome, Report, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;
@@ -182,7 +182,7 @@ impl Supervisor<'_> {
         if self.outages.is_some() {
             chaos::quick_config(&mut config);
         }
-        let connection = Connection::open(config, Style::OneShot).await.unwrap();
+        let connection = Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
         let store = connection.store().await.unwrap();
         for slot in 0..processes {
             crowd.start(slot);

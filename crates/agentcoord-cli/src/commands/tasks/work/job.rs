@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::escape::escape_line;
-use agentcoord::{ClaimOver, Failure, Handled, Task};
+use agentcoord::{ClaimLost, Failure, HandlerResult, Task};
 use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID, TASK_TOKEN};
 use agentcoord_land::{Queue, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
@@ -53,7 +53,7 @@ pub(super) struct JobRunner {
 }
 
 impl JobRunner {
-    pub(super) async fn run_task(&self, task: &Task, claim_over: ClaimOver) -> Handled {
+    pub(super) async fn run_task(&self, task: &Task, claim_over: ClaimLost) -> HandlerResult {
         let view = TaskView::from(task.detail().clone()).with_dependency_results(task.dependency_results().await?);
         let input = serde_json::to_string(&view)?;
         let command = self.build_task_command(task, &input)?;
@@ -165,7 +165,7 @@ impl JobRunner {
         &self,
         mut supervised: Supervised,
         input: &str,
-        claim_over: ClaimOver,
+        claim_over: ClaimLost,
     ) -> std::io::Result<(ExitStatus, bool)> {
         let _running = self.shutdown.count_command();
         let stdin = supervised.child.stdin.take();

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use agentcoord::core::agent::Heartbeat;
-use agentcoord::{CoordinationClient, Failure, Worked, Worker, duration};
+use agentcoord::{CoordinationClient, Failure, Worker, WorkerSummary, duration};
 use agentcoord_caller::session_variables;
 use agentcoord_system::supervisor::Supervisor;
 use serde::Serialize;
@@ -123,7 +123,7 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     #[serde(flatten)]
-    worked: Worked,
+    worked: WorkerSummary,
     #[serde(skip)]
     exit: Option<Exit>,
     #[serde(skip)]
@@ -233,7 +233,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 }
 
 /// Runs the worker, and returns once all its commands are gone.
-async fn run_commands(worker: Worker, runner: &Arc<JobRunner>, is_quiet: bool) -> agentcoord::Result<Worked> {
+async fn run_commands(worker: Worker, runner: &Arc<JobRunner>, is_quiet: bool) -> agentcoord::Result<WorkerSummary> {
     let worker = worker
         .on_fate(move |task, fate| report_fate(task, fate, is_quiet))
         .until(runner.shutdown.reach(Stage::Finish))

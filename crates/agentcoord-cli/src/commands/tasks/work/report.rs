@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use agentcoord::core::limits;
 use agentcoord::escape::escape_line;
-use agentcoord::{Fate, Task, Worked, duration};
+use agentcoord::{Fate, Task, WorkerSummary, duration};
 
 use crate::context::Context;
 use crate::operations::tasks::lookup::list_dead_tasks;
@@ -57,8 +57,8 @@ pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, s
     !tasks.is_empty()
 }
 
-pub(super) fn summarize(worked: &Worked) -> String {
-    let Worked {
+pub(super) fn summarize(worked: &WorkerSummary) -> String {
+    let WorkerSummary {
         completed,
         retried,
         failed,
