@@ -123,10 +123,10 @@ const LIMITS: &str = "
 /// Maximum pages of results fetched by one `tasks` command.
 -cli/src/commands/tasks/listing.rs MAX_PAGES;
 /// Maximum pages of results fetched by one `board search` command.
--cli/src/commands/board/search.rs PAGES;
+-cli/src/commands/board/search.rs MAX_PAGES;
 /// Maximum audit entries sealed by one run of `audit list` or `audit log`. Sealing adds an entry to the tamper-evident
 /// hash chain.
--cli/src/commands/audit/view.rs SHARE;
+-cli/src/commands/audit/view.rs MAX_SEAL_BATCH;
 /// Maximum failed tasks listed in the inbox. Older ones are shown only as a count, unless they block other tasks.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
 /// How often old records are deleted in the background.
@@ -156,7 +156,7 @@ const LIMITS: &str = "
 
 // Backends
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.
-/src/config.rs PATIENCE; // ms
+/src/config.rs DEFAULT_PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY; // ms
 /// Maximum time counted toward deadlines when the backend's clock jumps forward but the client's clock doesn't.

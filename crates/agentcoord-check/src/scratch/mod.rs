@@ -1,4 +1,4 @@
-//! Prepares the scratch worktrees in which checks and commit hooks run. `docs/guides/checks.md` describes what they contain.
+//! Prepares the scratch worktrees in which checks and commit hooks run. `docs/reference/semantics/landing.md` describes what they contain.
 //!
 //! The goal is that a command there sees one tree and nothing else: no files from an agent's checkout except its
 //! dependencies, no leftovers from another branch except build caches, and no path that leads back into a checkout.

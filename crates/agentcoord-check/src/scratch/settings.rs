@@ -32,7 +32,7 @@ pub(super) const DEFAULT_CACHES: [&str; 19] = [
     "zig-cache",
 ];
 
-/// The user's settings for scratch worktrees. `docs/guides/checks.md` describes the patterns.
+/// The user's settings for scratch worktrees. `docs/reference/semantics/landing.md` describes the patterns.
 #[derive(Clone, Debug, Default)]
 pub struct ScratchSettings {
     /// Where to keep scratch worktrees, in order of preference.

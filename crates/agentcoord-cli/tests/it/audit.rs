@@ -253,7 +253,7 @@ fn export_can_be_verified_by_others() {
         std::fs::read_to_string(repository.root().join("log.jsonl")).unwrap(),
         said.stdout
     );
-    // The hashes, computed by the rule in docs/guides/audit.md.
+    // The hashes, computed by the rule in docs/reference/semantics/audit.md.
     let mut hash = "0".repeat(64);
     for (line, seq) in said.stdout.lines().zip(1..) {
         let line: Value = serde_json::from_str(line).unwrap();

@@ -129,7 +129,7 @@ async fn signed_votes_of_approvers_decide(place: &Place) {
     stage.agent.close().await.unwrap();
 }
 
-/// Returns every row of the table in `docs/guides/approvals.md`: why a vote does not count, the voter's name, and the signature.
+/// Returns every row of the table in `docs/reference/semantics/approvals.md`: why a vote does not count, the voter's name, and the signature.
 fn table(stage: &Stage, asked: &Approval, other: &Approval) -> Vec<(&'static str, &'static str, Option<String>)> {
     let text = stage.text(asked, Verdict::Approve);
     let sign = |key: &str, text: &str| Some(stage.people.sign(key, text));
