@@ -22,7 +22,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 22] = [
+const RULES: [Rule; 18] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -34,11 +34,7 @@ const RULES: [Rule; 22] = [
     ("test names", sources::names_of_tests),
     ("no leftovers", sources::no_leftovers),
     ("key strings", boundaries::key_strings),
-    ("environment", boundaries::environment),
-    ("pure core", boundaries::pure_core),
-    ("opening", boundaries::opening),
     ("systems", boundaries::systems),
-    ("printing", boundaries::printing),
     ("root files", files::root),
     ("changelog", files::changelog),
     ("no machine-specific paths or hosts", files::no_foreign_places),

@@ -12,6 +12,8 @@
 //! Commands can be nested, so before joining the queue, look for an [enclosing slot](BuildQueue::enclosing_slot), and
 //! while waiting for a lock, [lend](BuildQueue::lend_slots) yours to the lock's holder.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod capacity;
 mod error;
 mod in_process;

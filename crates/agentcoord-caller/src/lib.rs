@@ -11,6 +11,8 @@
 //!
 //! Whatever the caller should hear about along the way goes to a [`Reporter`] as a [`Notice`].
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod agent;
 mod ancestry;
 mod backend_status;

@@ -8,6 +8,8 @@
 //!
 //! Calls to git block, even inside async functions.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod configured;
 mod digest;
 mod error;

@@ -14,6 +14,7 @@
 //! - [`output`]: tables and JSON; the only module that prints
 //! - [`clock`], [`error`], [`exit`]
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 // Some shared code is only used by the optional commands.
 #![cfg_attr(
     not(all(feature = "mcp", feature = "notify", feature = "serve", feature = "top")),

@@ -16,6 +16,8 @@
 //!
 //! Calls to git block, even inside async functions.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod branch;
 mod changes;
 mod check;

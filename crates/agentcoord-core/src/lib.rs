@@ -6,6 +6,8 @@
 //!
 //! This crate is meant for backends and tests. Applications should use the `agentcoord` crate instead.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 pub mod agent;
 pub mod approval;
 pub mod audit;

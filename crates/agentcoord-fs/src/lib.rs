@@ -17,6 +17,8 @@
 //! - `ipc/`: file locks, notifications and process liveness;
 //! - `open`, `file_owner`, `layout` and `error`: file names, and how files are opened.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod audit_checkpoint;
 mod change_feed;
 mod engine;

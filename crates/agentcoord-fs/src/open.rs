@@ -1,6 +1,8 @@
 //! Opens the files in a state directory safely: only regular files, never through a symlink, and only in directories
 //! that no other user owns or can write to. Also reads files that the settings point to, which could be of any type.
 
+#![allow(clippy::disallowed_methods, reason = "other modules go through this one")]
+
 use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Result as IoResult};
 use std::path::{Path, PathBuf};

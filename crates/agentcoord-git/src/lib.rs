@@ -8,6 +8,8 @@
 //!
 //! Start with [`Checkout::discover`]. Every call blocks.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod changes;
 mod checkout;
 mod clean;

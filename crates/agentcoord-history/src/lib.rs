@@ -4,6 +4,8 @@
 //! depends on the number of events in the range, not on the length of the log. A [`Report`](report::Report) sums a
 //! timeline up.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod cursor;
 mod history;
 mod internal_locks;

@@ -16,6 +16,8 @@
 //!
 //! Each event usually gets a new process, so whatever has to outlast it is kept in `state`.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod briefing;
 mod build_slot;
 mod context;

@@ -3,6 +3,8 @@
 //!
 //! This crate is internal. Its API may change in any release.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod activity;
 mod server;
 mod token;

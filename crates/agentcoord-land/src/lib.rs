@@ -16,6 +16,8 @@
 //!
 //! Calls to git block, even inside async functions, so give each worker a thread or a process of its own.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod auto_merge;
 mod batch;
 mod branch;

@@ -14,6 +14,8 @@
 //! Once the tasks exist, a [`TaskGraph`] shows what blocks what, and [`Ticks`] checks off the completed ones in
 //! their plan.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod diff;
 mod error;
 mod formats;

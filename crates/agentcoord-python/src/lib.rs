@@ -4,6 +4,8 @@
 //! event loop can await. The user-facing names, defaults and documentation are in the Python files.
 //! Read [`interpreter`] before you add anything that touches a Python object.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod approval;
 mod call;
 mod closing;

@@ -4,6 +4,8 @@
 //! retries a mutation on its own. After an [`OutcomeUnknown`](agentcoord_core::Error::OutcomeUnknown), the caller can
 //! resend the request with the same request number.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod certificate;
 mod change_feed;
 mod config;

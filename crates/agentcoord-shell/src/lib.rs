@@ -11,6 +11,8 @@
 //! can't work out what a known program writes, it reports a [`Doubt`]. Programs that aren't in its tables are skipped:
 //! the hook catches their changes by scanning after the command.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod builtins;
 mod effects;
 mod expansion;

@@ -11,6 +11,8 @@
 //!
 //! Calls to git block, so every seat and every landing has a thread of its own.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod agent;
 mod branch;
 mod crew;

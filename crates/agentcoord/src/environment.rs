@@ -3,6 +3,8 @@
 //! This is the only library module that reads the process's environment, and only through an [`Environment`] that the
 //! caller created for that purpose. Tests pass a fixed one instead.
 
+#![allow(clippy::disallowed_methods, reason = "other modules go through this one")]
+
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io;

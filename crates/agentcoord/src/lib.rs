@@ -69,6 +69,8 @@
 //! For a longer guide, see `docs/guides/rust.md` in the repository. The [`core`] crate has the raw requests and
 //! records, which most programs never need.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod approval;
 pub mod approver;
 pub mod audit;

@@ -2,6 +2,8 @@
 //!
 //! A command returns a view. The view's [`Render`] defines its table, its IDs and its JSON.
 
+#![allow(clippy::disallowed_methods, reason = "other modules go through this one")]
+
 mod fact;
 mod fitting;
 pub(crate) mod grid;

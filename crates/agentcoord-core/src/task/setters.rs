@@ -100,6 +100,7 @@ impl NewTask {
 
     /// Keeps the task from being claimed for this long, counting from this call.
     #[must_use]
+    #[allow(clippy::disallowed_methods, reason = "this runs in the caller's program")]
     pub fn delay(mut self, delay: Duration) -> Self {
         self.not_before = Some(unix_millis(SystemTime::now()).saturating_add(millis(delay)));
         self
