@@ -5,6 +5,13 @@
 
 local frame = {}
 
+-- Maximum arguments unpacked into one redis.call.
+frame.MAX_CALL_ARGUMENTS = 1000
+-- How often the event log is trimmed, in csn.
+frame.TRIM_INTERVAL = 256
+-- Maximum missing events included in a reply. A host that's further behind has to catch up first.
+frame.MAX_TAIL_EVENTS = 256
+
 -- The log tail to include in the reply, and the number of the event before it. Nil unless the tail was requested.
 local tail, tail_after
 -- The last event sent over each link, for a limited number of links. Replies on a link arrive in order, so no event has
@@ -12,7 +19,7 @@ local tail, tail_after
 local sent_up_to, links_left = {}, 0
 frame.MAX_LINKS = 4096
 -- The first byte of a reply that includes tasks. It's a three-element array: the reply, the lease time and the tasks.
-local WITH_TASKS = '\147'
+frame.WITH_TASKS = '\147'
 
 -- Compares the log with what the caller's host has seen, before anything runs. Returns an early reply if the host has
 -- seen more, which means that this server has lost data. If the caller has a link, also fetches the events that its
@@ -35,7 +42,7 @@ function frame.compare_log()
     tail = {}
     if missing > 0 then
         local entries = {}
-        if missing <= MAX_TAIL_EVENTS then
+        if missing <= frame.MAX_TAIL_EVENTS then
             entries = call_redis('XRANGE', EVENTS, format_int(tail_after + 1) .. '-0', format_int(state.csn) .. '-0')
         end
         if #entries ~= missing then
@@ -174,8 +181,8 @@ end
 
 -- Calls a variadic command in bounded chunks. MAX_CALL_ARGUMENTS is even, so pairs stay together.
 function frame.call_in_chunks(command, key, arguments)
-    for from = 1, #arguments, MAX_CALL_ARGUMENTS do
-        local to = math.min(from + MAX_CALL_ARGUMENTS - 1, #arguments)
+    for from = 1, #arguments, frame.MAX_CALL_ARGUMENTS do
+        local to = math.min(from + frame.MAX_CALL_ARGUMENTS - 1, #arguments)
         if key then
             redis.call(command, key, unpack(arguments, from, to))
         else
@@ -199,7 +206,7 @@ function frame.append_event(images, texts, packed_state)
         tail[#tail + 1] = {event, packed_state}
     end
 
-    if state.csn % TRIM_INTERVAL == 0 and state.csn > EVENT_WINDOW then
+    if state.csn % frame.TRIM_INTERVAL == 0 and state.csn > EVENT_WINDOW then
         redis.call('XTRIM', EVENTS, 'MINID', '~', format_int(state.csn - EVENT_WINDOW) .. '-0')
     end
 end
@@ -224,7 +231,7 @@ end
 
 -- Returns the reply with the tasks that this step assigned to its caller attached.
 function frame.with_tasks(answer)
-    local pieces = {WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
+    local pieces = {frame.WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
     for _, key in ipairs(claimed_tasks) do
         pieces[#pieces + 1] = find_cached('task', key).bytes
     end

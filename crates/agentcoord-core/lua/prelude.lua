@@ -33,14 +33,8 @@ local WALL_STEP_LIMIT = 15000
 local WALL_GAP_LIMIT = 86400000
 local NEVER = 9007199254740991
 
--- Maximum arguments unpacked into one redis.call.
-local MAX_CALL_ARGUMENTS = 1000
--- How often the event log is trimmed, in csn.
-local TRIM_INTERVAL = 256
 -- Hex digits per hash in the audit log's chain.
 local HASH_DIGITS = 64
--- Maximum missing events included in a reply. A host that's further behind has to catch up first.
-local MAX_TAIL_EVENTS = 256
 -- Fencing tokens start at epoch * 2^23, increase over time, and stay below 2^53. See src/numbers.rs.
 local TOKENS_OF_EPOCH = 8388608
 local TOKEN_LIMIT = 9007199254740992
@@ -383,89 +377,6 @@ end
 -- Deletes a blob along with its record.
 local function delete_blob(noun, id, field)
     deleted_blobs[#deleted_blobs + 1] = noun .. '/' .. id .. '/' .. field
-end
-
--- Returns the range of entries that start with these parts and have at least one more.
-local function under(...)
-    local prefix = select('#', ...) == 1 and ... or join(...)
-    return prefix .. '\0', prefix .. '\1'
-end
-
-local function parts(entry)
-    -- Fast path: split five-part entries, which claims and completions read, with a single match.
-    local a, b, c, d, e = string.match(entry, '^(%Z*)%z(%Z*)%z(%Z*)%z(%Z*)%z(%Z*)$')
-    if e then
-        return {a, b, c, d, e}
-    end
-
-    local list = {}
-    local from = 1
-    local separator = string.find(entry, '\0', 1, true)
-    while separator do
-        list[#list + 1] = string.sub(entry, from, separator - 1)
-        from = separator + 1
-        separator = string.find(entry, '\0', from, true)
-    end
-    list[#list + 1] = string.sub(entry, from)
-    return list
-end
-
--- Returns the index entries in [from, to), in order and split into parts, including this step's changes.
-local function scan(from, to, limit)
-    if limit <= 0 then
-        return {}
-    end
-
-    local changes = index_changes(string.match(from, '^%Z*'))
-    local added = {}
-    local removed = 0
-    -- A prefix that the whole range shares, in cases where that's easy to determine.
-    local common_prefix = string.sub(from, 1, -2)
-    if string.sub(to, 1, -2) ~= common_prefix then
-        common_prefix = ''
-    end
-
-    for entry, sign in pairs(changes) do
-        local has_prefix = sign ~= 0 and string.sub(entry, 1, #common_prefix) == common_prefix
-        if has_prefix and not sorts_before(entry, from) and sorts_before(entry, to) then
-            if sign > 0 then
-                added[#added + 1] = entry
-            else
-                removed = removed + 1
-            end
-        end
-    end
-
-    local found = call_redis('ZRANGEBYLEX', INDEX, '[' .. from, '(' .. to, 'LIMIT', '0', format_int(limit + removed))
-    is_index_checked = true
-
-    local entries = added
-    local is_sorted = #added == 0
-    for _, entry in ipairs(found) do
-        if (changes[entry] or 0) == 0 then
-            entries[#entries + 1] = entry
-        end
-    end
-    if not is_sorted then
-        table.sort(entries, sorts_before)
-    end
-
-    local list = {}
-    for i = 1, math.min(limit, #entries) do
-        list[i] = parts(entries[i])
-    end
-    return list
-end
-
--- Returns up to `limit` entries that start with these parts and have at least one more, in order.
-local function scan_under(limit, ...)
-    local from, to = under(...)
-    return scan(from, to, limit)
-end
-
--- Returns up to `limit` entries from a time index, stopping at the given time.
-local function scan_until(index, at, limit)
-    return scan(index .. '\0', index .. '\0' .. pad(at + 1), limit)
 end
 
 local function normalize_id(prefix)

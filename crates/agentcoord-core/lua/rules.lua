@@ -4,7 +4,7 @@
 
 local agent = {}
 
-local RELEASE_HOLDING = {
+agent.RELEASE_HOLDING = {
     lock = lock.release_lock,
     lock_ticket = lock.remove_waiter,
     task = task.handle_crash,
@@ -16,7 +16,7 @@ function agent.release_holdings(key)
     local session = edit('session', key)
     local holdings = scan_under(WORK_PER_STEP, 'own', key)
     for _, entry in ipairs(holdings) do
-        local release = #entry == 4 and RELEASE_HOLDING[entry[3]]
+        local release = #entry == 4 and agent.RELEASE_HOLDING[entry[3]]
         if release then
             release(entry[4], session.reason, session.evicted)
         end
@@ -49,7 +49,7 @@ function agent.end_session(key, reason)
     return agent.release_holdings(key)
 end
 
-local EXPIRY_REASONS = {process = 'no heartbeat', shell = 'no call within its time to live'}
+agent.EXPIRY_REASONS = {process = 'no heartbeat', shell = 'no call within its time to live'}
 
 -- Handles a session that's due: extends its deadline after a heartbeat, ends it if it has expired, or continues handing
 -- over what it held.
@@ -67,7 +67,7 @@ function agent.handle_due(key)
     if check_heartbeat(session, last_heartbeat(key)) then
         put('session', key, session)
     else
-        agent.end_session(key, EXPIRY_REASONS[session.kind])
+        agent.end_session(key, agent.EXPIRY_REASONS[session.kind])
     end
 end
 

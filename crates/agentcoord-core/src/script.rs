@@ -18,9 +18,10 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The record shapes are inserted after the prelude.
-const SHARED_FILES: [&str; 20] = include_lua![
+const SHARED_FILES: [&str; 21] = include_lua![
     "order",
     "prelude",
+    "scans",
     "state",
     "frame",
     "sessions",
@@ -42,7 +43,7 @@ const SHARED_FILES: [&str; 20] = include_lua![
 ];
 /// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]
-const FRAME_FILE_COUNT: usize = 4;
+const FRAME_FILE_COUNT: usize = 5;
 
 /// The script that writes a namespace's meta record if it doesn't have one.
 pub const FOUND: &str = include_str!("../lua/namespace/found.lua");
