@@ -104,7 +104,7 @@ derive.handover = {
 -- Joins sorted words into one index part. Words contain no control characters, so the separator is safe, and a list
 -- sorts before any list that it's a prefix of.
 local function join_words(list)
-    return table.concat(list, '\31')
+    return list[1] and table.concat(list, '\31') or ''
 end
 
 local function split_words(joined)
@@ -120,13 +120,13 @@ local FINAL_STATUSES = {completed = true, failed = true, cancelled = true, dead 
 
 derive.task = {
     entries = function(key, record, emit)
-        local order = format_int(math.max(0, 5 - record.priority)) .. pad(record.seq)
+        local order = format_int(record.priority < 5 and 5 - record.priority or 0) .. pad(record.seq)
 
         if record.status == 'pending' then
             local required = join_words(record.requires)
             emit('ready', '', required, order, key)
-            for _, tag in ipairs(record.tags) do
-                emit('ready', tag, required, order, key)
+            for i = 1, #record.tags do
+                emit('ready', record.tags[i], required, order, key)
             end
         else
             emit('status', record.status, order, key)

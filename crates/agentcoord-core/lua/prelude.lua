@@ -105,18 +105,35 @@ local function reset_step()
     empty_queues = {}
 end
 
--- Formats a number. Lua's own conversion only keeps 14 digits.
-local function format_int(number)
-    return string.format('%d', number)
+-- Returns a function that formats a number. Formatting is slow and the same numbers keep coming up, so the function
+-- remembers a limited number of results, even across calls.
+local function number_formatter(pattern)
+    local MAX_REMEMBERED = 1024
+    local remembered, room = {}, MAX_REMEMBERED
+
+    return function(number)
+        local text = remembered[number]
+        if text then
+            return text
+        end
+
+        if room == 0 then
+            remembered, room = {}, MAX_REMEMBERED
+        end
+        text = pattern:format(number)
+        remembered[number] = text
+        room = room - 1
+        return text
+    end
 end
+
+-- Formats a number. Lua's own conversion only keeps 14 digits.
+local format_int = number_formatter('%d')
 
 -- The width of a number in an index entry.
 local PADDED_WIDTH = 16
-
 -- Pads a number for the index, so that byte order matches numeric order.
-local function pad(number)
-    return string.format('%016d', number)
-end
+local pad = number_formatter('%016d')
 
 -- Returns the key of a client's replay slot for a request.
 local function replay_slot_key(client, number)
@@ -319,13 +336,13 @@ end
 
 local function add_entry(index, b, c, d, e, f, g)
     local entry = join(index, b, c, d, e, f, g)
-    local changes = index_changes(index)
+    local changes = index_delta[index] or index_changes(index)
     changes[entry] = (changes[entry] or 0) + 1
 end
 
 local function remove_entry(index, b, c, d, e, f, g)
     local entry = join(index, b, c, d, e, f, g)
-    local changes = index_changes(index)
+    local changes = index_delta[index] or index_changes(index)
     changes[entry] = (changes[entry] or 0) - 1
 end
 
