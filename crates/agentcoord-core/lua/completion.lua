@@ -11,6 +11,7 @@ function task.complete_task(actor, request)
         return nil, refusal
     end
 
+    record = take('task', key)
     record.has_result = request.has_result or nil
     task.finish_task(key, record, 'completed')
     return {key = key, status = 'completed'}
@@ -23,6 +24,7 @@ function task.fail_task(actor, request)
         return nil, refusal
     end
 
+    record = take('task', key)
     task.record_failure(key, record, request.reason, nil)
     record.error = request.reason
 

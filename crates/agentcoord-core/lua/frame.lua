@@ -89,14 +89,15 @@ function frame.begin()
         })
     end
 
+    local slot_name = 'ring/' .. replay_key
+    local client_name = 'client/' .. CLIENT
+    local heartbeat_name = ACTOR == 'session' and 'pulse/' .. ACTOR_NAME
     local packed_state, slot, client, heartbeat
-    if ACTOR == 'session' then
-        packed_state, slot, client, heartbeat = unpack(
-            call_redis('HMGET', HOT, 'state', 'ring/' .. replay_key, 'client/' .. CLIENT, 'pulse/' .. ACTOR_NAME)
-        )
+    if heartbeat_name then
+        packed_state, slot, client, heartbeat =
+            unpack(call_redis('HMGET', HOT, 'state', slot_name, client_name, heartbeat_name))
     else
-        packed_state, slot, client =
-            unpack(call_redis('HMGET', HOT, 'state', 'ring/' .. replay_key, 'client/' .. CLIENT))
+        packed_state, slot, client = unpack(call_redis('HMGET', HOT, 'state', slot_name, client_name))
     end
 
     -- Only tests stop this clock.
@@ -111,10 +112,10 @@ function frame.begin()
     advance()
     now = state.clock.now
 
-    cache_record('ring', replay_key, slot, HOT)
-    cache_record('client', CLIENT, client, HOT)
-    if ACTOR == 'session' then
-        cache_record('pulse', ACTOR_NAME, heartbeat, HOT)
+    cache_record('ring', replay_key, slot_name, slot)
+    cache_record('client', CLIENT, client_name, client)
+    if heartbeat_name then
+        cache_record('pulse', ACTOR_NAME, heartbeat_name, heartbeat)
     end
     return frame.compare_log()
 end
@@ -172,7 +173,7 @@ end
 -- Returns whether a record other than a heartbeat was put or deleted.
 function frame.has_changed()
     for _, slot in ipairs(dirty) do
-        if slot.kind ~= 'pulse' and (slot.before or slot.after) then
+        if slot.kind ~= 'pulse' and (slot.bytes or slot.record) then
             return true
         end
     end
@@ -232,8 +233,10 @@ end
 -- Returns the reply with the tasks that this step assigned to its caller attached.
 function frame.with_tasks(answer)
     local pieces = {frame.WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
-    for _, key in ipairs(claimed_tasks) do
-        pieces[#pieces + 1] = find_cached('task', key).bytes
+    for i = 1, #claimed_tasks do
+        local slot = cache.task[claimed_tasks[i]]
+        pieces[#pieces + 1] = slot.bytes
+        keep_unpacked(slot)
     end
     return table.concat(pieces)
 end
@@ -260,25 +263,24 @@ function frame.commit(reply, refusal)
     local cold = {}
     local hot_deleted = {}
     local cold_deleted = {}
-    for _, slot in ipairs(dirty) do
+    for i = 1, #dirty do
+        local slot = dirty[i]
         local kind = slot.kind
-        local key = slot.key
-        local record = slot.after
-        local is_hot = HOT_TABLES[kind]
-        local bytes = ''
-        if record then
-            bytes = shapes[kind].pack(record)
-            local list = is_hot and hot or cold
-            list[#list + 1] = is_hot and kind .. '/' .. key or storage_key(kind, key)
-            list[#list + 1] = bytes
-            slot.bytes = bytes
-        elseif slot.before and is_hot then
-            hot_deleted[#hot_deleted + 1] = kind .. '/' .. key
-        elseif slot.before then
-            cold_deleted[#cold_deleted + 1] = storage_key(kind, key)
+        local was_stored = slot.bytes
+
+        slot.bytes = slot.record and shapes[kind].pack(slot.record)
+        if slot.bytes then
+            local list = HOT_TABLES[kind] and hot or cold
+            local length = #list
+            list[length + 1] = slot.name
+            list[length + 2] = slot.bytes
+        elseif was_stored then
+            local list = HOT_TABLES[kind] and hot_deleted or cold_deleted
+            list[#list + 1] = slot.name
         end
-        if kind ~= 'pulse' and (record or slot.before) then
-            images[#images + 1] = {kind, key, bytes}
+
+        if kind ~= 'pulse' and (slot.bytes or was_stored) then
+            images[#images + 1] = {kind, slot.key, slot.bytes or ''}
         end
     end
 
@@ -305,7 +307,7 @@ function frame.commit(reply, refusal)
         for i = FIRST_BLOB, #ARGUMENTS - 1, 2 do
             if not (refusal or refused_blobs[(i - FIRST_BLOB) / 2 + 1]) then
                 texts[#texts + 1] = ARGUMENTS[i]
-                cold[#cold + 1] = storage_key('blob', ARGUMENTS[i])
+                cold[#cold + 1] = storage_name('blob', ARGUMENTS[i])
                 cold[#cold + 1] = ARGUMENTS[i + 1]
             end
         end
@@ -314,7 +316,7 @@ function frame.commit(reply, refusal)
     end
 
     for _, name in ipairs(deleted_blobs) do
-        cold_deleted[#cold_deleted + 1] = storage_key('blob', name)
+        cold_deleted[#cold_deleted + 1] = storage_name('blob', name)
     end
 
     frame.call_in_chunks('MSET', nil, cold)

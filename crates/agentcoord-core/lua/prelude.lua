@@ -71,10 +71,11 @@ local refused_blobs
 -- Tags that have no waiting claims. No claim can join their wait queues until the very end of the step.
 local empty_queues
 
--- A bounded cache of unpacked sessions, since every step reads its session. It outlives the call, because the library
--- lives as long as the server. It's keyed by the packed bytes, so it can't go stale.
-local session_cache, session_cache_room = {}, 0
-local SESSION_CACHE_SIZE = 256
+-- Unpacked records that later calls are about to read: sessions, which every step reads, and claimed tasks, which are
+-- read when they finish. They outlive the call, because the library lives as long as the server. They're keyed by their
+-- packed bytes, so they can't go stale. `room` is how many more of those bytes fit.
+local kept_records = {room = 0}
+local MAX_KEPT_BYTES = 262144
 
 -- What each table's records derive: entries(key, record, emit) and count(record, counts, sign). Set by the rules.
 local derive = {}
@@ -208,10 +209,6 @@ local function call_redis(command, key, ...)
     return answer
 end
 
-local function storage_key(kind, key)
-    return ROOT .. ':' .. kind .. ':' .. key
-end
-
 local function fail_corrupt(name)
     fail('CORRUPT a stored record is unreadable', name)
 end
@@ -250,33 +247,42 @@ local function unpack_record(kind, bytes, name)
     return record
 end
 
-local function unpack_session(bytes, name)
-    local session = session_cache[bytes]
-    if not session then
-        session = unpack_record('session', bytes, name)
-        if session_cache_room == 0 then
-            session_cache, session_cache_room = {}, SESSION_CACHE_SIZE
-        end
-        session_cache[bytes] = session
-        session_cache_room = session_cache_room - 1
+-- Keeps a slot's record for later calls. When there's no room, all the others are dropped.
+local function keep_unpacked(slot)
+    if kept_records.room < #slot.bytes then
+        kept_records = {room = MAX_KEPT_BYTES, session = {}, task = {}}
     end
-    return session
+    kept_records[slot.kind][slot.bytes] = slot.record
+    kept_records.room = kept_records.room - #slot.bytes
 end
 
--- Caches a stored record under a name. `bytes` is false if the record doesn't exist.
-local function cache_record(kind, key, bytes, name)
-    local record = nil
+-- Returns the key of a record in Redis or, for a hot table, its field in the hot hash.
+local function storage_name(kind, key)
+    return HOT_TABLES[kind] and kind .. '/' .. key or ROOT .. ':' .. kind .. ':' .. key
+end
+
+-- Caches a stored record in a new slot. `bytes` is false if the record doesn't exist. The slot's `record` follows this
+-- step's changes, whereas its `bytes` stay as they were read until the commit.
+local function cache_record(kind, key, name, bytes)
+    local slot = {kind = kind, key = key, name = name, bytes = bytes, record = nil, is_dirty = false}
+
     if bytes then
-        record = kind == 'session' and unpack_session(bytes, name) or unpack_record(kind, bytes, name)
+        local records_by_bytes = kept_records[kind]
+        slot.record = records_by_bytes and records_by_bytes[bytes]
+        if not slot.record then
+            slot.record = unpack_record(kind, bytes, HOT_TABLES[kind] and HOT or name)
+            if kind == 'session' then
+                keep_unpacked(slot)
+            end
+        end
     end
-    local slot = {kind = kind, key = key, before = record, after = record, is_dirty = false}
 
     local table_cache = cache[kind]
-    if not table_cache then
-        table_cache = {}
-        cache[kind] = table_cache
+    if table_cache then
+        table_cache[key] = slot
+    else
+        cache[kind] = {[key] = slot}
     end
-    table_cache[key] = slot
     return slot
 end
 
@@ -286,26 +292,27 @@ local function find_cached(kind, key)
 end
 
 local function load_record(kind, key)
-    local slot = find_cached(kind, key)
+    local table_cache = cache[kind]
+    local slot = table_cache and table_cache[key]
     if slot then
         return slot
     end
 
+    local name = storage_name(kind, key)
     if HOT_TABLES[kind] then
-        return cache_record(kind, key, call_redis('HGET', HOT, kind .. '/' .. key), HOT)
+        return cache_record(kind, key, name, call_redis('HGET', HOT, name))
     end
-    local name = storage_key(kind, key)
-    return cache_record(kind, key, call_redis('GET', name), name)
+    return cache_record(kind, key, name, call_redis('GET', name))
 end
 
 -- Returns a record, including this step's changes. The caller must not modify it.
 local function get(kind, key)
-    return load_record(kind, key).after
+    return load_record(kind, key).record
 end
 
 -- Returns a copy of a record to modify and put. It must not be modified after that.
 local function edit(kind, key)
-    return copy(kind, load_record(kind, key).after)
+    return copy(kind, load_record(kind, key).record)
 end
 
 -- Joins two to seven parts into an index entry. The cases are spelled out because a variadic version is twice as slow.
@@ -346,19 +353,27 @@ local function remove_entry(index, b, c, d, e, f, g)
     changes[entry] = (changes[entry] or 0) - 1
 end
 
+-- Removes the record from a slot that has one, along with its index entries and counts.
+local function clear_slot(slot)
+    local rule = derive[slot.kind]
+    if rule then
+        rule.entries(slot.key, slot.record, remove_entry)
+        if rule.count then
+            rule.count(slot.record, state.counts, -1)
+        end
+    end
+    slot.record = nil
+end
+
 local function write_record(slot, record)
-    if record and record == slot.after then
-        fail('a stored record was changed in place', slot.kind)
+    if slot.record then
+        if record == slot.record then
+            fail('a stored record was changed in place', slot.kind)
+        end
+        clear_slot(slot)
     end
 
     local rule = derive[slot.kind]
-    local old = slot.after
-    if rule and old then
-        rule.entries(slot.key, old, remove_entry)
-        if rule.count then
-            rule.count(old, state.counts, -1)
-        end
-    end
     if rule and record then
         rule.entries(slot.key, record, add_entry)
         if rule.count then
@@ -366,7 +381,7 @@ local function write_record(slot, record)
         end
     end
 
-    slot.after = record
+    slot.record = record
     if not slot.is_dirty then
         slot.is_dirty = true
         dirty[#dirty + 1] = slot
@@ -379,11 +394,28 @@ end
 
 -- Puts a record whose key was created in this step, which saves a read.
 local function insert(kind, key, record)
-    write_record(find_cached(kind, key) or cache_record(kind, key, false), record)
+    write_record(find_cached(kind, key) or cache_record(kind, key, storage_name(kind, key), false), record)
 end
 
 local function delete(kind, key)
     write_record(load_record(kind, key), nil)
+end
+
+-- Like edit() for a record that exists, but faster, because it returns the record itself instead of a copy. The caller
+-- must put it back. Until then it appears to be deleted, and whatever get() returned earlier changes along with it.
+local function take(kind, key)
+    local slot = load_record(kind, key)
+    local record = slot.record
+
+    -- The record is about to stop matching its bytes.
+    local records_by_bytes = kept_records[kind]
+    if records_by_bytes and records_by_bytes[slot.bytes] then
+        records_by_bytes[slot.bytes] = nil
+        kept_records.room = kept_records.room + #slot.bytes
+    end
+
+    clear_slot(slot)
+    return record
 end
 
 -- Returns whether this step has put or deleted so many records that it should leave remaining work to later steps.
@@ -397,41 +429,45 @@ local function delete_blob(noun, id, field)
 end
 
 local function normalize_id(prefix)
+    -- Most IDs are already normal, and checking is much faster than replacing.
+    if prefix:find('^[0-9a-f]*$') then
+        return prefix
+    end
     return string.lower((string.gsub(prefix, '[-# ]', '')))
 end
 
--- Returns the key and an editable record for an ID prefix, which must be at least as long as a short ID. A key has to
+-- Returns the key and a read-only record for an ID prefix, which must be at least as long as a short ID. A key has to
 -- find its own record, even if another record's ID also starts with it.
 local function find(kind, prefix)
     prefix = normalize_id(prefix)
     local exact = #prefix >= SHORT_ID and #prefix <= 2 * SHORT_ID and get(kind, prefix)
     if exact then
-        return prefix, copy(kind, exact)
+        return prefix, exact
     end
 
     for length = SHORT_ID, math.min(#prefix - 1, 2 * SHORT_ID) do
         local key = string.sub(prefix, 1, length)
         local record = get(kind, key)
         if record and string.sub(record.id, 1, #prefix) == prefix then
-            return key, copy(kind, record)
+            return key, record
         end
     end
 end
 
--- Like find, but refuses if there's no match.
+-- Like find, but returns a copy to modify and put, and refuses if there's no match.
 local function resolve(kind, prefix)
     local key, record = find(kind, prefix)
     if not key then
         refuse({not_found = {noun = kind, id = normalize_id(prefix)}})
     end
-    return key, record
+    return key, copy(kind, record)
 end
 
 -- Returns the shortest free key for a new record.
 local function allocate_key(kind, id)
     for length = SHORT_ID, 2 * SHORT_ID do
         local key = string.sub(id, 1, length)
-        local record = load_record(kind, key).after
+        local record = load_record(kind, key).record
         if not record then
             return key
         end

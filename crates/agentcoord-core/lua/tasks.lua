@@ -89,7 +89,8 @@ function task.holder_name(record)
     return record.session and record.name
 end
 
--- Returns the task if this exact claim by the actor still holds it. Otherwise returns a refusal as the third value.
+-- Returns the task (read-only) if this exact claim by the actor still holds it. Otherwise returns a refusal as the
+-- third value.
 function task.require_claim_by(actor, id, token)
     local key, record = find('task', id)
     if not key then
@@ -107,7 +108,7 @@ function task.require_claim(id, token)
     if refusal then
         refuse(refusal)
     end
-    return key, record
+    return key, copy('task', record)
 end
 
 -- Handles a task that's due: its claim or offer has expired, its start time has come, or it still has to be offered to

@@ -25,7 +25,7 @@ local function claim_next(request, actor)
     local keys = task.choose_tasks(actor, request.tags, capabilities, 1) or refuse_policy('too_complex')
     local key = keys[1]
     if key then
-        return {claimed = task.assign_to_actor(actor, key, edit('task', key), request)}
+        return {claimed = task.assign_to_actor(actor, key, take('task', key), request)}
     elseif request.wait == 0 then
         return {nothing = {pending = math.max(0, state.counts.pending)}}
     end

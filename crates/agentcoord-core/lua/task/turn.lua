@@ -35,7 +35,7 @@ local function claim_best(actor, filter)
 
     local claims = {}
     for i, key in ipairs(keys or {}) do
-        claims[i] = task.assign_to_actor(actor, key, edit('task', key), filter)
+        claims[i] = task.assign_to_actor(actor, key, take('task', key), filter)
     end
     return claims
 end
