@@ -33,29 +33,46 @@ function task.next_combination(required, position, capabilities)
     end
 end
 
--- Returns the keys of the first `limit` ready tasks among these index entries, in order. A task that has several of the
--- tags appears only once.
-function task.first_keys(entries, limit)
-    table.sort(entries, function(a, b)
-        return sorts_before(a[4], b[4]) or (a[4] == b[4] and sorts_before(a[5], b[5]))
-    end)
+-- A ready task's rank is the end of its index entry: the priority's digit, the padded sequence number, a separator and
+-- the key. Tasks are claimed in the order of their ranks.
+task.KEY_POSITION_IN_RANK = PADDED_WIDTH + 3
 
-    local keys = {}
-    for _, entry in ipairs(entries) do
-        if #keys < limit and keys[#keys] ~= entry[5] then
-            keys[#keys + 1] = entry[5]
+-- Merges two sorted lists of ranks, and returns the first `limit`. A task that's in both appears only once.
+function task.merge_ranks(ranks, others, limit)
+    if #ranks == 0 then
+        return others
+    end
+
+    local merged = {}
+    local position, other_position = 1, 1
+    while #merged < limit and (ranks[position] or others[other_position]) do
+        local rank, other = ranks[position], others[other_position]
+        local first = (not rank or other and sorts_before(other, rank)) and other or rank
+        merged[#merged + 1] = first
+
+        if rank == first then
+            position = position + 1
+        end
+        if other == first then
+            other_position = other_position + 1
         end
     end
-    return keys
+    return merged
 end
 
--- Returns a ready task's index entry and the following entries with the same requirements, up to `limit` in total.
+-- Returns the ranks of a ready task and the following tasks with the same requirements, up to `limit` in total.
 function task.scan_combination(tag, entry, limit)
+    local first_rank = join(entry[4], entry[5])
     if limit == 1 then
-        return {entry}
+        return {first_rank}
     end
-    local _, to = under('ready', tag, entry[3])
-    return scan(table.concat(entry, '\0'), to, limit)
+
+    local prefix, to = under('ready', tag, entry[3])
+    local ranks = scan_unsplit(prefix .. first_rank, to, limit)
+    for i = 1, #ranks do
+        ranks[i] = ranks[i]:sub(#prefix + 1)
+    end
+    return ranks
 end
 
 -- Returns the keys of the first `limit` ready tasks that have any of the tags and need only these capabilities, in
@@ -65,7 +82,7 @@ end
 -- these capabilities that a task requires, or that's a prefix of one. Other capabilities cost nothing. When more than
 -- one task is wanted, the rest of each combination is read in one scan, and each entry counts as a seek.
 function task.find_best_tasks(tags, capabilities, limit)
-    local found = {}
+    local ranks = {}
     local seek_budget = SEEKS_PER_STEP
 
     for _, tag in ipairs(#tags > 0 and tags or {''}) do
@@ -78,15 +95,12 @@ function task.find_best_tasks(tags, capabilities, limit)
             if position then
                 seek_to = task.next_combination(required, position, capabilities)
             else
-
                 local matching = task.scan_combination(tag, entry, limit)
                 seek_budget = seek_budget - (#matching - 1)
                 if seek_budget < 0 then
                     return nil
                 end
-                for _, match in ipairs(matching) do
-                    found[#found + 1] = match
-                end
+                ranks = task.merge_ranks(ranks, matching, limit)
                 if #capabilities > 0 and state.counts.demanding > 0 then
                     seek_to = entry[3] .. '\1'
                 end
@@ -103,7 +117,11 @@ function task.find_best_tasks(tags, capabilities, limit)
         end
     end
 
-    return task.first_keys(found, limit)
+    local keys = {}
+    for i = 1, #ranks do
+        keys[i] = ranks[i]:sub(task.KEY_POSITION_IN_RANK)
+    end
+    return keys
 end
 
 -- Returns the paths whose locks would cover this path: its enclosing subtrees and the path itself.
@@ -198,7 +216,7 @@ function task.choose_tasks(actor, tags, capabilities, limit)
     local priority
     local position = 1
 
-    while position <= math.min(#keys, TASKS_COMPARED) and #uncontended < limit do
+    while keys[position] and position <= TASKS_COMPARED and #uncontended < limit do
         local record = get('task', keys[position])
         priority = priority or record.priority
         if record.priority ~= priority then

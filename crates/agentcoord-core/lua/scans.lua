@@ -25,21 +25,16 @@ local function parts(entry)
     return list
 end
 
--- Returns the index entries in [from, to), in order and split into parts, including this step's changes.
-local function scan(from, to, limit)
-    if limit <= 0 then
-        return {}
-    end
-
-    local changes = index_changes(string.match(from, '^%Z*'))
-    local added = {}
-    local removed = 0
+-- Returns the entries in [from, to) that this step has added, and the number that it has removed.
+local function changes_between(changes, from, to)
     -- A prefix that the whole range shares, in cases where that's easy to determine.
     local common_prefix = string.sub(from, 1, -2)
     if string.sub(to, 1, -2) ~= common_prefix then
         common_prefix = ''
     end
 
+    local added = {}
+    local removed = 0
     for entry, sign in pairs(changes) do
         local has_prefix = sign ~= 0 and string.sub(entry, 1, #common_prefix) == common_prefix
         if has_prefix and not sorts_before(entry, from) and sorts_before(entry, to) then
@@ -50,12 +45,28 @@ local function scan(from, to, limit)
             end
         end
     end
+    return added, removed
+end
+
+-- Returns up to `limit` index entries in [from, to), in order, including this step's changes.
+local function scan_unsplit(from, to, limit)
+    if limit <= 0 then
+        return {}
+    end
+
+    local changes = index_delta[from:match('^%Z*')]
+    local entries, removed = nil, 0
+    if changes then
+        entries, removed = changes_between(changes, from, to)
+    end
 
     local found = call_redis('ZRANGEBYLEX', INDEX, '[' .. from, '(' .. to, 'LIMIT', '0', format_int(limit + removed))
     is_index_checked = true
+    if not changes then
+        return found
+    end
 
-    local entries = added
-    local is_sorted = #added == 0
+    local is_sorted = #entries == 0
     for _, entry in ipairs(found) do
         if (changes[entry] or 0) == 0 then
             entries[#entries + 1] = entry
@@ -65,11 +76,19 @@ local function scan(from, to, limit)
         table.sort(entries, sorts_before)
     end
 
-    local list = {}
-    for i = 1, math.min(limit, #entries) do
-        list[i] = parts(entries[i])
+    for i = #entries, limit + 1, -1 do
+        entries[i] = nil
     end
-    return list
+    return entries
+end
+
+-- Like scan_unsplit, but splits each entry into its parts.
+local function scan(from, to, limit)
+    local entries = scan_unsplit(from, to, limit)
+    for i = 1, #entries do
+        entries[i] = parts(entries[i])
+    end
+    return entries
 end
 
 -- Returns up to `limit` entries that start with these parts and have at least one more, in order.
