@@ -152,27 +152,33 @@ function frame.earliest_time(index)
     return first and tonumber(first[2]) or NEVER
 end
 
--- Keeps next_due and next_calendar at or below the first entries of their indexes.
-function frame.update_deadline_hints()
-    local function updated_hint(index, hint, time)
-        if hint <= time then
-            return frame.earliest_time(index)
-        end
-        for entry, sign in pairs(index_changes(index)) do
-            if sign > 0 then
-                hint = math.min(hint, tonumber(string.sub(entry, #index + 2, #index + 1 + PADDED_WIDTH)))
-            end
-        end
+-- Returns a time that's at or below the first entry of a time index, given one that was before this step.
+function frame.updated_hint(index, hint, time)
+    if hint <= time then
+        return frame.earliest_time(index)
+    elseif not index_delta[index] then
         return hint
     end
 
-    state.next_due = math.min(updated_hint('due', state.next_due, now), updated_hint('idle', state.next_due, now))
-    state.next_calendar = updated_hint('cal', state.next_calendar, wall)
+    for entry, sign in pairs(index_delta[index]) do
+        if sign > 0 then
+            hint = math.min(hint, tonumber(string.sub(entry, #index + 2, #index + 1 + PADDED_WIDTH)))
+        end
+    end
+    return hint
+end
+
+-- Keeps next_due and next_calendar at or below the first entries of their indexes.
+function frame.update_deadline_hints()
+    local next_due = frame.updated_hint('due', state.next_due, now)
+    state.next_due = math.min(next_due, frame.updated_hint('idle', state.next_due, now))
+    state.next_calendar = frame.updated_hint('cal', state.next_calendar, wall)
 end
 
 -- Returns whether a record other than a heartbeat was put or deleted.
 function frame.has_changed()
-    for _, slot in ipairs(dirty) do
+    for i = 1, #dirty do
+        local slot = dirty[i]
         if slot.kind ~= 'pulse' and (slot.bytes or slot.record) then
             return true
         end
@@ -258,9 +264,10 @@ function frame.commit(reply, refusal)
     frame.update_deadline_hints()
     local packed_state = pack_state()
 
-    local images = {}
-    local hot = {'state', packed_state}
-    local cold = {}
+    local images = new_list()
+    local hot = new_list()
+    hot[1], hot[2] = 'state', packed_state
+    local cold = new_list()
     local hot_deleted = {}
     local cold_deleted = {}
     for i = 1, #dirty do
@@ -284,13 +291,14 @@ function frame.commit(reply, refusal)
         end
     end
 
-    local added = {}
-    local removed = {}
+    local added = new_list()
+    local removed = new_list()
     for _, changes in pairs(index_delta) do
         for entry, sign in pairs(changes) do
             if sign > 0 then
-                added[#added + 1] = '0'
-                added[#added + 1] = entry
+                local length = #added
+                added[length + 1] = '0'
+                added[length + 2] = entry
             elseif sign < 0 then
                 removed[#removed + 1] = entry
             end

@@ -86,13 +86,19 @@ local check_fence
 -- Hands over the freed lock paths. Set by the rules.
 local hand_over_paths
 
+-- Returns an empty list with room for eight items. Growing a list to that size takes four slow reallocations.
+local function new_list()
+    return {nil, nil, nil, nil, nil, nil, nil, nil}
+end
+
 -- Discards everything that this call has read and changed so far.
 local function reset_step()
     state, now, wall = nil, nil, nil
-    cache = {}
-    dirty = {}
+    -- Naming the tables that most steps use makes room for them.
+    cache = {ring = nil, client = nil, pulse = nil, session = nil, task = nil, lock = nil}
+    dirty = new_list()
     deleted_blobs = {}
-    index_delta = {}
+    index_delta = {own = nil, status = nil, ready = nil, final = nil}
     is_index_checked = false
 
     wakes = {}

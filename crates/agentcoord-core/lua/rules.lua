@@ -183,6 +183,10 @@ local function is_indexed(entry)
 end
 
 reap = function(limit)
+    if state.next_due > now and state.next_calendar > wall then
+        return
+    end
+
     for _, entry in ipairs(due_entries(limit)) do
         -- Each changed record slows down the step's scans, so leave the rest to later steps.
         if is_full() then
