@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs one of the README's quick starts as a new user would: in a new repository, with an empty home directory.
 #
-#     quick-start.sh               runs the CLI's quick start
+#     quick-start.sh               runs the CLI's quick start, and has `team` land a small plan
 #     quick-start.sh COMMAND...    runs a library's quick start, and checks that it completed its task
 #
 # Both need `agentcoord` on the PATH.
@@ -14,14 +14,56 @@ as_new_user() {
     env -i HOME="$home" PATH="$PATH" "$@"
 }
 
-mkdir "$home/project"
-cd "$home/project"
-as_new_user git init --quiet --initial-branch main
+# Prints the README's commands, from the first heading up to the second. If the second were missing, sed would read on
+# to the commands that need a Redis server.
+print_readme_commands() {
+    for heading in "$1" "$2"; do
+        grep -qx "$heading" "$readme" || { echo "error: README.md has no heading '$heading'" >&2 && exit 1; }
+    done
+    sed -n "/^$1\$/,/^$2\$/s/^\\$ //p" "$readme"
+}
+
+# Has a shell script work through a plan of two tasks, and checks that a commit for each has reached main.
+land_plan() {
+    # In the repository's settings, the check would need a person's approval.
+    mkdir -p "$home/.config/agentcoord"
+    echo 'check = "test -s french.txt || test ! -e german.txt"' >"$home/.config/agentcoord/config.toml"
+
+    printf '%s\n' '- [ ] T1 Greet in French' '- [ ] T2 Greet in German (depends on T1)' >PLAN.md
+    cat >agent.sh <<'END'
+case $AGENTCOORD_TASK in
+    *German*) echo Hallo >german.txt ;;
+    *French*) echo Bonjour >french.txt ;;
+esac
+END
+    as_new_user git config user.name "Quick Start"
+    as_new_user git config user.email quick-start@example.invalid
+    as_new_user git add .
+    as_new_user git commit --quiet -m "Add a plan"
+
+    as_new_user agentcoord team PLAN.md --onto main --yes --deadline 2m -- sh agent.sh
+
+    as_new_user git show main:french.txt | grep -x Bonjour
+    as_new_user git show main:german.txt | grep -x Hallo
+    as_new_user git rev-list --count --grep '^AgentCoord-Task:' main | grep -qx 2
+}
+
+enter_new_repository() {
+    mkdir "$home/$1"
+    cd "$home/$1"
+    as_new_user git init --quiet --initial-branch main
+}
+
+enter_new_repository project
 
 if [ $# -eq 0 ]; then
-    as_new_user sh -euc "$(sed -n '/^## Quick start/,/^### Rust/s/^\$ //p' "$readme")"
+    commands=$(print_readme_commands "## Quick start" "### Rust")
+    as_new_user sh -euc "$commands"
     grep -q "agentcoord hook claude-code" .claude/settings.json
     as_new_user agentcoord locks list | grep "src/auth.py.*amber"
+
+    enter_new_repository team
+    land_plan
 else
     as_new_user "$@"
     as_new_user agentcoord tasks list --status completed | grep "Add a /health endpoint"
