@@ -9,6 +9,13 @@ use crate::output::{Page, Render};
 
 /// Which shell.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Add the line for your shell to its startup file:
+
+- Bash: `eval \"$(agentcoord completions bash)\"`
+- Zsh, after compinit: `eval \"$(agentcoord completions zsh)\"`
+- fish: `agentcoord completions fish | source`
+- PowerShell: `agentcoord completions powershell | Out-String | Invoke-Expression`")]
 pub(crate) struct Args {
     /// The shell to generate completions for
     #[arg(value_enum)]

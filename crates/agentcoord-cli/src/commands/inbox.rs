@@ -15,6 +15,7 @@ use crate::output::{Page, Render, items};
 
 /// Whether to check or to show the inbox.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "In JSON output, an item's `blocks` field lists any tasks that it's holding up.")]
 pub(crate) struct Args {
     /// Exit with code 8 if anything needs your attention
     #[arg(long)]

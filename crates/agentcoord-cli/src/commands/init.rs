@@ -24,6 +24,8 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
         locked. The MCP server provides tools for tasks, messages and approvals. If the project has a test command \
         (such as `make test`), it becomes the check that `agentcoord try` runs. Everything else in your config files \
         is left as it is. It's safe to commit the hooks, because they do nothing on machines without `agentcoord`. \
+        If it isn't on the PATH, they also look in ~/.cargo/bin, ~/.local/bin, /opt/homebrew/bin and /usr/local/bin. \
+        Copilot CLI reads its hooks from Claude Code's settings file. \
         Guide: docs/guides/coding-agents.md"
 )]
 pub(crate) struct Args {

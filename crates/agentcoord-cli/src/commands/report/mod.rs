@@ -18,7 +18,8 @@ use crate::output::{Format, Page, Render, Stamp};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Every figure comes from the event log, which keeps the workspace's last 100,000 events. The text output shortens long \
-lists, while Markdown and JSON are complete.
+lists, while Markdown and JSON are complete. In JSON, durations are in milliseconds. If the log doesn't go back as far \
+as --since, `complete_since` says when its data starts.
 
 Examples:
   agentcoord report --since 8h

@@ -19,7 +19,10 @@ use crate::output::{Page, Render, Tone};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Only the checkboxes change, and nothing is ever unchecked. An item is skipped if it has been reworded, moved to \
-another section or removed, or if it looks the same as another item. The command lists anything it skips.
+another section or removed, or if it looks the same as another item. A task is also skipped if most of the plan has \
+been replaced since it was completed. The command lists anything it skips.
+
+A plan outside the worktree isn't found automatically, so pass the same path that you gave to `tasks import`.
 
 This works for Markdown plans with checkboxes. Task lists that belong to other tools, such as Task Master and Beads, \
 aren't changed.")]

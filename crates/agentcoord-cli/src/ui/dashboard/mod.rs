@@ -52,7 +52,8 @@ pub(crate) struct Args {
     /// Address and port to listen on [default: 127.0.0.1:7177, or the next free port]
     #[arg(long, value_name = "ADDR")]
     address: Option<String>,
-    /// Also accept requests addressed to this host name or URL, for example through a proxy (can be repeated)
+    /// Also accept requests addressed to this host name or URL, for example through a proxy (can be repeated). If
+    /// the proxy has its own port, include it, as in `https://desk.example:8443`
     #[arg(long = "host", value_name = "NAME")]
     hosts: Vec<HostName>,
     /// Allow changes from the dashboard even when other machines can reach it

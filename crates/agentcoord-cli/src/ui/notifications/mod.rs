@@ -38,7 +38,7 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
                   for an approval request shows the action and its description. With --details, notifications also \
                   include the payload and diff, as well as the commands and prompts of coding agents. Each button \
                   works once. The Approve button only appears if the notification shows everything that you'd be \
-                  approving."
+                  approving. If the server is down, notifications are held until it's back."
 )]
 pub(crate) struct Args {
     /// Other repositories to send notifications for
