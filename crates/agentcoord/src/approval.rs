@@ -158,7 +158,7 @@ impl fmt::Debug for Approval {
 }
 
 impl Approval {
-    /// Returns the short ID to pass to `agentcoord approve`.
+    /// Returns the short ID to pass to `agentcoord approve`. In a listing of approvals, this is the `key` field.
     #[must_use]
     pub fn id(&self) -> &str {
         self.asked.id()

@@ -175,6 +175,9 @@ impl Claim {
 }
 
 /// Accepts a task that was offered to a waiting agent.
+///
+/// An agent that misses an offer gets no more until it asks again, and then waits behind the others. If the task was
+/// cancelled or reassigned before the agent could confirm, the agent keeps its place instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfirmTask {
     /// The ticket from [`Claim::Queued`].

@@ -11,6 +11,8 @@ use crate::internal_locks::is_internal_lock;
 use crate::timeline::{SpanKind, Timeline, Wait};
 
 /// A time that an agent was kept away from files that another was working on.
+///
+/// A `locks acquire --wait` that times out counts as two collisions: the wait, and then the refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collision {
     /// When it first happened, or the start of the range if that's later.

@@ -10,6 +10,9 @@ use agentcoord::core::time::WallMs;
 use crate::timeline::{Lane, SpanKind, Timeline, Wait};
 
 /// How an agent spent its time. Working and waiting never overlap, and the rest of the range is neither.
+///
+/// A worker only counts as waiting when all of its tasks are. A subagent has its own entry, and while it works, its
+/// parent's turn doesn't count as interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentTime {
     /// The agent, such as `agent:finch`.

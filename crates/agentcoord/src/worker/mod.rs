@@ -65,7 +65,8 @@ impl CoordinationClient {
 /// - A handler may complete, fail, snooze or release its task itself, or have a command do that. It then runs to its
 ///   end, and its return value is ignored.
 /// - If the task is cancelled or its lease expires, the handler is dropped at its next `await`. If it's blocking its
-///   thread, the slot moves on without it.
+///   thread, the slot logs a warning and moves on without it.
+/// - Tasks that finish together are reported in one request, with at most two such requests in flight.
 /// - If five different tasks fail in a row, the worker suspects an outage. It logs a warning and backs off, trying one
 ///   task after each pause until one succeeds.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
