@@ -6,19 +6,21 @@ use std::net::TcpStream;
 use std::path::MAIN_SEPARATOR_STR;
 use std::process::Stdio;
 
-use crate::repository::{PROGRAM, Repository, answer, assert_refused};
+use crate::repository::{PROGRAM, Repository, assert_refused, run_with_input};
 
 #[test]
-fn all_spellings_of_a_file_are_one_lock() {
+fn all_spellings_of_a_path_share_one_lock() {
     let repository = Repository::new();
     let native = ["src", "a.rs"].join(MAIN_SEPARATOR_STR);
-    let whole = repository.root.join("src").join("a.rs");
-    repository.said("ann", &["locks", "acquire", &native]);
-    for spelling in ["src/a.rs", "src/../src/a.rs", &native, whole.to_str().unwrap()] {
+    let absolute = repository.root.join("src").join("a.rs");
+    repository.run_ok("ann", &["locks", "acquire", &native]);
+
+    for spelling in ["src/a.rs", "src/../src/a.rs", &native, absolute.to_str().unwrap()] {
         let refused = repository.run("bob", &["locks", "acquire", spelling]);
         assert_eq!(refused.status.code(), Some(4), "{spelling}: {refused:?}");
     }
-    let listed = repository.said("bob", &["locks"]);
+
+    let listed = repository.run_ok("bob", &["locks"]);
     assert!(listed.contains("src/a.rs") && listed.lines().count() == 2, "{listed}");
 }
 
@@ -31,7 +33,7 @@ fn letter_case_matters_to_locks_only_if_it_matters_to_the_file_system() {
         !attempt.status.success()
     };
 
-    repository.said("ann", &["locks", "acquire", "Notes/Plan.md"]);
+    repository.run_ok("ann", &["locks", "acquire", "Notes/Plan.md"]);
     assert_eq!(["notes/plan.md", "NOTES/"].map(is_refused), [ignores_case; 2]);
 
     fs::create_dir(repository.root.join("notes")).unwrap();
@@ -46,62 +48,68 @@ fn letter_case_matters_to_locks_only_if_it_matters_to_the_file_system() {
 #[test]
 fn file_with_a_long_path_can_be_locked() {
     let repository = Repository::new();
-    let long = ["a-directory-with-a-long-name"; 12].join("/");
-    fs::create_dir_all(repository.root.join(&long)).unwrap();
-    repository.said("ann", &["locks", "acquire", &format!("{long}/file")]);
-    assert_eq!(
-        repository
-            .run("bob", &["locks", "acquire", &format!("{long}/file")])
-            .status
-            .code(),
-        Some(4)
-    );
+    let directory = ["a-directory-with-a-long-name"; 12].join("/");
+    fs::create_dir_all(repository.root.join(&directory)).unwrap();
+    let path = format!("{directory}/file");
+
+    repository.run_ok("ann", &["locks", "acquire", &path]);
+
+    let refused = repository.run("bob", &["locks", "acquire", &path]);
+    assert_eq!(refused.status.code(), Some(4));
 }
 
 #[test]
-fn command_runs_under_a_lock_and_returns_its_code() {
+fn command_runs_under_a_lock_and_returns_its_exit_code() {
     let repository = Repository::new();
-    let under = |words: &[&str]| repository.run("ann", &[&["locks", "run", "src/a.rs", "--", PROGRAM], words].concat());
-    let listed = under(&["locks"]);
+    let run_locked =
+        |args: &[&str]| repository.run("ann", &[&["locks", "run", "src/a.rs", "--", PROGRAM], args].concat());
+
+    let listed = run_locked(&["locks"]);
     assert!(
         String::from_utf8_lossy(&listed.stdout).contains("src/a.rs"),
         "{listed:?}"
     );
-    assert_eq!(under(&["tasks", "show", "ffffffff"]).status.code(), Some(3));
-    assert_eq!(repository.said("ann", &["locks"]).trim(), "nothing is locked");
+
+    assert_eq!(run_locked(&["tasks", "show", "ffffffff"]).status.code(), Some(3));
+    assert_eq!(repository.run_ok("ann", &["locks"]).trim(), "nothing is locked");
 }
 
 #[test]
 fn hook_refuses_an_edit_of_a_locked_file() {
     let repository = Repository::new();
-    repository.said("ann", &["init", "--host", "claude-code", "--yes"]);
+    repository.run_ok("ann", &["init", "--host", "claude-code", "--yes"]);
     assert!(repository.root.join(".claude/settings.json").exists());
-    assert_eq!(repository.event("claude-code", "claude-PreToolUse-Edit.json"), "");
-    let held = repository.said("bob", &["locks"]);
+    assert_eq!(repository.send_event("claude-code", "claude-PreToolUse-Edit.json"), "");
+
+    let held = repository.run_ok("bob", &["locks"]);
     assert!(held.contains("src/a.rs"), "{held}");
-    repository.event("claude-code", "claude-SessionEnd.json");
-    repository.said("bob", &["locks", "acquire", "src/a.rs"]);
+
+    repository.send_event("claude-code", "claude-SessionEnd.json");
+    repository.run_ok("bob", &["locks", "acquire", "src/a.rs"]);
+
     for event in [
         "claude-PreToolUse-Edit.json",
         "windows/claude-PreToolUse-PowerShell.json",
     ] {
-        assert_refused(&repository.event("claude-code", event));
+        assert_refused(&repository.send_event("claude-code", event));
     }
 }
 
 #[test]
-fn tasks_go_from_one_agent_to_the_next() {
+fn task_added_by_one_agent_is_completed_by_another() {
     let repository = Repository::new();
-    repository.said("ann", &["tasks", "add", "Rotate the keys"]);
-    let claimed = repository.said("bob", &["tasks", "claim"]);
+    repository.run_ok("ann", &["tasks", "add", "Rotate the keys"]);
+
+    let claimed = repository.run_ok("bob", &["tasks", "claim"]);
     let id = claimed.split_whitespace().nth(1).unwrap();
-    repository.said("bob", &["tasks", "done", id]);
-    let status = repository.said("ann", &["status"]);
+    repository.run_ok("bob", &["tasks", "done", id]);
+
+    let status = repository.run_ok("ann", &["status"]);
     assert!(status.contains("bob") && status.contains("1 done"), "{status}");
 }
 
 #[test]
-fn page_is_served_to_those_who_sign_in() {
+fn dashboard_requires_signing_in() {
     let repository = Repository::new();
     let mut command = repository.agent("ann");
     let mut server = command
@@ -115,11 +123,17 @@ fn page_is_served_to_those_who_sign_in() {
     let address = lines
         .find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_owned()))
         .unwrap();
-    let mut page = TcpStream::connect(&address).unwrap();
-    write!(page, "GET / HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    page.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
+
+    let mut connection = TcpStream::connect(&address).unwrap();
+    write!(
+        connection,
+        "GET / HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n"
+    )
+    .unwrap();
+    let mut response = String::new();
+    connection.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 401"), "{response}");
+
     server.kill().unwrap();
     server.wait().unwrap();
 }
@@ -127,43 +141,47 @@ fn page_is_served_to_those_who_sign_in() {
 #[test]
 fn demo_proves_that_no_edit_is_lost_when_an_agent_is_killed() {
     let repository = Repository::new();
-    let said = repository.said("", &["demo", "--agents", "3", "--tasks", "20"]);
-    assert!(said.contains("every edit is in its file, exactly once"), "{said}");
+    let stdout = repository.run_ok("", &["demo", "--agents", "3", "--tasks", "20"]);
+    assert!(stdout.contains("every edit is in its file, exactly once"), "{stdout}");
 }
 
 #[test]
-fn doctor_finds_the_command_and_the_hooks_whatever_their_line_ends_are() {
+fn doctor_finds_the_command_and_the_hooks_with_crlf_line_endings() {
     let repository = Repository::new();
     repository.write("../.claude/found", "");
-    repository.said("ann", &["init", "--yes"]);
-    repository.said("ann", &["init", "--host", "opencode", "--yes"]);
+    repository.run_ok("ann", &["init", "--yes"]);
+    repository.run_ok("ann", &["init", "--host", "opencode", "--yes"]);
     for file in [".claude/settings.json", ".opencode/plugins/agentcoord.js"] {
         repository.write(file, &repository.read(file).replace('\n', "\r\n"));
     }
-    let said = repository.said("ann", &["doctor"]);
+
+    let stdout = repository.run_ok("ann", &["doctor"]);
     for program in ["Claude Code", "opencode"] {
         assert!(
-            said.lines()
+            stdout
+                .lines()
                 .any(|line| line.contains(program) && line.contains("the hooks work")),
-            "{said}"
+            "{stdout}"
         );
     }
 }
 
 #[test]
-fn answer_of_a_hook_ends_while_its_command_keeps_the_turn() {
+fn hook_returns_while_its_command_keeps_the_build_slot() {
     let repository = Repository::new();
     let event = repository
-        .recorded("windows/claude-PreToolUse-PowerShell.json")
+        .recorded_event("windows/claude-PreToolUse-PowerShell.json")
         .replace("Set-Content", "cargo test");
-    let hook = |event: &str| answer(repository.agent("").args(["hook", "claude-code", "shell"]), event);
+    let hook = |event: &str| run_with_input(repository.agent("").args(["hook", "claude-code", "shell"]), event);
     assert_eq!(hook(&event), "");
-    let status = repository.said("ann", &["status"]);
+
+    let status = repository.run_ok("ann", &["status"]);
     assert!(
         status
             .lines()
             .any(|line| line.contains("@machine/build") && line.contains("cargo test")),
         "{status}"
     );
+
     hook(&event.replace("PreToolUse", "PostToolUse"));
 }

@@ -1,4 +1,4 @@
-//! What works on every system, without Redis. `cargo xtask windows` runs these tests for Windows.
+//! Tests that run on every platform, without Redis. `cargo xtask windows` runs these tests for Windows.
 #![allow(clippy::unwrap_used)]
 
 mod commands;

@@ -1,4 +1,4 @@
-//! A repository, and calls of the program in it.
+//! A scratch repository, and helpers that run commands in it.
 
 use std::fs;
 use std::io::Write;
@@ -28,6 +28,7 @@ impl Repository {
         for dir in [".git/objects", ".git/refs"] {
             fs::create_dir(repository.root.join(dir)).unwrap();
         }
+
         repository
     }
 
@@ -41,22 +42,24 @@ impl Repository {
         fs::read_to_string(self.root.join(file)).unwrap()
     }
 
-    /// Returns a call of a program by a person. `..` is the home directory, and the `PATH` has it and `agentcoord`.
+    /// Returns a command to run as a person. `..` is the home directory, and `PATH` includes it and `agentcoord`.
     pub(crate) fn program(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
         let is_setting = |name: &str| {
             ["AGENTCOORD_", "XDG_", "HOME"]
                 .iter()
-                .any(|begin| name.starts_with(begin))
+                .any(|prefix| name.starts_with(prefix))
         };
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
         }
+
         let mut path = vec![
             self.home.path().to_owned(),
             Path::new(PROGRAM).parent().unwrap().to_owned(),
         ];
         path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap()));
+
         command
             .current_dir(&self.root)
             .env(HOME, self.home.path())
@@ -64,24 +67,24 @@ impl Repository {
         command
     }
 
-    /// Returns a call of the program by an agent; without a name, by a person.
+    /// Returns an `agentcoord` command to run as an agent, or as a person if the name is empty.
     pub(crate) fn agent(&self, name: &str) -> Command {
         let mut command = self.program(PROGRAM);
         command.env("AGENTCOORD_AGENT", name);
         command
     }
 
-    pub(crate) fn run(&self, name: &str, words: &[&str]) -> Output {
-        self.agent(name).args(words).output().unwrap()
+    pub(crate) fn run(&self, name: &str, args: &[&str]) -> Output {
+        self.agent(name).args(args).output().unwrap()
     }
 
-    /// Returns what a command prints, which must succeed.
-    pub(crate) fn said(&self, name: &str, words: &[&str]) -> String {
-        answer(self.agent(name).args(words), "")
+    /// Runs a command that must succeed, and returns its stdout.
+    pub(crate) fn run_ok(&self, name: &str, args: &[&str]) -> String {
+        run_with_input(self.agent(name).args(args), "")
     }
 
-    /// Returns a recorded event of a coding agent, as if it had happened here.
-    pub(crate) fn recorded(&self, name: &str) -> String {
+    /// Returns a coding agent's recorded event, as if it had happened here.
+    pub(crate) fn recorded_event(&self, name: &str) -> String {
         let path = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../../compat/events")
             .join(name);
@@ -92,33 +95,36 @@ impl Repository {
             .replace(r"C:\\w\\shop", &root)
     }
 
-    /// Passes a recorded event to its hook, and returns the answer.
-    pub(crate) fn event(&self, program: &str, name: &str) -> String {
-        answer(self.agent("").args(["hook", program]), &self.recorded(name))
+    /// Passes a recorded event to its hook, and returns the response.
+    pub(crate) fn send_event(&self, program: &str, name: &str) -> String {
+        run_with_input(self.agent("").args(["hook", program]), &self.recorded_event(name))
     }
 }
 
-/// Returns what a program prints for an input. It must succeed.
-pub(crate) fn answer(command: &mut Command, input: &str) -> String {
+/// Runs a command that must succeed with `input` on stdin, and returns its stdout.
+pub(crate) fn run_with_input(command: &mut Command, input: &str) -> String {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
+
     // A hook whose command is missing exits without reading its input.
     if let Err(error) = child.stdin.take().unwrap().write_all(input.as_bytes()) {
         assert_eq!(error.kind(), std::io::ErrorKind::BrokenPipe);
     }
+
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{:?}: {output:?}", command.get_args());
+
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[track_caller]
-pub(crate) fn assert_refused(answer: &str) {
+pub(crate) fn assert_refused(response: &str) {
     assert!(
-        answer.contains(r#""permissionDecision":"deny""#) && answer.contains("locked by bob"),
-        "{answer}"
+        response.contains(r#""permissionDecision":"deny""#) && response.contains("locked by bob"),
+        "{response}"
     );
 }

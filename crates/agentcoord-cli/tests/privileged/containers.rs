@@ -1,4 +1,4 @@
-//! Containers that are given the URL of a Redis and nothing else. Their root may be read-only.
+//! Containers that are given nothing but a Redis URL. Their root may be read-only.
 
 use std::process::Command;
 
@@ -11,70 +11,77 @@ use crate::terminal::Repository;
 /// Makes a directory read-only for the command that follows.
 const READ_ONLY: &str = r#"mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && cd "$PWD" && exec "$@""#;
 
-/// A container: a worktree and a home that cannot be written, and a directory for temporary files.
+/// A container: a read-only worktree and home directory, and a writable temporary directory.
 struct Container {
-    root: Repository,
-    temporary: TempDir,
+    repository: Repository,
+    temp_dir: TempDir,
     url: Option<String>,
 }
 
 impl Container {
     fn new(url: Option<String>) -> Self {
         Self {
-            root: Repository::new(),
-            temporary: tempfile::tempdir().unwrap(),
+            repository: Repository::new(),
+            temp_dir: tempfile::tempdir().unwrap(),
             url,
         }
     }
 
-    /// Returns a command of an agent. It runs in a mount namespace of its own, so nothing else becomes read-only.
-    fn command(&self, agent: &str, words: &[&str]) -> Command {
+    /// Returns a command to run as an agent. It gets its own mount namespace, so nothing else becomes read-only.
+    fn command(&self, agent: &str, args: &[&str]) -> Command {
         let url = self.url.as_deref().unwrap_or_default();
-        let terminal = self.root.bare().agent(agent).variable("AGENTCOORD_REDIS_URL", url);
-        let terminal = terminal.variable("TMPDIR", &self.temporary.path().display().to_string());
+        let terminal = self
+            .repository
+            .bare()
+            .agent(agent)
+            .variable("AGENTCOORD_REDIS_URL", url);
+        let terminal = terminal.variable("TMPDIR", &self.temp_dir.path().display().to_string());
+
         let mut command = terminal.program("unshare");
         command
             .args(["--mount", "--map-root-user", "sh", "-c", READ_ONLY])
-            .arg(self.root.root().parent().unwrap());
-        command.arg(env!("CARGO_BIN_EXE_agentcoord")).arg("--json").args(words);
+            .arg(self.repository.root().parent().unwrap());
+        command.arg(env!("CARGO_BIN_EXE_agentcoord")).arg("--json").args(args);
         command
     }
 
-    /// Runs a command. Returns its exit code, and its answer or error.
-    fn run(&self, agent: &str, words: &[&str]) -> (i32, Value) {
-        let output = self.command(agent, words).output().unwrap();
+    /// Runs a command. Returns its exit code, and its JSON output or error.
+    fn run(&self, agent: &str, args: &[&str]) -> (i32, Value) {
+        let output = self.command(agent, args).output().unwrap();
         let text = if output.status.success() {
             &output.stdout
         } else {
             &output.stderr
         };
-        let answer = serde_json::from_slice(text);
-        let answer = answer.unwrap_or_else(|_| panic!("{words:?}: {}", String::from_utf8_lossy(&output.stderr)));
-        (output.status.code().unwrap(), answer)
+
+        let response = serde_json::from_slice(text);
+        let response = response.unwrap_or_else(|_| panic!("{args:?}: {}", String::from_utf8_lossy(&output.stderr)));
+        (output.status.code().unwrap(), response)
     }
 }
 
-/// Returns a URL as of another machine, with the name of the workspace.
-fn far(server: &RedisServer) -> String {
+/// Returns a URL that looks like another machine's, and that names the workspace.
+fn remote_url(server: &RedisServer) -> String {
     format!("redis://127.1:{}/0?namespace=shop", server.port())
 }
 
 #[test]
-fn containers_with_a_read_only_root_share_a_workspace_by_one_variable() {
+fn read_only_containers_share_a_workspace_through_one_variable() {
     let server = RedisServer::start();
-    let [one, two] = [(); 2].map(|()| Container::new(Some(far(&server))));
+    let [one, two] = [(); 2].map(|()| Container::new(Some(remote_url(&server))));
     assert_eq!(one.run("ann", &["locks", "acquire", "src/a.rs"]).0, 0);
     assert_eq!(
         one.run("ann", &["locks", "acquire", "src/a.rs"]).1["data"]["reacquired"],
         true
     );
     assert_eq!(two.run("ben", &["locks", "acquire", "src/a.rs"]).0, 4);
+
     drop(one);
-    let next = Container::new(Some(far(&server)));
+    let next = Container::new(Some(remote_url(&server)));
     assert_eq!(
         next.run("eve", &["locks", "acquire", "src/b.rs"]).0,
         0,
-        "a container that is gone keeps no other out"
+        "a removed container doesn't lock others out"
     );
     assert_eq!(two.run("ben", &["locks", "acquire", "src/b.rs"]).0, 4);
 }
@@ -83,6 +90,7 @@ fn containers_with_a_read_only_root_share_a_workspace_by_one_variable() {
 fn temporary_state_never_takes_over_from_redis() {
     let server = RedisServer::start();
     let sidecar = Container::new(Some(server.url() + "?namespace=shop"));
+
     let store = sidecar.run("ann", &["store"]).1;
     assert_eq!(
         (&store["data"]["shared"], &store["data"]["protected"]),
@@ -92,7 +100,7 @@ fn temporary_state_never_takes_over_from_redis() {
 }
 
 #[test]
-fn read_only_root_without_redis_is_an_error_that_names_the_way_out() {
+fn read_only_root_without_redis_fails_with_advice() {
     let (exit, error) = Container::new(None).run("ann", &["locks"]);
     let message = error["error"]["message"].as_str().unwrap();
     assert!(

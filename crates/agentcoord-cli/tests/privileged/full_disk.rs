@@ -1,12 +1,12 @@
-//! A full disk: writes fail at once with the cause, and reads go on, so that agents still see which files are held.
+//! A full disk: writes fail immediately with the cause, while reads work, so agents still see which files are held.
 
 use std::fs::read_dir;
 use std::path::Path;
 
 use crate::terminal::Repository;
 
-/// Moves a repository to a small disk, fills the disk, and runs commands. The mount is seen by this process and its
-/// children only.
+/// Moves a repository to a small disk, fills the disk, and runs commands. Only this process and its children
+/// see the mount.
 const ON_FULL_DISK: &str = r#"
     full=$PWD/full
     try() { "$0" "$@" 2>&1; echo "[exit $?]"; }
@@ -21,10 +21,11 @@ const ON_FULL_DISK: &str = r#"
 "#;
 
 #[test]
-fn full_disk_is_named_at_once_and_locks_can_be_read() {
+fn full_disk_is_reported_immediately_and_locks_stay_readable() {
     for is_closed in [false, true] {
         let repository = Repository::new();
         repository.terminal().agent("ann").data(&["locks", "acquire", "a.rs"]);
+
         if is_closed {
             // The last program that closes the database may delete its log, and reads would need space for a new one.
             let namespaces = read_dir(repository.root().join(".git/agentcoord/namespaces")).unwrap();
@@ -38,6 +39,7 @@ fn full_disk_is_named_at_once_and_locks_can_be_read() {
                 .unwrap();
             assert!(!database.with_extension("db-wal").exists());
         }
+
         let mut command = repository.terminal().directory("..").program("unshare");
         command.args([
             "--mount",
@@ -48,28 +50,30 @@ fn full_disk_is_named_at_once_and_locks_can_be_read() {
             env!("CARGO_BIN_EXE_agentcoord"),
         ]);
         let output = command.output().unwrap();
-        let said = String::from_utf8(output.stdout).unwrap();
-        let failed = String::from_utf8(output.stderr).unwrap();
+        let stdout = String::from_utf8(output.stdout).unwrap();
+        let stderr = String::from_utf8(output.stderr).unwrap();
         assert!(
             output.status.success(),
-            "this test needs user namespaces, or root: {said} {failed}"
+            "this test needs user namespaces, or root: {stdout} {stderr}"
         );
-        let exits: Vec<&str> = said.lines().filter(|line| line.starts_with("[exit")).collect();
+
+        let exits: Vec<&str> = stdout.lines().filter(|line| line.starts_with("[exit")).collect();
         assert_eq!(
             exits,
             ["[exit 0]", "[exit 7]", "[exit 7]", "[exit 0]", "[exit 0]"],
-            "{is_closed} {said}"
+            "{is_closed} {stdout}"
         );
-        let causes = said
+
+        let causes = stdout
             .lines()
             .filter(|line| line.contains("the disk is full; free some space for /"));
-        assert_eq!(causes.count(), 2, "{said}");
-        assert!(said.lines().any(|line| line.starts_with("a.rs  ann")), "{said}");
-        assert!(said.contains("is full, so nothing can be recorded"), "{said}");
+        assert_eq!(causes.count(), 2, "{stdout}");
+        assert!(stdout.lines().any(|line| line.starts_with("a.rs  ann")), "{stdout}");
+        assert!(stdout.contains("is full, so nothing can be recorded"), "{stdout}");
     }
 }
 
-/// Edits files before and after the disk with the state is full. Only this script and its children see the disk.
+/// Edits files before and after the state directory's disk fills up. Only this script and its children see the disk.
 const EDITS: &str = r#"
     mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord || exit 9
     edit() {
@@ -89,7 +93,7 @@ const EDITS: &str = r#"
 "#;
 
 #[test]
-fn agent_edits_on_a_full_disk_what_it_has_locked_and_others_do_not() {
+fn only_the_holder_can_edit_a_locked_file_on_a_full_disk() {
     let repository = Repository::new();
     let mut command = repository.terminal().program("unshare");
     command.args([
@@ -100,44 +104,46 @@ fn agent_edits_on_a_full_disk_what_it_has_locked_and_others_do_not() {
         EDITS,
         env!("CARGO_BIN_EXE_agentcoord"),
     ]);
+
     let output = command.output().unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(
         output.status.success(),
-        "this test needs user namespaces, or root: {said}"
+        "this test needs user namespaces, or root: {stdout}"
     );
-    let answers: Vec<&str> = said.split_inclusive("rs]\n").skip(2).collect();
-    let refused: Vec<bool> = answers.iter().map(|answer| answer.contains("\"deny\"")).collect();
-    assert_eq!(refused, [false, false, false, true, true], "{said}");
+
+    let responses: Vec<&str> = stdout.split_inclusive("rs]\n").skip(2).collect();
+    let refused: Vec<bool> = responses.iter().map(|response| response.contains("\"deny\"")).collect();
+    assert_eq!(refused, [false, false, false, true, true], "{stdout}");
     assert!(
-        answers[3].contains("a.rs is locked by ann, and AgentCoord's backend can't record anything"),
-        "{said}"
+        responses[3].contains("a.rs is locked by ann, and AgentCoord's backend can't record anything"),
+        "{stdout}"
     );
 }
 
-/// Fills the disk with the state directory. Only the processes of this script see that disk.
+/// Fills up the state directory's disk. Only this script and its children see the disk.
 const DOCTOR: &str = "mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord && \
      agentcoord tasks add x && ! cat /dev/zero >.git/agentcoord/fill && agentcoord status && agentcoord doctor";
 
 #[test]
-fn doctor_names_a_full_disk() {
+fn doctor_reports_a_full_disk() {
     let repository = Repository::new();
     for folder in [".claude", ".codex"] {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
-    let programs = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
+    let bin = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
     let terminal = repository
         .bare()
-        .variable("PATH", &format!("{}:/usr/bin:/bin", programs.display()));
+        .variable("PATH", &format!("{}:/usr/bin:/bin", bin.display()));
 
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
     std::fs::remove_dir_all(repository.root().join(".git/agentcoord")).unwrap_or_default();
-    let said = terminal
+    let output = terminal
         .program("unshare")
         .args(["--mount", "--map-root-user", "sh", "-c", DOCTOR])
         .output()
         .unwrap();
-    let text = String::from_utf8(said.stdout).unwrap() + &String::from_utf8(said.stderr).unwrap();
+    let text = String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap();
     assert!(
         text.contains("guard   off for locks") && text.contains("locks        the disk is full"),
         "{text}"

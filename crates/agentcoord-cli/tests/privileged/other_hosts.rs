@@ -5,13 +5,14 @@ use serde_json::Value;
 use crate::terminal::Repository;
 
 #[test]
-fn branch_of_an_agent_on_another_machine_is_unknown() {
+fn branch_is_unknown_for_an_agent_on_another_machine() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     terminal.agent("near").data(&["agents", "register"]);
+
     let script = r#"hostname elsewhere && exec "$0" agents register"#;
-    let mut far = terminal.agent("remote").program("unshare");
-    far.args([
+    let mut remote = terminal.agent("remote").program("unshare");
+    remote.args([
         "--uts",
         "--map-root-user",
         "sh",
@@ -20,9 +21,10 @@ fn branch_of_an_agent_on_another_machine_is_unknown() {
         env!("CARGO_BIN_EXE_agentcoord"),
     ]);
     assert!(
-        far.status().unwrap().success(),
+        remote.status().unwrap().success(),
         "this test needs user namespaces, or root"
     );
+
     let agents = terminal.data(&["agents"])["items"].take();
     let branches = agents
         .as_array()

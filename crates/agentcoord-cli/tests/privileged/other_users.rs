@@ -1,4 +1,4 @@
-//! Data of another user of the machine is not used, unless git's `safe.directory` names it.
+//! Another user's files aren't used, unless git's `safe.directory` lists them.
 
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
@@ -8,28 +8,33 @@ use serde_json::json;
 
 use crate::terminal::{Repository, Terminal, hook};
 
-/// The uid of another user.
-const OTHER: u32 = 65_534;
+const OTHER_UID: u32 = 65_534;
 
 /// A path that belongs to another user until the test ends.
-struct Foreign(PathBuf, u32);
+struct ForeignPath {
+    path: PathBuf,
+    original_uid: u32,
+}
 
-impl Foreign {
+impl ForeignPath {
     fn new(path: &Path) -> Self {
-        let own = path.symlink_metadata().unwrap().uid();
-        give(path, OTHER);
-        Self(path.to_owned(), own)
+        let original_uid = path.symlink_metadata().unwrap().uid();
+        set_owner(path, OTHER_UID);
+        Self {
+            path: path.to_owned(),
+            original_uid,
+        }
     }
 }
 
-impl Drop for Foreign {
+impl Drop for ForeignPath {
     fn drop(&mut self) {
-        give(&self.0, self.1);
+        set_owner(&self.path, self.original_uid);
     }
 }
 
 /// Changes the owner, which only root can do.
-fn give(path: &Path, uid: u32) {
+fn set_owner(path: &Path, uid: u32) {
     if chown(path, Some(uid), None).is_err() {
         let sudo = Command::new("sudo")
             .args(["-n", "chown", &uid.to_string()])
@@ -42,8 +47,8 @@ fn give(path: &Path, uid: u32) {
     }
 }
 
-/// Returns a terminal with a git configuration that accepts a directory.
-fn accepting(terminal: &Terminal, path: &Path) -> Terminal {
+/// Returns a terminal whose git config lists `path` as a `safe.directory`.
+fn with_safe_directory(terminal: &Terminal, path: &Path) -> Terminal {
     let terminal = terminal
         .clone()
         .variable("GIT_CONFIG_COUNT", "1")
@@ -53,92 +58,101 @@ fn accepting(terminal: &Terminal, path: &Path) -> Terminal {
 
 #[test]
 fn another_users_repository_is_refused_unless_git_considers_it_safe() {
-    let place = Repository::new();
-    let shared = place.neighbour("shared");
+    let repository = Repository::new();
+    let shared = repository.neighbour("shared");
     std::fs::create_dir(shared.join("mine")).unwrap();
-    let terminal = place.terminal().directory(shared.join("mine"));
-    for part in [shared.clone(), shared.join(".git")] {
-        let _foreign = Foreign::new(&part);
-        let said = terminal.run(&["tasks", "add", "secret"]);
+    let terminal = repository.terminal().directory(shared.join("mine"));
+
+    for path in [shared.clone(), shared.join(".git")] {
+        let _foreign = ForeignPath::new(&path);
+        let output = terminal.run(&["tasks", "add", "secret"]);
         assert!(
-            said.exit == 5 && said.stderr.contains("safe.directory"),
+            output.exit == 5 && output.stderr.contains("safe.directory"),
             "{} {}",
-            said.exit,
-            said.stderr
+            output.exit,
+            output.stderr
         );
-        let named = terminal.clone().flag("--state-dir").flag("state").run(&["tasks"]);
-        assert_eq!(named.exit, 5, "nor does it name the paths of locks");
+
+        let with_state_dir = terminal.clone().flag("--state-dir").flag("state").run(&["tasks"]);
+        assert_eq!(with_state_dir.exit, 5, "it isn't used to resolve lock paths either");
         assert!(!shared.join(".git/agentcoord").exists());
     }
-    let _foreign = Foreign::new(&shared);
-    let above = accepting(&terminal, &place.root().with_file_name("")).run(&["tasks"]);
+
+    let _foreign = ForeignPath::new(&shared);
+    let above = with_safe_directory(&terminal, &repository.root().with_file_name("")).run(&["tasks"]);
     assert_eq!(above.exit, 5, "a directory above it is not the repository");
-    accepting(&terminal, &shared).data(&["tasks", "add", "shared"]);
+
+    with_safe_directory(&terminal, &shared).data(&["tasks", "add", "shared"]);
     assert!(shared.join(".git/agentcoord").is_dir());
 }
 
 #[test]
-fn sudo_accepts_the_repository_of_its_caller_and_leaves_it_usable() {
-    let place = Repository::new();
-    let _foreign = [place.root(), place.root().join(".git")].map(|part| Foreign::new(&part));
-    // As a user, sudo makes this process root; it would name that user as its caller.
+fn sudo_accepts_its_callers_repository_and_leaves_it_usable() {
+    let repository = Repository::new();
+    let _foreign = [repository.root(), repository.root().join(".git")].map(|path| ForeignPath::new(&path));
+
+    // Run as root, with `SUDO_UID` set as if the other user had called sudo.
     let is_root = rustix::process::geteuid().is_root();
-    let mut command = place.terminal().program(if is_root { "env" } else { "sudo" });
+    let mut command = repository.terminal().program(if is_root { "env" } else { "sudo" });
     command.args(if is_root { &[][..] } else { &["-n", "env"] });
     command.args([
-        &format!("SUDO_UID={OTHER}"),
+        &format!("SUDO_UID={OTHER_UID}"),
         env!("CARGO_BIN_EXE_agentcoord"),
         "--backend=files",
         "tasks",
         "add",
         "x",
     ]);
+
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let state = place.root().join(".git/agentcoord");
+
+    let state = repository.root().join(".git/agentcoord");
     let others = Command::new("find")
         .arg(&state)
-        .args(["!", "-uid", &OTHER.to_string()])
+        .args(["!", "-uid", &OTHER_UID.to_string()])
         .output()
         .unwrap();
     assert!(
         state.is_dir() && others.stdout.is_empty(),
         "the caller cannot use these: {others:?}"
     );
+
     if !is_root {
-        // Only root can delete the files of another user.
+        // Only root can delete another user's files.
         let removed = Command::new("sudo").args(["-n", "rm", "-r"]).arg(&state).status();
         assert!(removed.unwrap().success());
     }
 }
 
 #[test]
-fn agent_reads_at_its_start_that_a_repository_of_another_user_is_not_protected() {
-    let place = Repository::new();
-    let _foreign = Foreign::new(&place.root());
-    let say = |event: &str| {
-        let event = json!({"hook_event_name": event, "session_id": "one", "cwd": place.root(), "tool_name": "Edit",
+fn agent_is_warned_at_startup_that_another_users_repository_is_unprotected() {
+    let repository = Repository::new();
+    let _foreign = ForeignPath::new(&repository.root());
+    let fire = |event: &str| {
+        let event = json!({"hook_event_name": event, "session_id": "one", "cwd": repository.root(), "tool_name": "Edit",
             "tool_input": {"file_path": "src/a.rs"}});
         hook(
-            &place.terminal(),
+            &repository.terminal(),
             &["hook", "claude-code"],
             event.to_string().as_bytes(),
         )
         .stdout
     };
-    let said = say("SessionStart");
+
+    let response = fire("SessionStart");
     assert!(
-        said.contains("isn't protecting your edits") && said.contains("safe.directory"),
-        "{said}"
+        response.contains("isn't protecting your edits") && response.contains("safe.directory"),
+        "{response}"
     );
-    assert_eq!(say("PreToolUse"), "", "it is told once");
+    assert_eq!(fire("PreToolUse"), "", "the warning is shown once");
 }
 
 #[test]
 fn state_directory_owned_or_writable_by_others_is_refused() {
-    let place = Repository::new();
-    let state = place.root().join("state");
-    let terminal = place
+    let repository = Repository::new();
+    let state = repository.root().join("state");
+    let terminal = repository
         .terminal()
         .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
     terminal
@@ -146,27 +160,34 @@ fn state_directory_owned_or_writable_by_others_is_refused() {
         .variable("AGENTCOORD_NAMESPACE", "n")
         .data(&["tasks", "add", "x"]);
     let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
-    for part in ["", "namespaces", "namespaces/n"] {
-        let part = state.join(part);
-        let mode = |bits| std::fs::set_permissions(&part, std::os::unix::fs::PermissionsExt::from_mode(bits)).unwrap();
-        let refused = |why: &str| {
-            let said = terminal.run(&["tasks"]);
+
+    for path in ["", "namespaces", "namespaces/n"] {
+        let path = state.join(path);
+        let set_mode =
+            |bits| std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(bits)).unwrap();
+        let assert_refused = |case: &str| {
+            let output = terminal.run(&["tasks"]);
             assert!(
-                said.exit == 5 && said.stderr.contains("other users"),
-                "{why} {part:?}: {}",
-                said.stderr
+                output.exit == 5 && output.stderr.contains("other users"),
+                "{case} {path:?}: {}",
+                output.stderr
             );
         };
-        let foreign = Foreign::new(&part);
-        refused("owner of");
+
+        let foreign = ForeignPath::new(&path);
+        assert_refused("owner of");
+
         drop(foreign);
-        mode(0o777);
-        refused("writers of");
-        accepting(&terminal, &state).data(&["tasks"]);
-        let foreign = Foreign::new(&part);
-        accepting(&terminal, &state).data(&["tasks"]);
+
+        set_mode(0o777);
+        assert_refused("writers of");
+
+        with_safe_directory(&terminal, &state).data(&["tasks"]);
+        let foreign = ForeignPath::new(&path);
+        with_safe_directory(&terminal, &state).data(&["tasks"]);
         drop(foreign);
-        mode(0o700);
+        set_mode(0o700);
     }
+
     terminal.data(&["tasks"]);
 }
