@@ -9,47 +9,53 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use self::ntfy::{Ntfy, on_a_phone};
+use self::ntfy::{Ntfy, text_shown_on_phone};
 use crate::conversation::Conversation;
 use crate::terminal::{Repository, Running, Terminal};
 
-fn labels(message: &Value) -> Vec<&str> {
+fn button_labels(message: &Value) -> Vec<&str> {
     let buttons = message["actions"].as_array().unwrap();
     buttons.iter().map(|button| button["label"].as_str().unwrap()).collect()
 }
 
 /// Starts an agent that waits for an approval.
-fn asking(terminal: &Terminal, what: &str, more: &[&str]) -> Running {
-    let words = ["approvals", "request", "deploy", what, "--wait", "1h"];
-    terminal.agent("ann").start(&[&words[..], more].concat())
+fn request_approval(terminal: &Terminal, summary: &str, flags: &[&str]) -> Running {
+    let args = ["approvals", "request", "deploy", summary, "--wait", "1h"];
+    terminal.agent("ann").start(&[&args[..], flags].concat())
 }
 
 #[test]
 fn approval_is_decided_with_a_button_on_the_phone() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
-    let approved = asking(&terminal, "version 7", &[]);
+
+    let approved = request_approval(&terminal, "version 7", &[]);
     let message = ntfy.message("version 7");
     assert_eq!(
-        (&message["title"], labels(&message)),
+        (&message["title"], button_labels(&message)),
         (&"ann needs approval: deploy (repo)".into(), vec!["Approve", "Reject"])
     );
+
     ntfy.press(&message, "Approve");
     assert_eq!(approved.finish().exit, 0);
+
     ntfy.press(&message, "Reject");
     ntfy.message("already been decided");
 
-    let rejected = asking(&terminal, "version 8", &[]);
+    let rejected = request_approval(&terminal, "version 8", &[]);
     ntfy.press(&ntfy.message("version 8"), "Reject");
     assert_eq!(rejected.finish().exit, 5);
 }
 
 #[test]
-fn question_rings_the_phone_with_the_name_of_the_repository() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+fn question_is_sent_with_the_repository_name() {
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
+
     terminal.agent("ann").data(&[
         "board",
         "post",
@@ -80,6 +86,7 @@ fn commands_and_prompts_are_sent_only_with_details() {
 
     let brief = Ntfy::start("127.0.0.1:0");
     let _brief = terminal.start(&["notify", "--server", &brief.url()]);
+
     for summary in [
         "has finished its turn",
         "is waiting for your answer",
@@ -101,31 +108,38 @@ fn commands_and_prompts_are_sent_only_with_details() {
 
 #[test]
 fn message_about_a_failed_task_has_its_title() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
+
     let id = terminal.run(&["-o", "id", "tasks", "add", "Rotate the keys"]).stdout;
     terminal.agent("ann").data(&["tasks", "claim", id.trim()]);
     terminal
         .agent("ann")
         .data(&["tasks", "fail", id.trim(), "--no-retry", "--reason", "no key"]);
+
     assert_eq!(ntfy.message("no key")["title"], "Rotate the keys: failed (repo)");
 }
 
 #[test]
-fn button_approves_only_what_the_message_shows_in_full() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+fn approve_button_appears_only_if_the_whole_request_is_shown() {
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
+
     let long = "a very long plan ".repeat(1_000);
-    let _long = asking(&terminal, "too long", &["--payload", &long]);
-    let _diff = asking(
+    let _long = request_approval(&terminal, "too long", &["--payload", &long]);
+    let _diff = request_approval(
         &terminal,
         "with a diff",
         &["--diff", "--- a\n+++ b\n@@ -1 +1 @@\n-yes\n+no\n"],
     );
+
     let brief = terminal.start(&["notify", "--server", &ntfy.url()]);
     let message = ntfy.message("with a diff");
-    assert_eq!(labels(&message), ["Reject"]);
+    assert_eq!(button_labels(&message), ["Reject"]);
+
     let text = message["message"].as_str().unwrap();
     assert!(
         text.contains("includes a diff. Review it on your computer") && text.contains("agentcoord approve "),
@@ -135,26 +149,32 @@ fn button_approves_only_what_the_message_shows_in_full() {
 
     let server = Ntfy::start("127.0.0.1:0");
     let _whole = terminal.start(&["notify", "--server", &server.url(), "--details"]);
-    assert_eq!(labels(&server.message("+no")), ["Approve", "Reject"]);
-    assert_eq!(labels(&server.message("a very long plan")), ["Reject"]);
+    assert_eq!(button_labels(&server.message("+no")), ["Approve", "Reject"]);
+    assert_eq!(button_labels(&server.message("a very long plan")), ["Reject"]);
 
     let only = Ntfy::start("127.0.0.1:0");
     let _only = terminal.start(&["notify", "--server", &only.url(), "--details", "--only", "format"]);
-    assert_eq!(labels(&only.message("+no")), ["Reject"], "the type is not listed");
+    assert_eq!(
+        button_labels(&only.message("+no")),
+        ["Reject"],
+        "the type is not listed"
+    );
 
     let none = Ntfy::start("127.0.0.1:0");
     let _none = terminal.start(&["notify", "--server", &none.url(), "--only", "none"]);
     let request = ["approvals", "request", "none", "a sly type", "--wait", "1h"];
     let _sly = terminal.agent("ann").start(&request);
-    assert_eq!(labels(&none.message("a sly type")), ["Reject"]);
+    assert_eq!(button_labels(&none.message("a sly type")), ["Reject"]);
 }
 
 #[test]
-fn no_text_that_is_cut_on_its_way_to_a_phone_has_a_button_that_approves() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+fn message_that_a_phone_would_truncate_has_no_approve_button() {
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--server", &ntfy.url(), "--details"]);
-    for (kind, sign) in [
+
+    for (kind, filler) in [
         ("letters", "a"),
         ("umlauts", "ü"),
         ("quotes", "\""),
@@ -164,22 +184,28 @@ fn no_text_that_is_cut_on_its_way_to_a_phone_has_a_button_that_approves() {
     ] {
         let mut approved = Vec::new();
         for size in (50..=1_250).step_by(150) {
-            let (name, last) = (format!("{kind} {size}"), format!("last word of {kind} {size}"));
-            let payload = format!("plan {}{last}", sign.repeat(size / sign.len()));
-            let asked = terminal
-                .agent("ann")
-                .run(&["approvals", "request", "deploy", &name, "--payload", &payload]);
-            assert_eq!(asked.exit, 6, "{}", asked.stderr);
+            let name = format!("{kind} {size}");
+            let ending = format!("last word of {kind} {size}");
+            let payload = format!("plan {}{ending}", filler.repeat(size / filler.len()));
+            let requested =
+                terminal
+                    .agent("ann")
+                    .run(&["approvals", "request", "deploy", &name, "--payload", &payload]);
+            assert_eq!(requested.exit, 6, "{}", requested.stderr);
+
             let message = ntfy.message(&name);
-            let (shown, may_approve) = (on_a_phone(&message), labels(&message) == ["Approve", "Reject"]);
+            let shown = text_shown_on_phone(&message);
+            let may_approve = button_labels(&message) == ["Approve", "Reject"];
             let expected = if may_approve {
-                &last
+                &ending
             } else {
                 "agentcoord approvals show "
             };
             assert!(shown.contains(expected), "{name}: {shown}");
+
             approved.push(may_approve);
         }
+
         assert!(
             approved.is_sorted_by(|short, long| short >= long),
             "{kind}: {approved:?}"
@@ -189,24 +215,28 @@ fn no_text_that_is_cut_on_its_way_to_a_phone_has_a_button_that_approves() {
 }
 
 #[test]
-fn approval_that_is_deleted_before_its_message_ends_nothing() {
-    let (server, repository, ntfy) = (RedisServer::start(), Repository::new(), Ntfy::start("127.0.0.1:0"));
+fn notifier_survives_an_approval_deleted_before_it_is_sent() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let proxy = FaultProxy::start(server.port());
     let ann = repository.on_redis(&server.url()).agent("ann");
-    let ids = ["first", "second", "third"].map(|what| {
-        let asked = ann.run(&[
+
+    let ids = ["first", "second", "third"].map(|summary| {
+        let requested = ann.run(&[
             "-o",
             "id",
             "approvals",
             "request",
             "deploy",
-            what,
+            summary,
             "--payload",
             "all of it",
         ]);
-        asked.stdout.trim().to_owned()
+        requested.stdout.trim().to_owned()
     });
-    // The inbox names all of them by now, and the details of the first are on their way.
+
+    // Hold the request for the first one's details. By then, the notifier has listed all three.
     proxy.hold_requests(Requests::containing("/payload").times(1));
     let _notify = repository
         .on_redis(&proxy.url())
@@ -216,6 +246,7 @@ fn approval_that_is_deleted_before_its_message_ends_nothing() {
         server.command(&["DEL", &format!("ac:{{shared}}:1:approval:{}", ids[1])]),
         ":1"
     );
+
     proxy.release_requests();
     ntfy.message("third");
 }
@@ -225,7 +256,8 @@ fn message_arrives_when_the_server_is_back() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let address = Ntfy::free_address();
-    let _asking = asking(&terminal, "during an outage", &[]);
+
+    let _request = request_approval(&terminal, "during an outage", &[]);
     let mut notify = terminal.start(&["notify", "--server", &format!("http://{address}")]);
     notify.read_error_up_to("retrying");
     let ntfy = Ntfy::start(&address);
@@ -233,22 +265,27 @@ fn message_arrives_when_the_server_is_back() {
 }
 
 #[test]
-fn topics_are_secret_and_stay_until_they_are_replaced() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+fn topics_are_private_and_persist_until_replaced() {
+    let repository = Repository::new();
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
+
     let refused = terminal.agent("ann").run(&["notify", "--server", &ntfy.url()]);
     assert!(
         refused.exit == 5 && refused.stdout.is_empty(),
         "an agent's shell: {}",
         refused.stderr
     );
-    let _asking = asking(&terminal, "version 7", &[]);
+
+    let _request = request_approval(&terminal, "version 7", &[]);
     let mut topics = Vec::new();
-    for more in [&[][..], &[], &["--new-topics"]] {
+
+    for flags in [&[][..], &[], &["--new-topics"]] {
         let server = Ntfy::start("127.0.0.1:0");
-        let _notify = terminal.start(&[&["notify", "--server", &server.url()], more].concat());
+        let _notify = terminal.start(&[&["notify", "--server", &server.url()], flags].concat());
         topics.push(server.message("version 7")["topic"].clone());
     }
+
     assert!(topics[0] == topics[1] && topics[1] != topics[2], "{topics:?}");
     let file = repository
         .root()
@@ -258,51 +295,60 @@ fn topics_are_secret_and_stay_until_they_are_replaced() {
 }
 
 #[test]
-fn server_with_users_gets_the_token_from_the_command_and_from_the_buttons() {
-    let (repository, ntfy) = (Repository::new(), Ntfy::with_token("tk_1"));
+fn access_token_is_sent_by_the_command_and_by_the_buttons() {
+    let repository = Repository::new();
+    let ntfy = Ntfy::with_token("tk_1");
     let terminal = repository.terminal();
+
     let mut refused = terminal.start(&["notify", "--server", &ntfy.url()]);
-    let asking = asking(&terminal, "version 7", &[]);
+    let request = request_approval(&terminal, "version 7", &[]);
     refused.read_error_up_to("refused the message `ann needs approval: deploy (repo)`: HTTP 403");
     drop(refused);
-    let known = terminal.clone().variable("AGENTCOORD_NTFY_TOKEN", "tk_1");
-    let _notify = known.start(&["notify", "--server", &ntfy.url()]);
+
+    let authorized = terminal.clone().variable("AGENTCOORD_NTFY_TOKEN", "tk_1");
+    let _notify = authorized.start(&["notify", "--server", &ntfy.url()]);
     ntfy.press(&ntfy.message("version 7"), "Approve");
-    assert_eq!(asking.finish().exit, 0);
-    let wrong = terminal
+    assert_eq!(request.finish().exit, 0);
+
+    let invalid = terminal
         .variable("AGENTCOORD_NTFY_TOKEN", "tk 1")
         .run(&["notify", "--server", &ntfy.url()]);
     assert!(
-        wrong.exit == 2 && wrong.stderr.contains("AGENTCOORD_NTFY_TOKEN"),
+        invalid.exit == 2 && invalid.stderr.contains("AGENTCOORD_NTFY_TOKEN"),
         "{}: {}",
-        wrong.exit,
-        wrong.stderr
+        invalid.exit,
+        invalid.stderr
     );
 }
 
 #[test]
 fn webhook_gets_the_text_without_buttons() {
-    let (repository, hook) = (Repository::new(), Ntfy::start("127.0.0.1:0"));
+    let repository = Repository::new();
+    let hook = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
     let _notify = terminal.start(&["notify", "--webhook", &hook.url()]);
-    let _asking = asking(&terminal, "version 9", &[]);
+
+    let _request = request_approval(&terminal, "version 9", &[]);
     let message = hook.message("version 9");
     assert_eq!(message["text"], message["content"]);
     assert_eq!(message["actions"], Value::Null);
 }
 
 #[test]
-fn chat_services_show_a_command_as_it_is_and_notify_only_the_channel() {
+fn chat_services_show_text_verbatim_without_mentions() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (slack, discord) = (Ntfy::start("127.0.0.1:0"), Ntfy::start("127.0.0.1:0"));
+    let slack = Ntfy::start("127.0.0.1:0");
+    let discord = Ntfy::start("127.0.0.1:0");
     let _slack = terminal.start(&["notify", "--webhook", &format!("{}/services/T0/B0/x", slack.url())]);
     let _discord = terminal.start(&["notify", "--webhook", &format!("{}/api/webhooks/1/x", discord.url())]);
-    let _asking = asking(&terminal, "@everyone <https://example.org|ls> ```*.log* && :b:", &[]);
+
+    let _request = request_approval(&terminal, "@everyone <https://example.org|ls> ```*.log* && :b:", &[]);
     let message = slack.message("needs approval");
     let shown = "```\nann needs approval: deploy (repo)\n@everyone &lt;https://example.org|ls&gt; \
                  `\u{200b}``*.log* &amp;&amp; :b:\n```";
     assert_eq!(message["text"], shown);
+
     let message = discord.message("needs approval");
     let shown =
         "```\nann needs approval: deploy (repo)\n@everyone <https://example.org|ls> `\u{200b}``*.log* && :b:\n```";
@@ -313,11 +359,13 @@ fn chat_services_show_a_command_as_it_is_and_notify_only_the_channel() {
 }
 
 #[test]
-fn message_that_is_too_long_for_a_webhook_arrives_shorter() {
+fn message_is_shortened_to_fit_a_webhook() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let _asking = asking(&terminal, "a long plan", &["--payload", &"step ".repeat(1_000)]);
-    let (discord, short) = (Ntfy::start("127.0.0.1:0"), Ntfy::taking(700));
+
+    let _request = request_approval(&terminal, "a long plan", &["--payload", &"step ".repeat(1_000)]);
+    let discord = Ntfy::start("127.0.0.1:0");
+    let short = Ntfy::with_body_limit(700);
     let _discord = terminal.start(&[
         "notify",
         "--details",
@@ -325,6 +373,7 @@ fn message_that_is_too_long_for_a_webhook_arrives_shorter() {
         &format!("{}/api/webhooks/1/x", discord.url()),
     ]);
     let _short = terminal.start(&["notify", "--details", "--webhook", &short.url()]);
+
     for (server, range) in [(&discord, 1_900..=2_000), (&short, 100..=350)] {
         let message = server.message("a long plan");
         let text = message["content"].as_str().unwrap();
@@ -333,57 +382,70 @@ fn message_that_is_too_long_for_a_webhook_arrives_shorter() {
             "{text}"
         );
     }
-    let none = Ntfy::taking(0);
+
+    let none = Ntfy::with_body_limit(0);
     let mut refused = terminal.start(&["notify", "--webhook", &none.url()]);
     refused.read_error_up_to("refused the message `ann needs approval: deploy (repo)`: HTTP 400");
 }
 
 #[test]
-fn one_command_sends_the_messages_of_several_repositories() {
-    let (repositories, ntfy) = ([Repository::new(), Repository::new()], Ntfy::start("127.0.0.1:0"));
+fn one_command_covers_several_repositories() {
+    let repositories = [Repository::new(), Repository::new()];
+    let ntfy = Ntfy::start("127.0.0.1:0");
     let other = repositories[1].root();
     let terminal = repositories[0].terminal();
     let _notify = terminal.start(&["notify", other.to_str().unwrap(), "--server", &ntfy.url()]);
-    let here = asking(&terminal, "version 7", &[]);
-    let there = asking(&repositories[1].terminal(), "version 8", &[]);
+
+    let here = request_approval(&terminal, "version 7", &[]);
+    let there = request_approval(&repositories[1].terminal(), "version 8", &[]);
     ntfy.press(&ntfy.message("version 7"), "Approve");
     ntfy.press(&ntfy.message("version 8"), "Reject");
     assert_eq!((here.finish().exit, there.finish().exit), (0, 5));
-    let said = terminal.run(&["notify", "nowhere", "--server", &ntfy.url()]);
-    assert!(said.exit == 2 && said.stderr.contains("nowhere"), "{}", said.stderr);
+
+    let output = terminal.run(&["notify", "nowhere", "--server", &ntfy.url()]);
+    assert!(
+        output.exit == 2 && output.stderr.contains("nowhere"),
+        "{}",
+        output.stderr
+    );
 }
 
 #[test]
 fn desktop_shows_messages_as_plain_text() {
     let repository = Repository::new();
-    let (bin, shown) = (repository.neighbour("bin"), repository.neighbour("shown").join("shown"));
+    let bin = repository.neighbour("bin");
+    let log = repository.neighbour("shown").join("shown");
     let path = format!("{}:/usr/bin:/bin", bin.display());
     let terminal = repository.terminal().variable("PATH", &path);
-    let without = repository
+
+    let missing_program = repository
         .terminal()
         .variable("PATH", "/nowhere")
         .run(&["notify", "--desktop"]);
     assert!(
-        without.exit == 3 && without.stderr.contains("libnotify-bin"),
+        missing_program.exit == 3 && missing_program.stderr.contains("libnotify-bin"),
         "{}",
-        without.stderr
+        missing_program.stderr
     );
+
     let program = bin.join("notify-send");
     std::fs::write(
         &program,
-        format!("#!/bin/sh\nprintf '%s\\n' \"$@\" >> {}\n", shown.display()),
+        format!("#!/bin/sh\nprintf '%s\\n' \"$@\" >> {}\n", log.display()),
     )
     .unwrap();
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+
     let _notify = terminal.start(&["notify", "--desktop"]);
-    let _asking = asking(&terminal, "<b>version</b> 9", &[]);
+    let _request = request_approval(&terminal, "<b>version</b> 9", &[]);
     let text = loop {
-        let text = std::fs::read_to_string(&shown).unwrap_or_default();
+        let text = std::fs::read_to_string(&log).unwrap_or_default();
         if text.contains("approvals show") {
             break text;
         }
         std::thread::sleep(std::time::Duration::from_millis(20));
     };
+
     assert!(
         text.contains("ann needs approval: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"),
         "{text}"

@@ -1,5 +1,4 @@
-//! A small server of the ntfy protocol: publishes as JSON or plain text, and streams topics. It takes what is sent to a
-//! webhook too.
+//! A minimal ntfy server that accepts JSON or plain text and streams topics. It also stands in for webhooks.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -12,8 +11,8 @@ use serde_json::{Value, json};
 /// Published messages by topic, in order.
 #[derive(Default)]
 struct Topics {
-    /// The longest body that is taken; others are refused as a bad request.
-    longest: Option<usize>,
+    /// Longer bodies are rejected as bad requests.
+    max_body_len: Option<usize>,
     /// The access token, without which every request is refused.
     token: Option<&'static str>,
     messages: Mutex<Vec<(String, Value)>>,
@@ -26,26 +25,27 @@ impl Topics {
         self.changed.notify_all();
     }
 
-    /// Waits for a message that fits, after those that were seen. Returns its place and the message.
-    fn wait(&self, seen: usize, fits: impl Fn(&str, &Value) -> bool) -> Option<(usize, Value)> {
+    /// Waits for a matching message after the first `seen`, and returns it with its index.
+    fn wait(&self, seen: usize, is_match: impl Fn(&str, &Value) -> bool) -> Option<(usize, Value)> {
         let deadline = Instant::now() + TEST_TIMEOUT;
         let mut messages = self.messages.lock().unwrap();
+
         loop {
             let found = messages
                 .iter()
                 .enumerate()
                 .skip(seen)
-                .find(|(_, (topic, message))| fits(topic, message));
-            if let Some((place, (_, message))) = found {
-                return Some((place, message.clone()));
+                .find(|(_, (topic, message))| is_match(topic, message));
+            if let Some((index, (_, message))) = found {
+                return Some((index, message.clone()));
             }
-            let rest = deadline.checked_duration_since(Instant::now())?;
-            messages = self.changed.wait_timeout(messages, rest).unwrap().0;
+            let remaining = deadline.checked_duration_since(Instant::now())?;
+            messages = self.changed.wait_timeout(messages, remaining).unwrap().0;
         }
     }
 }
 
-/// A running server. Its threads end with the tests.
+/// A running server. Its threads run until the test process exits.
 pub(super) struct Ntfy {
     pub(super) address: SocketAddr,
     topics: Arc<Topics>,
@@ -53,23 +53,23 @@ pub(super) struct Ntfy {
 
 impl Ntfy {
     pub(super) fn start(address: &str) -> Self {
-        Self::with(address, Topics::default())
+        Self::listen(address, Topics::default())
     }
 
-    /// Starts a server that refuses longer bodies.
-    pub(super) fn taking(longest: usize) -> Self {
-        Self::with(
+    /// Starts a server that rejects bodies above a size.
+    pub(super) fn with_body_limit(max_body_len: usize) -> Self {
+        Self::listen(
             "127.0.0.1:0",
             Topics {
-                longest: Some(longest),
+                max_body_len: Some(max_body_len),
                 ..Topics::default()
             },
         )
     }
 
-    /// Starts a server that has users.
+    /// Starts a server that requires an access token.
     pub(super) fn with_token(token: &'static str) -> Self {
-        Self::with(
+        Self::listen(
             "127.0.0.1:0",
             Topics {
                 token: Some(token),
@@ -78,9 +78,11 @@ impl Ntfy {
         )
     }
 
-    fn with(address: &str, topics: Topics) -> Self {
+    fn listen(address: &str, topics: Topics) -> Self {
         let listener = TcpListener::bind(address).unwrap();
-        let (address, topics) = (listener.local_addr().unwrap(), Arc::new(topics));
+        let address = listener.local_addr().unwrap();
+        let topics = Arc::new(topics);
+
         let shared = Arc::clone(&topics);
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
@@ -88,6 +90,7 @@ impl Ntfy {
                 std::thread::spawn(move || serve(stream, &topics));
             }
         });
+
         Self { address, topics }
     }
 
@@ -106,9 +109,9 @@ impl Ntfy {
 
     /// Waits for a message to the phone with this text.
     pub(super) fn message(&self, text: &str) -> Value {
-        let fits = |_: &str, message: &Value| message.to_string().contains(text);
+        let is_match = |_: &str, message: &Value| message.to_string().contains(text);
         self.topics
-            .wait(0, fits)
+            .wait(0, is_match)
             .unwrap_or_else(|| panic!("no message with `{text}`"))
             .1
     }
@@ -117,12 +120,14 @@ impl Ntfy {
     pub(super) fn press(&self, message: &Value, label: &str) {
         let buttons = message["actions"].as_array().unwrap();
         let button = buttons.iter().find(|button| button["label"] == label).unwrap();
-        let (url, body) = (button["url"].as_str().unwrap(), button["body"].as_str().unwrap());
+        let url = button["url"].as_str().unwrap();
+        let body = button["body"].as_str().unwrap();
         let path = url.strip_prefix(&self.url()).unwrap();
         let headers = button["headers"].as_object().unwrap().iter();
         let headers: String = headers
             .map(|(name, value)| format!("{name}: {}\r\n", value.as_str().unwrap()))
             .collect();
+
         let mut stream = TcpStream::connect(self.address).unwrap();
         write!(
             stream,
@@ -134,27 +139,31 @@ impl Ntfy {
     }
 }
 
-/// Answers one request.
+/// Handles one request.
 fn serve(mut stream: TcpStream, topics: &Topics) {
     let mut reader = BufReader::new(stream.try_clone().unwrap());
     let mut lines = Vec::new();
+
     for line in reader.by_ref().lines().map_while(Result::ok) {
         if line.is_empty() {
             break;
         }
         lines.push(line);
     }
+
     let Some(path) = lines.first().and_then(|line| line.split(' ').nth(1)) else {
         return;
     };
-    let is_known = |token| {
+
+    let has_token = |token| {
         lines
             .iter()
             .any(|line| line.eq_ignore_ascii_case(&format!("authorization: Bearer {token}")))
     };
-    if !topics.token.is_none_or(is_known) {
+    if !topics.token.is_none_or(has_token) {
         return refuse(stream, "403 Forbidden");
     }
+
     if lines[0].starts_with("GET") {
         let topic = path
             .trim_start_matches('/')
@@ -164,27 +173,35 @@ fn serve(mut stream: TcpStream, topics: &Topics) {
             .to_owned();
         return subscribe(stream, topics, &topic);
     }
+
     let length = lines
         .iter()
         .find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length: ")?.parse().ok());
     let mut body = vec![0; length.unwrap_or(0)];
-    if reader.read_exact(&mut body).is_ok() {
-        if topics.longest.is_some_and(|longest| body.len() > longest) {
-            return refuse(stream, "400 Bad Request");
-        }
-        match serde_json::from_slice::<Value>(&body) {
-            Ok(message @ Value::Object(_)) => {
-                topics.publish(message["topic"].as_str().unwrap_or_default(), message.clone());
-            }
-            _ => topics.publish(
-                path.trim_start_matches('/'),
-                json!({"message": String::from_utf8(body).unwrap()}),
-            ),
-        }
-        stream
-            .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}")
-            .unwrap_or_default();
+    if reader.read_exact(&mut body).is_err() {
+        return;
     }
+
+    if topics
+        .max_body_len
+        .is_some_and(|max_body_len| body.len() > max_body_len)
+    {
+        return refuse(stream, "400 Bad Request");
+    }
+
+    match serde_json::from_slice::<Value>(&body) {
+        Ok(message @ Value::Object(_)) => {
+            topics.publish(message["topic"].as_str().unwrap_or_default(), message.clone());
+        }
+        _ => topics.publish(
+            path.trim_start_matches('/'),
+            json!({"message": String::from_utf8(body).unwrap()}),
+        ),
+    }
+
+    stream
+        .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}")
+        .unwrap_or_default();
 }
 
 fn refuse(mut stream: TcpStream, status: &str) {
@@ -195,50 +212,56 @@ fn refuse(mut stream: TcpStream, status: &str) {
     .unwrap_or_default();
 }
 
-/// Streams the messages of a topic, one a line.
+/// Streams the messages of a topic, one per line.
 fn subscribe(mut stream: TcpStream, topics: &Topics, topic: &str) {
     let head = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{\"id\":\"open\",\"event\":\"open\"}\n";
     let mut written = stream.write_all(head.as_bytes());
     let mut seen = 0;
+
     while written.is_ok()
-        && let Some((place, message)) = topics.wait(seen, |of, _| of == topic)
+        && let Some((index, message)) = topics.wait(seen, |name, _| name == topic)
     {
-        seen = place + 1;
+        seen = index + 1;
         let line = json!({"id": seen.to_string(), "event": "message", "message": message["message"]});
         written = writeln!(stream, "{line}");
     }
 }
 
-/// Returns the text that a phone shows: the server of ntfy.sh cuts it when the push is longer than 4,000 bytes.
-pub(super) fn on_a_phone(message: &Value) -> String {
+/// Returns the text that a phone shows: ntfy.sh truncates it if the push notification exceeds 4,000 bytes.
+pub(super) fn text_shown_on_phone(message: &Value) -> String {
     let text = |field: &Value| field.as_str().unwrap().to_owned();
     let with_id = |action: &Value| {
         let mut action = action.clone();
         action["id"] = "0123456789".into();
         action
     };
+
     let actions: Vec<Value> = message["actions"].as_array().unwrap().iter().map(with_id).collect();
     let data = json!({
         "id": "0123456789ab", "sequence_id": "0123456789ab", "time": "1700000000", "event": "message", "tags": "",
         "click": "", "icon": "", "content_type": "", "encoding": "", "priority": message["priority"].to_string(),
         "topic": message["topic"], "title": message["title"], "message": message["message"],
-        "actions": escaped(&actions.into()),
+        "actions": to_escaped_json(&actions.into()),
     });
-    let whole = text(&message["message"]);
+
+    let full_text = text(&message["message"]);
     let mut payload = data.clone();
-    let start: String = whole.chars().take(100).collect();
+    let start: String = full_text.chars().take(100).collect();
     payload["aps"] = json!({"mutable-content": 1, "alert": {"title": message["title"], "body": start}});
     let push = json!({
         "topic": message["topic"], "data": data, "android": {"priority": "high"}, "apns": {"payload": payload},
     });
-    match escaped(&push).len().checked_sub(4_000) {
-        None | Some(0) => whole,
-        Some(over) => String::from_utf8_lossy(&whole.as_bytes()[..whole.len().saturating_sub(over + 16)]).into_owned(),
+
+    match to_escaped_json(&push).len().checked_sub(4_000) {
+        None | Some(0) => full_text,
+        Some(excess) => {
+            String::from_utf8_lossy(&full_text.as_bytes()[..full_text.len().saturating_sub(excess + 16)]).into_owned()
+        }
     }
 }
 
-/// Returns JSON as the server writes it, without characters that are markup in HTML.
-fn escaped(value: &Value) -> String {
+/// Serializes JSON the way ntfy does, escaping HTML's special characters.
+fn to_escaped_json(value: &Value) -> String {
     value
         .to_string()
         .replace('<', "\\u003c")
