@@ -1,4 +1,4 @@
-//! What a workspace says when it picks up Redis from the environment.
+//! The notice that a workspace prints when it picks up Redis from the environment.
 
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
@@ -8,7 +8,7 @@ use crate::terminal::{Repository, hook};
 const NOTICE: &str = "REDIS_URL is set";
 
 #[test]
-fn first_command_says_so_and_its_way_to_opt_out_works() {
+fn first_command_prints_a_notice_and_opting_out_works() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("REDIS_URL", &server.url()).agent("ann");
@@ -30,7 +30,7 @@ fn first_command_says_so_and_its_way_to_opt_out_works() {
 }
 
 #[test]
-fn hook_tells_the_model_once_and_a_command_still_tells_the_person() {
+fn hook_notifies_the_model_once_and_commands_still_notify_the_person() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("REDIS_URL", "redis://:s3cret@127.0.0.1:1");
     let start_session = |id: &str| {
@@ -42,12 +42,12 @@ fn hook_tells_the_model_once_and_a_command_still_tells_the_person() {
     assert!(first.contains(NOTICE) && !first.contains("s3cret"), "{first}");
     assert!(!start_session("two").contains(NOTICE));
 
-    let said = terminal.run(&["locks"]).stderr;
-    assert!(said.contains(NOTICE) && !said.contains("s3cret"), "{said}");
+    let stderr = terminal.run(&["locks"]).stderr;
+    assert!(stderr.contains(NOTICE) && !stderr.contains("s3cret"), "{stderr}");
 }
 
 #[test]
-fn nothing_is_said_if_the_variable_is_not_used() {
+fn no_notice_is_printed_if_the_variable_is_not_used() {
     for (name, value) in [
         ("AGENTCOORD_BACKEND", "sqlite"),
         ("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1"),
@@ -66,8 +66,8 @@ fn url_that_is_set_after_first_use_is_not_reported_as_an_outage() {
     repository.bare().data(&["tasks", "add", "First"]);
 
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    let said = terminal.run(&["status"]);
+    let output = terminal.run(&["status"]);
 
-    assert!(said.stderr.contains("started on SQLite"), "{}", said.stderr);
-    assert!(said.stdout.contains("hasn't moved there yet"), "{}", said.stdout);
+    assert!(output.stderr.contains("started on SQLite"), "{}", output.stderr);
+    assert!(output.stdout.contains("hasn't moved there yet"), "{}", output.stdout);
 }

@@ -1,18 +1,15 @@
-//! `locks acquire --any`: an agent goes on with the files that are free.
+//! `locks acquire --any`: an agent continues with the files that are free.
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Terminal};
 
-const ANY: [&str; 3] = ["locks", "acquire", "--any"];
-
-fn any<'a>(words: &[&'a str]) -> Vec<&'a str> {
-    [&ANY[..], words].concat()
+fn acquire_any<'a>(args: &[&'a str]) -> Vec<&'a str> {
+    [&["locks", "acquire", "--any"], args].concat()
 }
 
-/// Returns the files that an agent holds.
-fn held(terminal: &Terminal, agent: &str) -> Vec<String> {
+fn files_held_by(terminal: &Terminal, agent: &str) -> Vec<String> {
     let locks = terminal.data(&["locks"])["items"].take();
     let locks = locks
         .as_array()
@@ -22,123 +19,152 @@ fn held(terminal: &Terminal, agent: &str) -> Vec<String> {
     locks.map(|lock| lock["path"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Returns whether an agent waits for this number of files.
-fn waits(locks: &Value, agent: &str, files: usize) -> bool {
+/// Returns whether an agent is waiting for exactly `count` files.
+fn is_waiting_for(locks: &Value, agent: &str, count: usize) -> bool {
     let waiters = locks["items"]
         .as_array()
         .unwrap()
         .iter()
         .flat_map(|lock| lock["waiters"].as_array().unwrap());
-    waiters.filter(|waiter| waiter["agent"]["name"] == agent).count() == files
+    waiters.filter(|waiter| waiter["agent"]["name"] == agent).count() == count
 }
 
 #[test]
-fn free_files_are_locked_and_the_answer_names_what_is_taken() {
+fn free_files_are_locked_and_taken_ones_are_listed() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
+
     ann.data(&["locks", "acquire", "b", "-m", "rotate keys"]);
-    let said = ben.run(&any(&["a", "b", "c", "--wait", "1h"]));
-    let answer = "locked a, c (new file, expires in 1h)\ntaken b (ann: \"rotate keys\")\n";
-    assert_eq!((said.exit, said.stdout.as_str(), said.stderr.as_str()), (0, answer, ""));
-    let again = ben.data(&any(&["a", "b", "c"]));
+    let output = ben.run(&acquire_any(&["a", "b", "c", "--wait", "1h"]));
+    let expected = "locked a, c (new file, expires in 1h)\ntaken b (ann: \"rotate keys\")\n";
+    assert_eq!(
+        (output.exit, output.stdout.as_str(), output.stderr.as_str()),
+        (0, expected, "")
+    );
+
+    let again = ben.data(&acquire_any(&["a", "b", "c"]));
     assert_eq!(again["reacquired"], true, "{again}");
     assert_eq!(
         (&again["conflicts"][0]["path"], &again["conflicts"][0]["holder"]["name"]),
         (&json!("b"), &json!("ann"))
     );
+
     ben.data(&["locks", "release", "--id", again["id"].as_str().unwrap()]);
-    assert_eq!(held(&ann, "ben"), [""; 0]);
+    assert_eq!(files_held_by(&ann, "ben"), [""; 0]);
 }
 
 #[test]
-fn without_a_free_file_the_call_fails_and_names_all_holders() {
+fn call_fails_and_lists_all_holders_if_no_file_is_free() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
-    // More than one answer of the engine names.
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
+
+    // That's more conflicts than the backend reports in one response.
     let files: Vec<String> = (10..30).map(|number| format!("f{number}")).collect();
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     ann.data(&[&["locks", "acquire"], &files[..]].concat());
-    let said = ben.run(&any(&files));
-    assert_eq!((said.exit, said.stdout.as_str()), (4, ""));
+
+    let output = ben.run(&acquire_any(&files));
+    assert_eq!((output.exit, output.stdout.as_str()), (4, ""));
     assert!(
         files
             .iter()
-            .all(|file| said.stderr.contains(&format!("{file} is locked by ann"))),
+            .all(|file| output.stderr.contains(&format!("{file} is locked by ann"))),
         "{}",
-        said.stderr
+        output.stderr
     );
     assert!(
-        said.stderr.contains("agentcoord locks acquire --any f10 f11"),
+        output.stderr.contains("agentcoord locks acquire --any f10 f11"),
         "{}",
-        said.stderr
+        output.stderr
     );
-    let late = ben.run(&any(&["f10", "f11", "--wait", "50ms"]));
+
+    let timed_out = ben.run(&acquire_any(&["f10", "f11", "--wait", "50ms"]));
     assert!(
-        late.exit == 4 && late.stderr.contains("timed out waiting for f10, f11"),
+        timed_out.exit == 4 && timed_out.stderr.contains("timed out waiting for f10, f11"),
         "{}",
-        late.stderr
+        timed_out.stderr
     );
-    assert!(waits(&ann.data(&["locks"]), "ben", 0));
+    assert!(is_waiting_for(&ann.data(&["locks"]), "ben", 0));
 }
 
 #[test]
-fn first_file_that_is_released_ends_the_wait_for_all() {
+fn wait_ends_as_soon_as_one_file_is_released() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
+
     ann.data(&["locks", "acquire", "a", "b", "c"]);
-    let waiting = ben.start(&any(&["a", "b", "c", "--wait", "1h"]));
-    ann.until(&["locks"], |locks| waits(locks, "ben", 3));
+    let waiting = ben.start(&acquire_any(&["a", "b", "c", "--wait", "1h"]));
+    ann.until(&["locks"], |locks| is_waiting_for(locks, "ben", 3));
     ann.data(&["locks", "release", "b"]);
-    let said = waiting.finish();
+
+    let output = waiting.finish();
     assert!(
-        said.exit == 0 && said.stdout.starts_with("locked b ("),
+        output.exit == 0 && output.stdout.starts_with("locked b ("),
         "{}{}",
-        said.stdout,
-        said.stderr
+        output.stdout,
+        output.stderr
     );
-    assert!(waits(&ann.data(&["locks"]), "ben", 0));
+    assert!(is_waiting_for(&ann.data(&["locks"]), "ben", 0));
+
     ann.data(&["locks", "release", "--all"]);
-    assert_eq!(held(&ann, "ben"), ["b"], "a lock that comes too late is released");
+    assert_eq!(
+        files_held_by(&ann, "ben"),
+        ["b"],
+        "a lock that comes too late is released"
+    );
 }
 
 #[test]
-fn agents_with_crossed_lists_share_what_is_released() {
+fn waiters_with_opposite_orders_share_the_released_files() {
     let repository = Repository::new();
     let agent = |name| repository.terminal().agent(name);
-    let (ann, ben, eve) = (agent("ann"), agent("ben"), agent("eve"));
+    let ann = agent("ann");
+    let ben = agent("ben");
+    let eve = agent("eve");
+
     ann.data(&["locks", "acquire", "a", "b"]);
-    let first = ben.start(&any(&["a", "b", "--wait", "1h"]));
-    ann.until(&["locks"], |locks| waits(locks, "ben", 2));
-    let second = eve.start(&any(&["b", "a", "--wait", "1h"]));
-    ann.until(&["locks"], |locks| waits(locks, "eve", 2));
+    let first = ben.start(&acquire_any(&["a", "b", "--wait", "1h"]));
+    ann.until(&["locks"], |locks| is_waiting_for(locks, "ben", 2));
+    let second = eve.start(&acquire_any(&["b", "a", "--wait", "1h"]));
+    ann.until(&["locks"], |locks| is_waiting_for(locks, "eve", 2));
+
     ann.data(&["locks", "release", "--all"]);
-    for said in [first.finish(), second.finish()] {
-        assert_eq!(said.exit, 0, "{}", said.stderr);
+    for output in [first.finish(), second.finish()] {
+        assert_eq!(output.exit, 0, "{}", output.stderr);
     }
-    let mut both = [held(&ann, "ben"), held(&ann, "eve")].concat();
+
+    let mut both = [files_held_by(&ann, "ben"), files_held_by(&ann, "eve")].concat();
     both.sort();
     assert_eq!(both, ["a", "b"]);
-    assert!(waits(&ann.data(&["locks"]), "ben", 0) && waits(&ann.data(&["locks"]), "eve", 0));
+    assert!(is_waiting_for(&ann.data(&["locks"]), "ben", 0) && is_waiting_for(&ann.data(&["locks"]), "eve", 0));
 }
 
 #[test]
-fn interrupted_or_killed_wait_leaves_nothing() {
+fn interrupted_or_killed_waiter_holds_no_locks() {
     for is_killed in [false, true] {
         let repository = Repository::new();
         let agent = |name| repository.terminal().agent(name);
-        let (ann, ben, eve) = (agent("ann"), agent("ben"), agent("eve"));
+        let ann = agent("ann");
+        let ben = agent("ben");
+        let eve = agent("eve");
+
         ann.data(&["locks", "acquire", "a", "b"]);
-        let waiting = ben.start(&any(&["a", "b", "--wait", "1h"]));
-        ann.until(&["locks"], |locks| waits(locks, "ben", 2));
+        let waiting = ben.start(&acquire_any(&["a", "b", "--wait", "1h"]));
+        ann.until(&["locks"], |locks| is_waiting_for(locks, "ben", 2));
+
         if is_killed {
             drop(waiting);
         } else {
             waiting.signal(Signal::INT);
             assert_eq!(waiting.finish().exit, 130);
         }
+
         ann.data(&["locks", "release", "--all"]);
         eve.data(&["locks", "acquire", "a", "b", "--wait", "1h"]);
-        assert_eq!(held(&ann, "ben"), [""; 0], "killed: {is_killed}");
+        assert_eq!(files_held_by(&ann, "ben"), [""; 0], "killed: {is_killed}");
     }
 }
 
@@ -146,18 +172,20 @@ fn interrupted_or_killed_wait_leaves_nothing() {
 fn one_bad_path_is_refused_and_no_file_is_locked() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    for (words, named) in [
+
+    for (args, expected) in [
         (&[][..], "<PATH>"),
         (&["a", "../outside"], "../outside"),
         (&["a", "no*.match"], "no*.match"),
     ] {
-        let said = ann.run(&any(words));
+        let output = ann.run(&acquire_any(args));
         assert!(
-            said.exit == 2 && said.stdout.is_empty() && said.stderr.contains(named),
-            "{words:?}: {}",
-            said.stderr
+            output.exit == 2 && output.stdout.is_empty() && output.stderr.contains(expected),
+            "{args:?}: {}",
+            output.stderr
         );
     }
+
     assert_eq!(ann.data(&["locks"])["items"], json!([]));
     assert_eq!(
         ann.data(&["agents", "list", "--all"])["items"],

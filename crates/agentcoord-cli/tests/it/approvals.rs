@@ -5,28 +5,25 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Terminal, Transcript};
 
-fn request(agent: &Terminal, words: &[&str]) -> String {
-    let words: Vec<&str> = ["--json", "approvals", "request"]
-        .iter()
-        .chain(words)
-        .copied()
-        .collect();
-    let said = agent.run(&words);
-    assert_eq!(said.exit, 6, "not decided yet: {}", said.stderr);
-    let answer: Value = serde_json::from_str(&said.stdout).unwrap();
-    answer["data"]["approval"]["id"].as_str().unwrap().to_owned()
+fn request_approval(agent: &Terminal, args: &[&str]) -> String {
+    let output = agent.run(&[&["--json", "approvals", "request"], args].concat());
+    assert_eq!(output.exit, 6, "not decided yet: {}", output.stderr);
+    let response: Value = serde_json::from_str(&output.stdout).unwrap();
+    response["data"]["approval"]["id"].as_str().unwrap().to_owned()
 }
 
-fn asked_and_decided(repository: &Repository, terminal: &Terminal) -> Transcript {
+fn run_approval_scenario(repository: &Repository, terminal: &Terminal) -> Transcript {
     let ann = terminal.agent("ann");
     let mut transcript = Transcript::new(repository);
+
     transcript.run("eve", terminal, &["approvals"]);
+
     std::fs::write(
         repository.root().join("a.diff"),
         "--- a/x\n+++ b/x\n+\tred \u{1b}[31m text\n",
     )
     .unwrap();
-    let words = [
+    let args = [
         "approvals",
         "request",
         "deploy",
@@ -36,7 +33,8 @@ fn asked_and_decided(repository: &Repository, terminal: &Terminal) -> Transcript
         "--payload",
         r#"{"v":2}"#,
     ];
-    transcript.run("ann", &ann, &words);
+    transcript.run("ann", &ann, &args);
+
     let id = ann.data(&["approvals"])["items"][0]["id"].as_str().unwrap().to_owned();
     transcript.run("eve", terminal, &["approvals"]);
     transcript.run("eve", terminal, &["approvals", "show", &id]);
@@ -44,31 +42,38 @@ fn asked_and_decided(repository: &Repository, terminal: &Terminal) -> Transcript
     transcript.run("ann", &ann, &["approve", &id]);
     transcript.run("ann", &ann, &["reject", &id, "-m", "no"]);
     transcript.run("ann", &ann, &["approvals", "wait", &id, "--timeout", "0"]);
+
     transcript.run("eve", terminal, &["approve", &id, "--by", "eve", "-m", "go"]);
     transcript.run("bob", terminal, &["reject", &id, "--by", "bob", "-m", "too late"]);
     transcript.run("ann", &ann, &["approvals", "wait", &id]);
     transcript.run("ann", &ann, &["approvals", "wait", &id]);
-    let other = request(&ann, &["drop", "the old table"]);
+
+    let other = request_approval(&ann, &["drop", "the old table"]);
     transcript.run(
         "eve",
         terminal,
         &["reject", &other, "--by", "eve", "-m", "still in use"],
     );
     transcript.run("ann", &ann, &["approvals", "wait", &other]);
-    let third = request(&ann, &["drop", "another table"]);
+
+    let third = request_approval(&ann, &["drop", "another table"]);
     transcript.run("ben", &terminal.agent("ben"), &["approvals", "request", "x", "y"]);
     transcript.run("ben", &terminal.agent("ben"), &["approvals", "cancel", &third]);
     transcript.run("ann", &ann, &["approvals", "cancel", &third]);
     transcript.run("ann", &ann, &["approvals", "wait", &third]);
+
     transcript.run("eve", terminal, &["audit"]);
     transcript
 }
 
 #[test]
-fn inbox_has_what_waits_for_a_person_and_an_agent_that_works_on_does_not_wait() {
+fn inbox_lists_what_needs_a_person_and_a_working_requester_stays_active() {
     let repository = Repository::new();
-    let (person, ann) = (repository.terminal(), repository.terminal().agent("ann"));
+    let person = repository.terminal();
+    let ann = repository.terminal().agent("ann");
+
     assert_eq!(person.run(&["inbox", "--check"]).exit, 0);
+
     let task = ann.data(&["tasks", "add", "Build"])["task"]["id"].take();
     ann.data(&["tasks", "claim"]);
     ann.data(&[
@@ -79,42 +84,47 @@ fn inbox_has_what_waits_for_a_person_and_an_agent_that_works_on_does_not_wait() 
         "no compiler",
         "--no-retry",
     ]);
-    let words = ["-o", "id", "approvals", "request", "deploy", "version 7"];
-    let approval = ann.run(&words).stdout.trim().to_owned();
+    let args = ["-o", "id", "approvals", "request", "deploy", "version 7"];
+    let approval = ann.run(&args).stdout.trim().to_owned();
     assert_eq!(person.run(&["inbox", "--check"]).exit, 8);
+
     let kinds: Vec<_> = person.data(&["inbox"])["items"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|n| n["kind"].clone())
+        .map(|item| item["kind"].clone())
         .collect();
     assert_eq!(kinds, ["approval", "failed"]);
+
     let state = || person.data(&["status"])["agents"][0]["state"].clone();
     assert_eq!(state(), "waiting");
+
     ann.data(&["locks", "acquire", "src/a.rs"]);
-    assert_eq!(state(), "active", "it works on");
+    assert_eq!(state(), "active", "the agent is still working");
+
     person.data(&["approve", &approval]);
     assert_eq!(person.data(&["inbox"])["items"].as_array().unwrap().len(), 1);
 }
 
 #[test]
-fn approval_is_asked_for_and_decided_on_files() {
+fn approval_is_requested_and_decided_on_sqlite() {
     let repository = Repository::new();
-    asked_and_decided(&repository, &repository.terminal().variable("LOGNAME", "eve")).check("asked_and_decided");
+    run_approval_scenario(&repository, &repository.terminal().variable("LOGNAME", "eve")).check("asked_and_decided");
 }
 
 #[test]
-fn approval_is_asked_for_and_decided_on_redis_with_the_same_words() {
+fn approval_is_requested_and_decided_on_redis() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.on_redis(&server.url());
-    asked_and_decided(&repository, &terminal.variable("LOGNAME", "eve")).check("asked_and_decided");
+    run_approval_scenario(&repository, &terminal.variable("LOGNAME", "eve")).check("asked_and_decided");
 }
 
 #[test]
-fn process_that_waits_is_woken_by_the_vote_of_another() {
+fn vote_wakes_the_waiting_process() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     for (verb, exit) in [("approve", 0), ("reject", 5)] {
         let waiting = terminal
             .agent("ann")
@@ -127,10 +137,11 @@ fn process_that_waits_is_woken_by_the_vote_of_another() {
 }
 
 #[test]
-fn approval_without_a_decision_in_time_is_not_a_rejection() {
+fn expired_approval_is_not_a_rejection() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let said = ann.run(&[
+
+    let output = ann.run(&[
         "approvals",
         "request",
         "deploy",
@@ -140,31 +151,36 @@ fn approval_without_a_decision_in_time_is_not_a_rejection() {
         "--wait",
         "30s",
     ]);
-    assert_eq!(said.exit, 11, "{}{}", said.stdout, said.stderr);
-    assert!(said.stdout.contains("expired"), "{}", said.stdout);
+    assert_eq!(output.exit, 11, "{}{}", output.stdout, output.stderr);
+    assert!(output.stdout.contains("expired"), "{}", output.stdout);
 }
 
 #[test]
-fn slip_in_one_id_votes_on_nothing() {
+fn one_mistyped_id_prevents_all_votes() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let ann = terminal.agent("ann");
-    let (one, two) = (request(&ann, &["deploy", "one"]), request(&ann, &["deploy", "two"]));
-    let said = terminal.run(&["approve", &one, &two, "00000000ff"]);
-    assert_eq!(said.exit, 3, "{}", said.stderr);
+
+    let one = request_approval(&ann, &["deploy", "one"]);
+    let two = request_approval(&ann, &["deploy", "two"]);
+    let output = terminal.run(&["approve", &one, &two, "00000000ff"]);
+    assert_eq!(output.exit, 3, "{}", output.stderr);
     assert_eq!(terminal.data(&["approvals"])["items"].as_array().unwrap().len(), 2);
+
     let both = terminal.data(&["approve", &one, &two, &one, "--by", "eve"]);
     assert_eq!(both["items"].as_array().unwrap().len(), 2, "one vote for each");
 }
 
 #[test]
-fn two_of_two_people_are_needed_and_each_votes_once() {
+fn quorum_of_two_needs_two_different_voters() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let id = request(&terminal.agent("ann"), &["deploy", "v2", "--quorum", "2"]);
+    let id = request_approval(&terminal.agent("ann"), &["deploy", "v2", "--quorum", "2"]);
+
     let first = terminal.data(&["approve", &id, "--by", "eve"]);
     assert_eq!(first["items"][0]["status"], "pending");
     assert_eq!(terminal.run(&["approve", &id, "--by", "eve"]).exit, 5);
+
     let second = terminal.data(&["approve", &id[..3], "--by", "bob"]);
     assert_eq!(
         (&second["items"][0]["status"], &second["items"][0]["decided_by"]),
@@ -173,12 +189,13 @@ fn two_of_two_people_are_needed_and_each_votes_once() {
 }
 
 #[test]
-fn person_does_not_approve_an_own_request() {
+fn person_cannot_approve_their_own_request() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
-    let id = request(&terminal, &["deploy", "mine"]);
-    let said = terminal.run(&["approve", &id]);
-    assert_eq!(said.exit, 5, "{}", said.stderr);
+
+    let id = request_approval(&terminal, &["deploy", "mine"]);
+    let output = terminal.run(&["approve", &id]);
+    assert_eq!(output.exit, 5, "{}", output.stderr);
     assert_eq!(
         terminal.data(&["approve", &id, "--by", "bob"])["items"][0]["requested_by"],
         "human:eve"
@@ -186,16 +203,17 @@ fn person_does_not_approve_an_own_request() {
     assert_eq!(
         terminal.run(&["approvals", "wait", &id]).exit,
         0,
-        "a person takes up an own yes"
+        "a person can use an approval that they requested"
     );
 }
 
 #[test]
-fn same_key_attaches_to_the_same_approval_and_another_action_is_refused() {
+fn same_key_returns_the_same_approval_unless_the_action_differs() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let one = request(&ann, &["deploy", "v2", "--key", "v2"]);
-    assert_eq!(request(&ann, &["deploy", "v2", "--key", "v2"]), one);
+
+    let one = request_approval(&ann, &["deploy", "v2", "--key", "v2"]);
+    assert_eq!(request_approval(&ann, &["deploy", "v2", "--key", "v2"]), one);
     assert_eq!(
         ann.run(&["approvals", "request", "deploy", "v3", "--key", "v2"]).exit,
         5
@@ -207,6 +225,7 @@ fn bad_approval_input_is_refused_and_nothing_is_written() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let mut transcript = Transcript::new(&repository);
+
     let calls: [&[&str]; 9] = [
         &["approvals", "request", "", "x"],
         &["approvals", "request", "deploy", ""],
@@ -218,25 +237,32 @@ fn bad_approval_input_is_refused_and_nothing_is_written() {
         &["approve", "12345678", "--by", ""],
         &["reject", "12345678"],
     ];
+
     for call in calls {
-        let said = transcript.run("eve", &terminal.clone().variable("LOGNAME", "eve"), call);
-        assert!(said.exit == 2 || said.exit == 3, "{call:?} exits with {}", said.exit);
+        let output = transcript.run("eve", &terminal.clone().variable("LOGNAME", "eve"), call);
+        assert!(
+            output.exit == 2 || output.exit == 3,
+            "{call:?} exits with {}",
+            output.exit
+        );
     }
+
     transcript.check("bad_approval_input");
     assert_eq!(terminal.data(&["approvals", "--all"])["items"], json!([]));
 }
 
 #[test]
-fn list_of_approvals_fits_80_columns_and_says_how_many_there_are() {
+fn approval_list_fits_80_columns_and_shows_the_total() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("COLUMNS", "80");
-    let what = "Deploy the web shop to live";
-    let ids =
-        ["one", "two", "three"].map(|name| request(&terminal.agent(&format!("worker-{name}")), &["deploy", what]));
-    let said = terminal.run(&["approvals"]).stdout;
+
+    let summary = "Deploy the web shop to live";
+    let ids = ["one", "two", "three"]
+        .map(|name| request_approval(&terminal.agent(&format!("worker-{name}")), &["deploy", summary]));
+    let table = terminal.run(&["approvals"]).stdout;
     assert!(
-        said.contains(what) && said.contains("worker-three") && !said.contains("pending"),
-        "{said}"
+        table.contains(summary) && table.contains("worker-three") && !table.contains("pending"),
+        "{table}"
     );
     assert_eq!(terminal.data(&["approvals", "--limit", "1"])["total"], 3);
     assert!(
@@ -245,6 +271,7 @@ fn list_of_approvals_fits_80_columns_and_says_how_many_there_are() {
             .stdout
             .contains("1 of 3   agentcoord approvals --limit 3")
     );
+
     terminal.data(&["approve", &ids[0], "--by", "eve"]);
     let all = terminal.data(&["approvals", "--all"]);
     let listed: Vec<&str> = all["items"]
@@ -257,15 +284,17 @@ fn list_of_approvals_fits_80_columns_and_says_how_many_there_are() {
 }
 
 #[test]
-fn approval_that_was_used_is_shown_as_used() {
+fn used_approval_is_shown_as_used() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let id = request(&ann, &["deploy", "v2"]);
+
+    let id = request_approval(&ann, &["deploy", "v2"]);
     repository.terminal().data(&["approve", &id, "--by", "eve"]);
     assert!(!ann.run(&["approvals", "show", &id]).stdout.contains("used"));
     assert_eq!(ann.run(&["approvals", "wait", &id]).exit, 0);
-    for words in [&["approvals", "show", &id][..], &["approvals", "--all"]] {
-        let said = ann.run(words).stdout;
-        assert!(said.contains("approved, used"), "{said}");
+
+    for args in [&["approvals", "show", &id][..], &["approvals", "--all"]] {
+        let stdout = ann.run(args).stdout;
+        assert!(stdout.contains("approved, used"), "{stdout}");
     }
 }

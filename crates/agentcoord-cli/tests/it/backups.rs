@@ -1,4 +1,4 @@
-//! Restored backups and power cuts: the store goes on with what it has, gives no token twice, and says what is missing.
+//! Restored backups and power cuts: the backend continues, never reuses a token, and reports what's missing.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,17 +7,17 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Terminal};
 
-/// Returns the database, its log, and the index of the log.
-fn database(repository: &Repository) -> [PathBuf; 3] {
+/// Returns the paths of the database, its WAL and the WAL index.
+fn database_files(repository: &Repository) -> [PathBuf; 3] {
     let namespaces = repository.root().join(".git/agentcoord/namespaces");
     let dir = fs::read_dir(namespaces).unwrap().next().unwrap().unwrap().path();
-    ["", "-wal", "-shm"].map(|end| dir.join(format!("agentcoord.db{end}")))
+    ["", "-wal", "-shm"].map(|suffix| dir.join(format!("agentcoord.db{suffix}")))
 }
 
-/// Makes a backup with SQLite, as people do it.
+/// Makes a backup the way a user would, with `VACUUM INTO`.
 fn back_up(repository: &Repository) -> PathBuf {
     let backup = repository.root().join("backup.db");
-    let database = rusqlite::Connection::open(&database(repository)[0]).unwrap();
+    let database = rusqlite::Connection::open(&database_files(repository)[0]).unwrap();
     database.execute("VACUUM INTO ?1", [backup.to_str().unwrap()]).unwrap();
     backup
 }
@@ -26,7 +26,7 @@ fn acquire(terminal: &Terminal, path: &str) -> u64 {
     terminal.data(&["locks", "acquire", path])["token"].as_u64().unwrap()
 }
 
-fn locked(terminal: &Terminal) -> Vec<Value> {
+fn locked_paths(terminal: &Terminal) -> Vec<Value> {
     terminal.data(&["locks"])["items"]
         .as_array()
         .unwrap()
@@ -35,105 +35,122 @@ fn locked(terminal: &Terminal) -> Vec<Value> {
         .collect()
 }
 
-fn remove(files: &[PathBuf]) {
-    // SQLite may have removed the log already.
-    files
-        .iter()
-        .filter(|file| file.exists())
-        .for_each(|file| fs::remove_file(file).unwrap());
+fn remove_files(files: &[PathBuf]) {
+    // SQLite may have removed the WAL already.
+    for file in files.iter().filter(|file| file.exists()) {
+        fs::remove_file(file).unwrap();
+    }
 }
 
 #[test]
 fn backup_can_be_restored_even_if_old_database_files_remain() {
-    for (removed, has_asked) in [(0..3, false), (0..3, true), (0..1, true)] {
+    for (removed, runs_before_restore) in [(0..3, false), (0..3, true), (0..1, true)] {
         let repository = Repository::new();
         let terminal = repository.terminal();
         let ann = terminal.agent("ann");
+
         acquire(&ann, "kept");
         let backup = back_up(&repository);
-        let lost = acquire(&ann, "lost");
-        let files = database(&repository);
-        remove(&files[removed.clone()]);
-        if has_asked {
-            let said = terminal.run(&["locks"]);
+        let lost_token = acquire(&ann, "lost");
+        let files = database_files(&repository);
+        remove_files(&files[removed.clone()]);
+
+        if runs_before_restore {
+            let output = terminal.run(&["locks"]);
             assert!(
-                said.exit == 5 && said.stderr.contains("from a backup"),
+                output.exit == 5 && output.stderr.contains("from a backup"),
                 "{} {}",
-                said.exit,
-                said.stderr
+                output.exit,
+                output.stderr
             );
             assert!(!files[0].exists(), "a refused command creates no database");
         }
+
         fs::copy(&backup, &files[0]).unwrap();
-        assert_eq!(locked(&terminal), ["kept"], "{removed:?} {has_asked}");
+        assert_eq!(locked_paths(&terminal), ["kept"], "{removed:?} {runs_before_restore}");
         assert!(
-            acquire(&terminal.agent("ben"), "lost") > lost,
-            "no token is given twice"
+            acquire(&terminal.agent("ben"), "lost") > lost_token,
+            "tokens are never reused"
         );
+
         let database = rusqlite::Connection::open(&files[0]).unwrap();
-        let check: String = database
+        let integrity: String = database
             .query_row("PRAGMA integrity_check", [], |row| row.get(0))
             .unwrap();
-        assert_eq!(check, "ok");
+        assert_eq!(integrity, "ok");
+
         let journal = database.query_row("PRAGMA journal_mode", [], |row| row.get::<_, String>(0));
         assert_eq!(journal.unwrap(), "wal");
     }
 }
 
 #[test]
-fn file_that_is_no_sound_backup_is_refused_and_stays_as_it_is() {
-    type Spoil = fn(&[u8]) -> Vec<u8>;
-    fn damaged((at, page): (usize, &[u8])) -> Vec<u8> {
-        if at % 3 == 2 {
+fn invalid_backup_is_refused_and_left_unchanged() {
+    type Corrupt = fn(&[u8]) -> Vec<u8>;
+
+    fn damage_every_third_page((index, page): (usize, &[u8])) -> Vec<u8> {
+        if index % 3 == 2 {
             vec![7; page.len()]
         } else {
             page.to_vec()
         }
     }
-    let cases: [(&str, Spoil, i32); 4] = [
+
+    let cases: [(&str, Corrupt, i32); 4] = [
         ("empty", |_| Vec::new(), 5),
         ("no database", |_| b"a text, and no database at all".repeat(200), 8),
         (
             "damaged",
-            |backup| backup.chunks(4096).enumerate().flat_map(damaged).collect(),
+            |backup| {
+                backup
+                    .chunks(4096)
+                    .enumerate()
+                    .flat_map(damage_every_third_page)
+                    .collect()
+            },
             8,
         ),
         ("cut off", |backup| backup[..backup.len() / 2].to_vec(), 8),
     ];
-    for (what, spoiled, exit) in cases {
+
+    for (case, corrupt, exit) in cases {
         let repository = Repository::new();
         let terminal = repository.terminal();
+
         acquire(&terminal.agent("ann"), "kept");
-        let (backup, files) = (fs::read(back_up(&repository)).unwrap(), database(&repository));
-        remove(&files);
-        fs::write(&files[0], spoiled(&backup)).unwrap();
-        for words in [&["locks"][..], &["locks", "acquire", "a"]] {
-            let said = terminal.agent("ann").run(words);
-            assert_eq!(said.exit, exit, "{what}: {}", said.stderr);
+        let backup = fs::read(back_up(&repository)).unwrap();
+        let files = database_files(&repository);
+        remove_files(&files);
+        fs::write(&files[0], corrupt(&backup)).unwrap();
+
+        for args in [&["locks"][..], &["locks", "acquire", "a"]] {
+            let output = terminal.agent("ann").run(args);
+            assert_eq!(output.exit, exit, "{case}: {}", output.stderr);
         }
+
         assert_eq!(
             fs::read(&files[0]).unwrap(),
-            spoiled(&backup),
-            "{what}: nothing is written"
+            corrupt(&backup),
+            "{case}: nothing is written"
         );
-        remove(&files);
+
+        remove_files(&files);
         fs::write(&files[0], &backup).unwrap();
-        assert_eq!(locked(&terminal), ["kept"], "{what}: a sound backup helps");
+        assert_eq!(locked_paths(&terminal), ["kept"], "{case}: a valid backup restores it");
     }
 }
 
-/// Copies the database with its log.
-fn copy(from: &[PathBuf], to: &Path) {
+fn copy_files(from: &[PathBuf], to: &Path) {
     fs::create_dir_all(to).unwrap();
     for file in from {
         fs::copy(file, to.join(file.file_name().unwrap())).unwrap();
     }
 }
 
-/// A workspace with four entries in its audit log. A power cut has taken the last of them, and a lock.
+/// A workspace that lost a lock and the last of its four audit entries in a power cut.
 struct PowerCut {
     repository: Repository,
-    /// The token of the lock.
+    /// The lost lock's token.
     token: u64,
 }
 
@@ -141,64 +158,73 @@ impl PowerCut {
     fn new() -> Self {
         let repository = Repository::new();
         let ann = repository.terminal().agent("ann");
-        (1..=3).for_each(|n| log(&ann, n));
-        let before = repository.root().join("before");
-        copy(&database(&repository), &before);
-        log(&ann, 4);
-        let token = acquire(&ann, "a");
-        let files = database(&repository);
-        remove(&files);
-        for file in &files {
-            fs::copy(before.join(file.file_name().unwrap()), file).unwrap();
+
+        for number in 1..=3 {
+            log_entry(&ann, number);
         }
+
+        let snapshot = repository.root().join("before");
+        copy_files(&database_files(&repository), &snapshot);
+
+        log_entry(&ann, 4);
+        let token = acquire(&ann, "a");
+
+        let files = database_files(&repository);
+        remove_files(&files);
+        for file in &files {
+            fs::copy(snapshot.join(file.file_name().unwrap()), file).unwrap();
+        }
+
         Self { repository, token }
     }
 }
 
-fn log(terminal: &Terminal, n: u64) {
-    terminal.data(&["audit", "log", "test", &format!("entry {n}"), "so"]);
+fn log_entry(terminal: &Terminal, number: u64) {
+    terminal.data(&["audit", "log", "test", &format!("entry {number}"), "so"]);
 }
 
-fn verify(terminal: &Terminal) -> (i32, Value) {
-    let said = terminal.run(&["--json", "audit", "verify"]);
-    (
-        said.exit,
-        serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take(),
-    )
+fn verify_audit_log(terminal: &Terminal) -> (i32, Value) {
+    let output = terminal.run(&["--json", "audit", "verify"]);
+    let mut response: Value = serde_json::from_str(&output.stdout).unwrap();
+    (output.exit, response["data"].take())
 }
 
 #[test]
-fn token_that_a_power_cut_took_is_not_given_again() {
+fn token_lost_in_a_power_cut_is_not_reused() {
     let cut = PowerCut::new();
     assert!(acquire(&cut.repository.terminal().agent("ben"), "a") > cut.token);
 }
 
 #[test]
-fn verify_names_what_a_power_cut_took_until_a_person_explains_it() {
+fn verify_reports_lost_entries_until_a_person_explains_them() {
     let PowerCut { repository, .. } = PowerCut::new();
     let terminal = repository.terminal();
     let ben = terminal.agent("ben");
-    for new in 0..3 {
-        let (exit, data) = verify(&terminal);
+
+    for added in 0..3 {
+        let (exit, data) = verify_audit_log(&terminal);
         assert_eq!(
             (exit, &data["missing"], &data["entries"]),
-            (8, &json!({"first": 4, "last": 4}), &json!(3 + new)),
+            (8, &json!({"first": 4, "last": 4}), &json!(3 + added)),
             "{data}"
         );
-        log(&ben, new);
+        log_entry(&ben, added);
     }
+
     assert!(
         terminal
             .run(&["audit", "verify"])
             .stdout
             .contains("rewritten   entry 4\n")
     );
+
     let refused = ben.run(&["audit", "explain", "it was me"]);
     assert!(
         refused.exit == 5 && refused.stderr.contains("for people only"),
         "{}",
         refused.stderr
     );
+
     let entry = terminal.data(&["audit", "explain", "the power was off"])["entry"].take();
     let fields = ["seq", "decision_type", "context", "reason"].map(|field| entry[field].clone());
     assert_eq!(
@@ -210,26 +236,30 @@ fn verify_names_what_a_power_cut_took_until_a_person_explains_it() {
             json!("the power was off")
         ]
     );
-    let (exit, data) = verify(&terminal);
+
+    let (exit, data) = verify_audit_log(&terminal);
     assert_eq!(
         (exit, &data["kept"], &data["missing"]),
         (0, &json!(7), &Value::Null),
         "{data}"
     );
-    let said = terminal.run(&["audit", "explain", "once more"]);
+
+    let output = terminal.run(&["audit", "explain", "once more"]);
     assert!(
-        said.exit == 5 && said.stderr.contains("nothing to explain"),
+        output.exit == 5 && output.stderr.contains("nothing to explain"),
         "{}",
-        said.stderr
+        output.stderr
     );
-    // The new entries are protected as the old ones were.
-    let database = rusqlite::Connection::open(&database(&repository)[0]).unwrap();
+
+    // The new entries are protected just like the old ones.
+    let database = rusqlite::Connection::open(&database_files(&repository)[0]).unwrap();
     database.execute("DELETE FROM audit WHERE key = '5'", []).unwrap();
-    assert_eq!(verify(&terminal).0, 8);
-    let said = terminal.run(&["audit", "explain", "it was the disk"]);
+    assert_eq!(verify_audit_log(&terminal).0, 8);
+
+    let output = terminal.run(&["audit", "explain", "it was the disk"]);
     assert!(
-        said.exit == 5 && said.stderr.contains("entry 5 (dropped)"),
+        output.exit == 5 && output.stderr.contains("entry 5 (dropped)"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }

@@ -8,11 +8,14 @@ use crate::terminal::{Repository, Transcript};
 fn threads_are_posted_answered_and_resolved() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
     let mut transcript = Transcript::new(&repository);
+
     transcript.run("eve", &terminal, &["board"]);
     transcript.run("eve", &terminal, &["board", "post", "Release on Friday"]);
-    let words = [
+
+    let args = [
         "board",
         "post",
         "Auth is broken",
@@ -22,55 +25,73 @@ fn threads_are_posted_answered_and_resolved() {
         "--tag",
         "auth",
     ];
-    transcript.run("ann", &ann, &[&words[..], &["--link", "src/auth.rs"]].concat());
+    transcript.run("ann", &ann, &[&args[..], &["--link", "src/auth.rs"]].concat());
     transcript.run("ben", &ben, &["board"]);
+
     let id = ben.data(&["board"])["items"][0]["id"].as_str().unwrap().to_owned();
     transcript.run("ben", &ben, &["board", "reply", &id, "I have seen it too"]);
     transcript.run("eve", &terminal, &["board", "show", &id]);
+
     transcript.run("ann", &ann, &["board", "resolve", &id]);
     transcript.run("ben", &ben, &["board"]);
     transcript.run("ben", &ben, &["board", "--status", "resolved"]);
+
     transcript.run("ben", &ben, &["board", "reply", "0123abcd", "?"]);
     transcript.run("ben", &ben, &["board", "reply", &id, " "]);
     transcript.run("ben", &ben, &["board", "post", ""]);
     transcript.run("ben", &ben, &["board", "post", "x", "--priority", "urgent"]);
+
     transcript.check("board");
 }
 
 #[test]
-fn messages_of_many_processes_are_all_kept() {
+fn concurrent_replies_are_all_kept() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let id = terminal.data(&["board", "post", "Roll call"])["thread"]["id"]
         .as_str()
         .unwrap()
         .to_owned();
     let names: Vec<String> = (0..8).map(|n| format!("agent-{n}")).collect();
-    let posts: Vec<_> = names
+
+    let replies: Vec<_> = names
         .iter()
         .map(|name| terminal.agent(name).start(&["board", "reply", &id, name]))
         .collect();
-    for post in posts {
-        assert_eq!(post.finish().exit, 0);
+    for reply in replies {
+        assert_eq!(reply.finish().exit, 0);
     }
+
     let thread = terminal.data(&["board", "show", &id[..5]]);
     let messages = thread["thread"]["messages"].as_array().unwrap();
-    let mut said: Vec<&str> = messages.iter().map(|m| m["content"].as_str().unwrap()).collect();
-    said.sort_unstable();
-    assert_eq!(said, names);
-    assert!(messages.iter().enumerate().all(|(i, m)| m["number"] == json!(i + 1)));
+    let mut contents: Vec<&str> = messages
+        .iter()
+        .map(|message| message["content"].as_str().unwrap())
+        .collect();
+    contents.sort_unstable();
+    assert_eq!(contents, names);
+    assert!(
+        messages
+            .iter()
+            .enumerate()
+            .all(|(index, message)| message["number"] == json!(index + 1))
+    );
 }
 
 #[test]
-fn messages_reach_their_addressees_and_are_marked_read_once_shown() {
+fn messages_reach_their_recipients_and_are_marked_read_once_shown() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
     let mut transcript = Transcript::new(&repository);
+
     assert_eq!(
         terminal.run(&["agents", "register", "ben", "--role", "reviewer"]).exit,
         0
     );
+
     transcript.run(
         "ann",
         &ann,
@@ -81,10 +102,12 @@ fn messages_reach_their_addressees_and_are_marked_read_once_shown() {
         &ann,
         &["board", "post", "Lunch?", "@ben and human:eve", "--to", "human:eve"],
     );
+
     transcript.run("ben", &ben, &["board", "read", "--peek", "--limit", "1"]);
     transcript.run("ben", &ben, &["board", "read"]);
     transcript.run("ben", &ben, &["board", "read"]);
     transcript.run("ben", &ben, &["board", "read", "--wait", "0"]);
+
     let id = ben.data(&["board", "list", "--by", "ann"])["items"][0]["id"]
         .as_str()
         .unwrap()
@@ -92,6 +115,7 @@ fn messages_reach_their_addressees_and_are_marked_read_once_shown() {
     transcript.run("eve", &terminal, &["board", "reply", &id, "at noon", "--key", "noon"]);
     transcript.run("eve", &terminal, &["board", "reply", &id, "at noon", "--key", "noon"]);
     transcript.run("ann", &ann, &["board", "read", "--json", "--peek"]);
+
     assert_eq!(ben.run(&["agents", "deregister"]).exit, 0);
     transcript.run("ann", &ann, &["board", "reply", &id, "see you", "--resolve"]);
     transcript.run("ann", &ann, &["board", "reopen", &id, "-m", "no, tomorrow"]);
@@ -102,60 +126,71 @@ fn messages_reach_their_addressees_and_are_marked_read_once_shown() {
     );
     transcript.run("ann", &ann, &["board", "update", &id]);
     transcript.run("ann", &ann, &["board", "list", "--tag", "food"]);
+
     transcript.run("ann", &ann, &["board", "search", "NOON"]);
     transcript.run("ann", &ann, &["board", "search", "auth"]);
     transcript.run("ann", &ann, &["board", "search", "nowhere"]);
+
     transcript.run("ann", &ann, &["board", "post", "Hi", "there", "--to", "@reviewers"]);
     transcript.run("ann", &ann, &["board", "post", "Hi", "there", "--to", "@"]);
+
     transcript.check("inbox");
 }
 
 #[test]
-fn what_could_not_be_written_out_stays_unread() {
+fn message_stays_unread_if_it_cannot_be_printed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
     ben.data(&["agents", "register", "ben"]);
     ann.data(&["board", "post", "Hello", "ben", "--to", "ben"]);
+
     // The read end of the pipe is closed before the command writes.
     let mut command = ben.command(&["board", "read"]);
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let ended = command.stdout(writer).spawn().unwrap().wait().unwrap();
-    assert_eq!(ended.code(), Some(0));
+    let status = command.stdout(writer).spawn().unwrap().wait().unwrap();
+    assert_eq!(status.code(), Some(0));
     assert_eq!(ben.data(&["board", "read"])["items"].as_array().unwrap().len(), 1);
     assert_eq!(ben.data(&["board", "read"])["items"].as_array().unwrap().len(), 0);
 }
 
 #[test]
-fn read_waits_until_a_message_comes() {
+fn read_waits_until_a_message_arrives() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
     ben.data(&["agents", "register", "ben"]);
     let reading = ben.start(&["board", "read", "--wait", "1m", "-o", "id"]);
     let posted = ann.data(&["board", "post", "Hello", "there", "--to", "ben"]);
-    let said = reading.finish();
+
+    let output = reading.finish();
     assert_eq!(
-        (said.exit, said.stdout.trim()),
+        (output.exit, output.stdout.trim()),
         (0, posted["thread"]["id"].as_str().unwrap()),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn decisions_are_logged_and_found_again() {
+fn decisions_are_logged_and_can_be_queried() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
     let ann = terminal.agent("ann");
     let mut transcript = Transcript::new(&repository);
+
     transcript.run(
         "ann",
         &ann,
         &["audit", "log", "architecture", "one queue for all", "simpler"],
     );
     transcript.run("eve", &terminal, &["audit", "log", "release", "v2", "tested"]);
+
     transcript.run("eve", &terminal, &["audit"]);
     transcript.run("eve", &terminal, &["audit", "list", "--agent", "ann", "-o", "id"]);
     transcript.run(
@@ -166,6 +201,7 @@ fn decisions_are_logged_and_found_again() {
     transcript.run("eve", &terminal, &["audit", "list", "--since", "2999-01-01T00:00:00Z"]);
     transcript.run("eve", &terminal, &["audit", "list", "--limit", "1"]);
     transcript.run("eve", &terminal, &["audit", "list", "--limit", "1", "--cursor", "2"]);
+
     transcript.run("eve", &terminal, &["audit", "list", "--since", "yesterday"]);
     transcript.run("eve", &terminal, &["audit", "log", "", "x", "y"]);
     transcript.run(
@@ -173,20 +209,24 @@ fn decisions_are_logged_and_found_again() {
         &terminal.clone().variable("CURSOR_AGENT", "1"),
         &["audit", "log", "x", "y", "z"],
     );
+
     transcript.check("audit");
 }
 
 #[test]
-fn export_writes_its_files_and_never_replaces_others() {
+fn export_overwrites_only_its_own_files() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     ann.data(&["locks", "acquire", "src/a|b.rs", "-m", "<b>why</b>"]);
     ann.data(&["tasks", "add", "Do | it"]);
     ann.data(&["tasks", "claim"]);
     ann.data(&["board", "post", "![Hello](x)", "# no heading\n\u{1b}[31m"]);
     assert_eq!(ann.run(&["export", "--dir", "src"]).exit, 0);
+
     let read = |name: &str| std::fs::read_to_string(repository.root().join("src").join(name)).unwrap();
-    let (status, board) = (read("STATUS.md"), read("BOARD.md"));
+    let status = read("STATUS.md");
+    let board = read("BOARD.md");
     assert!(status.contains(r"| src/a\|b.rs | ann | &lt;b>why&lt;/b> |"), "{status}");
     assert!(status.contains("| Do \\| it | claimed | ann |"), "{status}");
     assert!(
@@ -196,26 +236,29 @@ fn export_writes_its_files_and_never_replaces_others() {
     assert_eq!(
         ann.run(&["export", "--dir", "src"]).exit,
         0,
-        "its own files it replaces"
+        "it overwrites its own files"
     );
+
     std::fs::write(repository.root().join("src/BOARD.md"), "my own").unwrap();
-    let said = ann.run(&["export", "--dir", "src"]);
-    assert_eq!(said.exit, 5, "{}", said.stderr);
+    let output = ann.run(&["export", "--dir", "src"]);
+    assert_eq!(output.exit, 5, "{}", output.stderr);
     assert_eq!(read("BOARD.md"), "my own");
     assert_eq!(ann.run(&["export", "--dir", "src", "--force"]).exit, 0);
     assert_eq!(ann.run(&["export", "--dir", "nowhere"]).exit, 2);
 }
 
 #[test]
-fn export_names_every_task_that_has_failed() {
+fn export_lists_every_failed_task() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let lines: String = (0..501)
         .map(|number| format!("{{\"title\": \"task {number}\"}}\n"))
         .collect();
     std::fs::write(repository.root().join("tasks.jsonl"), lines).unwrap();
     terminal.data(&["tasks", "import", "tasks.jsonl"]);
-    let worked = terminal.run(&[
+
+    let output = terminal.run(&[
         "tasks",
         "work",
         "--until-empty",
@@ -226,21 +269,25 @@ fn export_names_every_task_that_has_failed() {
         "--",
         "false",
     ]);
-    assert_eq!(worked.exit, 8);
+    assert_eq!(output.exit, 8);
+
     terminal.data(&["export"]);
     let status = std::fs::read_to_string(repository.root().join("STATUS.md")).unwrap();
     assert_eq!(status.matches("| failed |").count(), 501);
 }
 
 #[test]
-fn list_of_threads_says_how_many_there_are() {
+fn thread_list_shows_the_total() {
     let repository = Repository::new();
     let eve = repository.terminal().variable("LOGNAME", "eve");
+
     for (title, tag) in [("one", "a"), ("two", "a"), ("three", "b")] {
         eve.data(&["board", "post", title, "--tag", tag]);
     }
+
     assert_eq!(eve.data(&["board", "--limit", "1"])["total"], 3);
     assert_eq!(eve.data(&["board", "--limit", "1", "--tag", "a"])["total"], 2);
-    let said = eve.run(&["board", "--limit", "2"]).stdout;
-    assert!(said.contains("2 of 3   next page: --cursor "), "{said}");
+
+    let stdout = eve.run(&["board", "--limit", "2"]).stdout;
+    assert!(stdout.contains("2 of 3   next page: --cursor "), "{stdout}");
 }

@@ -1,4 +1,4 @@
-//! A conversation of a coding agent, as its hooks see it.
+//! A coding agent's conversation, as its hooks see it.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::hooks::{PLACE, recorded};
 use crate::terminal::{Repository, Said, Terminal, hook};
 
-/// A conversation of a coding agent in a checkout.
+/// A coding agent's conversation in a checkout.
 #[derive(Clone)]
 pub(crate) struct Conversation {
     pub(crate) terminal: Terminal,
@@ -20,10 +20,10 @@ pub(crate) struct Conversation {
 impl Conversation {
     pub(crate) fn new(repository: &Repository, program: &'static str, session: &'static str) -> Self {
         std::fs::write(repository.root().join("src/a.rs"), "fn a() {}\n").unwrap();
-        let (terminal, root) = (repository.terminal(), repository.root());
+
         Self {
-            terminal,
-            root,
+            terminal: repository.terminal(),
+            root: repository.root(),
             program,
             session,
             subagent: None,
@@ -37,7 +37,7 @@ impl Conversation {
         }
     }
 
-    /// Calls the hook with a recorded event of this conversation.
+    /// Calls the hook with a recorded event, as if this conversation had sent it.
     pub(crate) fn said(&self, event: &str) -> Said {
         let mut event = recorded(event);
         for field in ["session_id", "sessionId"] {
@@ -50,21 +50,23 @@ impl Conversation {
 
     pub(crate) fn send(&self, mut event: Value) -> Said {
         if let Some(id) = self.subagent {
-            (event["agent_id"], event["agent_type"]) = (json!(id), json!("explore"));
+            event["agent_id"] = json!(id);
+            event["agent_type"] = json!("explore");
         }
         let text = event.to_string().replace(PLACE, self.root.to_str().unwrap());
         hook(&self.terminal, &["hook", self.program], text.as_bytes())
     }
 
-    /// Returns the answer to an event; null when there is none.
+    /// Sends an event and returns the hook's response, or null if it printed nothing.
     pub(crate) fn answer(&self, mut event: Value) -> Value {
         event["session_id"] = json!(self.session);
-        let said = self.send(event);
-        assert_eq!((said.exit, said.stderr.as_str()), (0, ""));
-        if said.stdout.is_empty() {
+        let output = self.send(event);
+        assert_eq!((output.exit, output.stderr.as_str()), (0, ""));
+
+        if output.stdout.is_empty() {
             Value::Null
         } else {
-            serde_json::from_str(&said.stdout).unwrap()
+            serde_json::from_str(&output.stdout).unwrap()
         }
     }
 
@@ -84,14 +86,14 @@ impl Conversation {
         self.tool("PostToolUse", "Edit", json!({"file_path": format!("{PLACE}/{file}")}))
     }
 
-    /// Edits a file from start to finish.
+    /// Writes a file, calling the hooks before and after.
     pub(crate) fn write(&self, file: &str, text: &str) {
         assert_eq!(self.edit(file), Value::Null, "the edit of {file} is allowed");
         std::fs::write(self.root.join(file), text).unwrap();
         self.edited(file);
     }
 
-    /// Runs a shell command between its two events, and returns the answer to the second.
+    /// Runs a shell command between its two events, and returns the response to the second.
     pub(crate) fn run(&self, command: &str) -> Value {
         self.shell("PreToolUse", command);
         let status = self
@@ -101,6 +103,7 @@ impl Conversation {
             .current_dir(&self.root)
             .status();
         assert!(status.unwrap().success(), "{command}");
+
         self.shell("PostToolUse", command)
     }
 
@@ -108,7 +111,7 @@ impl Conversation {
         self.tool(event, "Bash", json!({"command": command}))
     }
 
-    /// Returns the name of its agent.
+    /// Returns its agent's name.
     pub(crate) fn name(&self) -> String {
         let shell = self.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", self.session);
         shell.data(&["me"])["name"].as_str().unwrap().to_owned()
@@ -116,15 +119,15 @@ impl Conversation {
 }
 
 /// Returns the text that the model reads.
-pub(crate) fn told(answer: &Value) -> &str {
-    answer["hookSpecificOutput"]["additionalContext"]
+pub(crate) fn told(response: &Value) -> &str {
+    response["hookSpecificOutput"]["additionalContext"]
         .as_str()
         .unwrap_or_default()
 }
 
-/// Returns the reason of a refusal.
-pub(crate) fn refused(answer: &Value) -> &str {
-    let output = &answer["hookSpecificOutput"];
-    assert_eq!(output["permissionDecision"], "deny", "{answer}");
+/// Returns the reason why a tool call was denied.
+pub(crate) fn refused(response: &Value) -> &str {
+    let output = &response["hookSpecificOutput"];
+    assert_eq!(output["permissionDecision"], "deny", "{response}");
     output["permissionDecisionReason"].as_str().unwrap()
 }

@@ -8,15 +8,9 @@ use serde_json::json;
 
 use crate::terminal::Repository;
 
-fn copy(from: &Path, to: &Path) {
-    assert!(
-        Command::new("cp")
-            .arg("-a")
-            .args([from, to])
-            .status()
-            .unwrap()
-            .success()
-    );
+fn copy_directory(from: &Path, to: &Path) {
+    let status = Command::new("cp").arg("-a").args([from, to]).status().unwrap();
+    assert!(status.success());
 }
 
 #[test]
@@ -25,25 +19,30 @@ fn copied_repository_shares_no_state_with_the_original() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let original = terminal.clone().variable("AGENTCOORD_DETECTION", "400ms");
-    let there = repository.root().with_file_name("copy");
+    let destination = repository.root().with_file_name("copy");
+
     original.data(&["tasks", "add", "one"]);
     original.agent("ann").data(&["locks", "acquire", "held"]);
-    copy(&repository.root(), &there);
-    let copied = original.clone().directory(&there);
-    let said = copied.run(&["status"]);
+    copy_directory(&repository.root(), &destination);
+    let copied = original.clone().directory(&destination);
+
+    let output = copied.run(&["status"]);
     assert!(
-        said.exit == 0 && said.stderr.contains("is a copy of"),
+        output.exit == 0 && output.stderr.contains("is a copy of"),
         "{} {}",
-        said.exit,
-        said.stderr
+        output.exit,
+        output.stderr
     );
-    assert_eq!(copied.run(&["status"]).stderr, "", "it is said once");
+    assert_eq!(copied.run(&["status"]).stderr, "", "the notice is printed once");
     assert_eq!(copied.data(&["agents"])["items"], json!([]));
+
     for terminal in [&original, &copied] {
         assert_eq!(terminal.data(&["store"])["protected"], true);
     }
+
     let held = copied.agent("bob").data(&["locks", "acquire", "held"]);
     assert_eq!(held["locks"][0]["path"], "held", "{held}");
+
     server.kill9();
     original.agent("kim").data(&["tasks", "claim"]);
     assert_eq!(
@@ -54,15 +53,16 @@ fn copied_repository_shares_no_state_with_the_original() {
 }
 
 #[test]
-fn copy_does_not_join_the_namespace_that_the_original_names() {
+fn copy_cannot_join_the_originals_namespace() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let original = terminal.variable("AGENTCOORD_NAMESPACE", "shop");
-    let there = repository.root().with_file_name("copy");
+    let destination = repository.root().with_file_name("copy");
+
     original.data(&["tasks", "add", "one"]);
-    copy(&repository.root(), &there);
-    let refused = original.clone().directory(&there).run(&["tasks"]);
+    copy_directory(&repository.root(), &destination);
+    let refused = original.clone().directory(&destination).run(&["tasks"]);
     assert!(
         refused.exit == 5 && refused.stderr.contains("another state directory"),
         "{}",
@@ -75,17 +75,19 @@ fn copy_does_not_join_the_namespace_that_the_original_names() {
 fn moved_repository_keeps_its_state() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let token = terminal.agent("ann").data(&["locks", "acquire", "a"])["token"].clone();
-    let there = repository.root().with_file_name("moved");
-    std::fs::rename(repository.root(), &there).unwrap();
-    let moved = terminal.clone().directory(&there);
+    let destination = repository.root().with_file_name("moved");
+    std::fs::rename(repository.root(), &destination).unwrap();
+    let moved = terminal.clone().directory(&destination);
     assert_eq!(moved.data(&["locks"])["items"][0]["token"], token);
+
     // As if moved to another disk: the inodes are new, and the original is gone.
-    let further = repository.root().with_file_name("further");
-    copy(&there, &further);
-    std::fs::remove_dir_all(&there).unwrap();
+    let other_disk = repository.root().with_file_name("further");
+    copy_directory(&destination, &other_disk);
+    std::fs::remove_dir_all(&destination).unwrap();
     assert_eq!(
-        terminal.directory(&further).data(&["locks"])["items"][0]["token"],
+        terminal.directory(&other_disk).data(&["locks"])["items"][0]["token"],
         token
     );
 }

@@ -20,6 +20,7 @@ pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
     let mut config = Config::new(repository.root(), repository.root().join(".git/agentcoord"));
     config.backend = BackendChoice::Files;
     let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
+
     let mut sessions = Vec::new();
     for n in 0..200 {
         let role = ["Engineer", "Reviewer", "Tester"][n % 3];
@@ -46,23 +47,25 @@ pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
         };
         sessions.push(connection.run(&Actor::System, register).await?.session);
     }
-    // The first locks and agents in lists are changed last, so that a screen shows only fresh ones, however slow this
-    // machine is.
+
+    // Go in reverse, so the locks and agents at the top of each list are recent even on a slow machine.
     for n in (0..500).rev() {
         let path = format!("src/{}/module_{n:03}/implementation.rs", AREAS[n / 100]);
-        let mut body = AcquireLock::new(vec![LockPath::parse(&path)?]);
-        body.intent = Some(format!("step {} of the plan that everybody has agreed on", n % 9));
-        body.ttl = Some(3_600_000);
-        body.wait = Some(0);
+        let mut request = AcquireLock::new(vec![LockPath::parse(&path)?]);
+        request.intent = Some(format!("step {} of the plan that everybody has agreed on", n % 9));
+        request.ttl = Some(3_600_000);
+        request.wait = Some(0);
         let _granted = connection
-            .acquire(&Actor::Session(sessions[n % 200].clone()), body)
+            .acquire(&Actor::Session(sessions[n % 200].clone()), request)
             .await?;
     }
+
     for session in sessions.iter().rev() {
         connection
             .run(&Actor::Session(session.clone()), UpdateAgent::default())
             .await?;
     }
+
     Ok(())
 }
 
@@ -80,33 +83,38 @@ pub(crate) fn crowd() -> Repository {
 #[test]
 fn crowd_fits_a_screen_at_80_and_120_columns() {
     let repository = crowd();
+
     for (columns, lines) in [("80", "24"), ("120", "40")] {
         let terminal = repository
             .terminal()
             .variable("COLUMNS", columns)
             .variable("LINES", lines);
         let mut transcript = Transcript::new(&repository);
-        for words in [["status"], ["locks"], ["agents"]] {
-            let said = transcript.run("", &terminal, &words);
+
+        for args in [["status"], ["locks"], ["agents"]] {
+            let output = transcript.run("", &terminal, &args);
             assert!(
-                said.stdout.lines().count() <= lines.parse().unwrap(),
-                "{words:?} at {lines} lines"
+                output.stdout.lines().count() <= lines.parse().unwrap(),
+                "{args:?} at {lines} lines"
             );
+
             let width = columns.parse().unwrap();
             assert!(
-                said.stdout.lines().all(|line| line.chars().count() <= width),
-                "{words:?} at {columns} columns"
+                output.stdout.lines().all(|line| line.chars().count() <= width),
+                "{args:?} at {columns} columns"
             );
         }
+
         transcript.check(&format!("crowd_{columns}"));
     }
-    let all = repository.terminal();
+
+    let terminal = repository.terminal();
     assert_eq!(
-        all.run(&["locks"]).stdout.lines().count(),
+        terminal.run(&["locks"]).stdout.lines().count(),
         52,
         "a header, 50 locks, and how to get the others"
     );
-    assert_eq!(all.run(&["locks", "--limit", "500"]).stdout.lines().count(), 501);
-    assert_eq!(all.data(&["status"])["agents"].as_array().unwrap().len(), 200);
-    assert_eq!(all.run(&["-o", "id", "agents"]).stdout.lines().count(), 200);
+    assert_eq!(terminal.run(&["locks", "--limit", "500"]).stdout.lines().count(), 501);
+    assert_eq!(terminal.data(&["status"])["agents"].as_array().unwrap().len(), 200);
+    assert_eq!(terminal.run(&["-o", "id", "agents"]).stdout.lines().count(), 200);
 }

@@ -1,4 +1,4 @@
-//! What people do about agents at work: write to them, move their tasks, and end them with their processes.
+//! How people intervene: messaging agents, reassigning their tasks, and evicting them.
 
 use std::io::{BufRead, BufReader};
 
@@ -8,10 +8,12 @@ use crate::conversation::{Conversation, told};
 use crate::terminal::Repository;
 
 #[test]
-fn person_moves_a_task_between_agents_and_both_are_told() {
+fn reassigning_a_task_notifies_both_agents() {
     let repository = Repository::new();
     let person = repository.terminal();
-    let (finch, heron) = (person.agent("finch"), person.agent("heron"));
+    let finch = person.agent("finch");
+    let heron = person.agent("heron");
+
     finch.data(&["agents", "register"]);
     heron.data(&["agents", "register"]);
     let task = person.data(&["tasks", "add", "Fix the login"])["task"]["id"]
@@ -19,18 +21,22 @@ fn person_moves_a_task_between_agents_and_both_are_told() {
         .unwrap()
         .to_owned();
     finch.data(&["tasks", "claim", &task]);
-    let given = person.data(&["tasks", "assign", &task, "@heron"]);
-    assert_eq!(given["task"]["claimed_by"], "heron");
-    let said = finch.run(&["me"]).stderr;
+
+    let assigned = person.data(&["tasks", "assign", &task, "@heron"]);
+    assert_eq!(assigned["task"]["claimed_by"], "heron");
+
+    let stderr = finch.run(&["me"]).stderr;
     assert!(
-        said.contains(&format!("has taken the task {task} from you: Fix the login")),
-        "{said}"
+        stderr.contains(&format!("has taken the task {task} from you: Fix the login")),
+        "{stderr}"
     );
-    let said = heron.run(&["me"]).stderr;
+
+    let stderr = heron.run(&["me"]).stderr;
     assert!(
-        said.contains(&format!("has given you the task {task}: Fix the login")),
-        "{said}"
+        stderr.contains(&format!("has given you the task {task}: Fix the login")),
+        "{stderr}"
     );
+
     assert_eq!(
         finch.run(&["tasks", "assign", &task, "finch"]).exit,
         5,
@@ -54,24 +60,27 @@ fn person_moves_a_task_between_agents_and_both_are_told() {
 }
 
 #[test]
-fn person_writes_to_a_coding_agent_that_reads_it_with_its_next_prompt() {
+fn coding_agent_gets_a_persons_message_with_its_next_prompt() {
     let repository = Repository::new();
     let agent = Conversation::new(&repository, "claude-code", "one");
+
     agent.fire("UserPromptSubmit");
-    let long = format!("Use the staging server.\n{}", "It has the new schema. ".repeat(20));
+    let long_message = format!("Use the staging server.\n{}", "It has the new schema. ".repeat(20));
     let person = repository.terminal();
-    let posted = person.data(&["agents", "tell", &agent.name(), &long]);
+    let posted = person.data(&["agents", "tell", &agent.name(), &long_message]);
     assert_eq!(posted["thread"]["title"], "Use the staging server.");
-    let answer = agent.fire("UserPromptSubmit");
-    assert!(told(&answer).contains("Use the staging server."), "{answer}");
+
+    let response = agent.fire("UserPromptSubmit");
+    assert!(told(&response).contains("Use the staging server."), "{response}");
     assert_eq!(person.run(&["agents", "tell", "nemo", "hello"]).exit, 3);
 }
 
 #[test]
-fn evicted_agent_ends_with_its_process() {
+fn evicting_an_agent_stops_its_process() {
     let repository = Repository::new();
     let person = repository.terminal();
-    for words in [
+
+    for args in [
         &["agents", "evict", "worker", "-m", "it hangs"][..],
         &["agents", "evict", "worker", "--kill", "-m", "x"],
     ] {
@@ -86,63 +95,79 @@ fn evicted_agent_ends_with_its_process() {
         ]);
         let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
         assert_eq!(lines.next().unwrap().unwrap(), "begun");
-        person.data(words);
-        assert_eq!(running.finish().exit, 143, "{words:?}");
+
+        person.data(args);
+        assert_eq!(running.finish().exit, 143, "{args:?}");
     }
+
     assert_eq!(person.data(&["agents"])["items"], json!([]));
 }
 
 #[test]
-fn answer_to_a_question_reaches_the_agent_with_its_next_action_and_at_the_end_of_its_turn() {
+fn reply_reaches_the_agent_after_its_next_tool_call_or_at_the_end_of_its_turn() {
     let repository = Repository::new();
     let person = repository.terminal().variable("LOGNAME", "ada");
     let agent = Conversation::new(&repository, "claude-code", "one");
+
     agent.fire("UserPromptSubmit");
     let shell = person.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
-    let asked = shell.data(&["board", "post", "Port?", "Which port?", "--to", "@human"]);
-    let thread = asked["thread"]["id"].as_str().unwrap();
-    // A lock that a person takes in a shell does not make their messages those of an agent.
+    let posted = shell.data(&["board", "post", "Port?", "Which port?", "--to", "@human"]);
+    let thread = posted["thread"]["id"].as_str().unwrap();
+
+    // Taking a lock in a shell doesn't turn a person into an agent.
     person.run(&["locks", "acquire", "NOTES.md"]);
     assert_eq!(person.data(&["board", "reply", thread, "8080"])["author"], "human:ada");
+
     agent.shell("PreToolUse", "ls");
-    let answer = agent.shell("PostToolUse", "ls");
+    let response = agent.shell("PostToolUse", "ls");
     assert!(
-        told(&answer).contains("Message from human:ada (") && told(&answer).contains("8080"),
-        "{answer}"
+        told(&response).contains("Message from human:ada (") && told(&response).contains("8080"),
+        "{response}"
     );
+
     person.data(&["board", "reply", thread, "or 9090"]);
-    let answer = agent.fire("Stop");
+    let response = agent.fire("Stop");
     assert!(
-        answer["reason"].as_str().unwrap_or_default().contains("or 9090"),
-        "{answer}"
+        response["reason"].as_str().unwrap_or_default().contains("or 9090"),
+        "{response}"
     );
-    assert_eq!(agent.fire("Stop"), serde_json::Value::Null, "each message is told once");
-    let said = person.run(&["agents", "tell", &agent.name(), "go on"]);
+    assert_eq!(
+        agent.fire("Stop"),
+        serde_json::Value::Null,
+        "each message is delivered once"
+    );
+
+    let output = person.run(&["agents", "tell", &agent.name(), "go on"]);
     assert!(
-        said.stderr
+        output
+            .stderr
             .contains("has ended its turn and won't see this until its next prompt"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn process_that_ignores_signals_ends_with_its_agent() {
+fn evict_kills_processes_that_ignore_sigterm() {
     let repository = Repository::new();
     let person = repository.terminal();
+
     // The signal makes it start another process.
     let script = "trap 'sleep 600 & echo $!' TERM; echo $$; while :; do sleep 1; done";
     let mut running = person.start(&["run", "--name", "worker", "--", "sh", "-c", script]);
     let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
-    let mut next = || agentcoord::process::identify(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
-    let command = next();
+    let mut next_process = || agentcoord::process::identify(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
+    let command = next_process();
+
     let evicting = person.start(&["agents", "evict", "worker", "--kill", "-m", "it hangs"]);
-    for process in [command, next()] {
+
+    for process in [command, next_process()] {
         assert!(agentcoord::process::ends_within(
             &process,
             std::time::Duration::from_secs(60)
         ));
     }
+
     assert_eq!(evicting.finish().exit, 0);
     running.child().wait().unwrap();
 }

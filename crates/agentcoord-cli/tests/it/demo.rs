@@ -1,4 +1,4 @@
-//! The demo's answer matches the files that its agents have edited.
+//! The demo's output matches the files that its agents have edited.
 
 use std::path::Path;
 
@@ -6,17 +6,18 @@ use crate::http::Server;
 use crate::terminal::{Repository, Terminal};
 
 /// Returns a terminal with its temporary directory in the repository.
-fn terminal(repository: &Repository) -> Terminal {
+fn demo_terminal(repository: &Repository) -> Terminal {
     let scratch = repository.root().join("scratch");
     std::fs::create_dir(&scratch).unwrap();
     repository.bare().variable("TMPDIR", scratch.to_str().unwrap())
 }
 
 #[test]
-fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
+fn demo_loses_no_edit_when_an_agent_is_killed() {
     let repository = Repository::new();
-    // A server that the user has set, and that is away, changes nothing.
-    let terminal = terminal(&repository).variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
+    // The demo ignores the user's Redis server, even if it's down.
+    let terminal = demo_terminal(&repository).variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
+
     let data = terminal.data(&["demo", "--agents", "4", "--tasks", "30"]);
     assert!(
         data["checks"]
@@ -26,13 +27,15 @@ fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
             .all(|check| check["ok"] == true),
         "{data}"
     );
+
     let edits = |agent: usize| data["agents"][agent]["edits"].as_u64().unwrap();
     assert_eq!(
         (edits(0), edits(1) + edits(2) + edits(3)),
         (0, 30),
         "the first agent is killed: {data}"
     );
-    // The edits are counted again in the files.
+
+    // Verify the counts against the files.
     let directory = Path::new(data["directory"].as_str().unwrap());
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
     let texts = files
@@ -41,6 +44,7 @@ fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
     let lines: Vec<String> = texts
         .flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>())
         .collect();
+
     for number in 1..=30 {
         let edit = format!("edit {number} by ");
         assert_eq!(
@@ -54,7 +58,7 @@ fn demo_without_a_server_shows_that_no_edit_is_lost_when_an_agent_is_killed() {
 #[test]
 fn story_matches_what_is_in_the_workspace() {
     let repository = Repository::new();
-    let terminal = terminal(&repository);
+    let terminal = demo_terminal(&repository);
 
     let data = terminal.data(&["demo", "--agents", "2", "--tasks", "3"]);
 
@@ -73,12 +77,13 @@ fn story_matches_what_is_in_the_workspace() {
         "{data}"
     );
 
-    // These are the options that the demo used to print.
+    // Earlier releases printed these options, so they must keep working.
     let directory = data["directory"].as_str().unwrap();
-    let read = |words: &[&str]| {
-        terminal.data(&[&["-C", directory, "--state-dir", "state", "--backend", "files"], words].concat())["items"]
+    let read = |args: &[&str]| {
+        terminal.data(&[&["-C", directory, "--state-dir", "state", "--backend", "files"], args].concat())["items"]
             .take()
     };
+
     assert_eq!(read(&["board"])[0]["posted_by"], "agent:agent-2");
     assert_eq!(
         read(&["approvals", "--status", "approved"])[0]["decided_by"],
@@ -88,7 +93,7 @@ fn story_matches_what_is_in_the_workspace() {
 }
 
 #[test]
-fn commands_that_end_the_demo_work_when_pasted() {
+fn suggested_commands_work_when_pasted() {
     let installed = Path::new(env!("CARGO_BIN_EXE_agentcoord"))
         .parent()
         .unwrap()
@@ -101,11 +106,11 @@ fn commands_that_end_the_demo_work_when_pasted() {
         ("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1"),
     ] {
         let repository = Repository::new();
-        let terminal = terminal(&repository).variable(name, value);
-        let said = terminal.run(&["demo", "--agents", "2", "--tasks", "3"]);
-        assert_eq!(said.exit, 0, "{}", said.stderr);
+        let terminal = demo_terminal(&repository).variable(name, value);
+        let output = terminal.run(&["demo", "--agents", "2", "--tasks", "3"]);
+        assert_eq!(output.exit, 0, "{}", output.stderr);
 
-        let (_, commands) = said.stdout.split_once("To explore it:").unwrap();
+        let (_, commands) = output.stdout.split_once("To explore it:").unwrap();
         let pasted = terminal.program("/bin/sh").args(["-ec", commands]).output().unwrap();
 
         let stdout = String::from_utf8(pasted.stdout).unwrap();
@@ -123,21 +128,23 @@ fn commands_that_end_the_demo_work_when_pasted() {
 #[test]
 fn dashboard_command_shows_the_demos_workspace() {
     let repository = Repository::new();
-    let terminal = terminal(&repository).variable("PATH", "/nowhere");
+    let terminal = demo_terminal(&repository).variable("PATH", "/nowhere");
     let data = terminal.data(&["demo", "--agents", "2", "--tasks", "3"]);
 
-    let words: Vec<&str> = data["dashboard"].as_str().unwrap().split(' ').skip(1).collect();
-    let server = Server::run(&terminal, &[&words[..], &["--address", "127.0.0.1:0"]].concat());
+    let args: Vec<&str> = data["dashboard"].as_str().unwrap().split(' ').skip(1).collect();
+    let server = Server::run(&terminal, &[&args[..], &["--address", "127.0.0.1:0"]].concat());
 
     assert!(server.get("/tasks").body.contains("Edit #3: file-3.txt"));
 }
 
 #[test]
-fn demo_of_an_impossible_size_is_refused_and_leaves_nothing() {
+fn invalid_demo_size_is_refused_and_leaves_no_files() {
     let repository = Repository::new();
-    let terminal = terminal(&repository);
-    for words in [["--agents", "1"], ["--agents", "65"], ["--tasks", "0"]] {
-        assert_eq!(terminal.run(&[&["demo"][..], &words].concat()).exit, 2);
+    let terminal = demo_terminal(&repository);
+
+    for args in [["--agents", "1"], ["--agents", "65"], ["--tasks", "0"]] {
+        assert_eq!(terminal.run(&[&["demo"][..], &args].concat()).exit, 2);
     }
+
     assert_eq!(std::fs::read_dir(repository.root().join("scratch")).unwrap().count(), 0);
 }

@@ -122,11 +122,12 @@ fn count_tasks(terminal: &Terminal, status: &str) -> Value {
 }
 
 #[test]
-fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_users() {
+fn approved_demo_ships_its_release_without_touching_the_users_setup() {
     let repository = Repository::new();
     let redis = RedisServer::start();
-    let everything = repository.root().parent().unwrap().to_owned();
-    let path = |relative: &str| everything.join(relative).display().to_string();
+    let sandbox = repository.root().parent().unwrap().to_owned();
+    let path = |relative: &str| sandbox.join(relative).display().to_string();
+
     // Every commit would fail with this config.
     std::fs::write(
         path("home/.gitconfig"),
@@ -140,7 +141,7 @@ fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_u
         .variable("GIT_DIR", &path("repo/.git"))
         .variable("XDG_STATE_HOME", &path("home/state"))
         .variable("AGENTCOORD_CHECK", "false");
-    let files_before = list_files(&everything);
+    let files_before = list_files(&sandbox);
 
     let mut demo = Demo::start(&user);
     let story = demo.server.read_all_up_to(WAITING);
@@ -165,7 +166,7 @@ fn team_ships_its_release_once_it_is_approved_without_touching_anything_of_the_u
     assert!(inside.run(&["board"]).stdout.contains("1.4 is live"));
 
     assert_eq!(demo.stop(Signal::INT), 0);
-    assert_eq!(list_files(&everything), files_before);
+    assert_eq!(list_files(&sandbox), files_before);
     let mut connection = redis::Client::open(redis.url()).unwrap().get_connection().unwrap();
     assert_eq!(redis::cmd("DBSIZE").query::<u64>(&mut connection).unwrap(), 0);
 }
@@ -215,14 +216,18 @@ fn missing_git_and_bad_options_are_explained() {
     let temp = tempfile::tempdir().unwrap();
     let user = repository.bare().variable("TMPDIR", temp.path().to_str().unwrap());
 
-    let said = user.clone().variable("PATH", "/nowhere").run(&["demo", "--serve"]);
-    assert!(said.exit == 1 && said.stderr.contains("needs git"), "{}", said.stderr);
-
-    let said = user.run(&["demo", "--serve", "--address", "127.0.0.1:no-port"]);
+    let output = user.clone().variable("PATH", "/nowhere").run(&["demo", "--serve"]);
     assert!(
-        said.exit == 1 && said.stderr.contains("could not listen"),
+        output.exit == 1 && output.stderr.contains("needs git"),
         "{}",
-        said.stderr
+        output.stderr
+    );
+
+    let output = user.run(&["demo", "--serve", "--address", "127.0.0.1:no-port"]);
+    assert!(
+        output.exit == 1 && output.stderr.contains("could not listen"),
+        "{}",
+        output.stderr
     );
 
     assert_eq!(user.run(&["demo", "--serve", "--agents", "3"]).exit, 2);

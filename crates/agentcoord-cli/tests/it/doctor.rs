@@ -1,4 +1,4 @@
-//! `doctor` names each reason why the hooks of coding agents do nothing.
+//! `doctor` reports each reason why a coding agent's hooks might not work.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -7,83 +7,98 @@ use serde_json::json;
 
 use crate::terminal::{Repository, Said, Terminal, hook};
 
-/// Returns a repository in which Claude Code and Codex are in use, and a terminal that finds `agentcoord` on its path.
-fn repository() -> (Repository, Terminal) {
+/// Returns a repository in which Claude Code and Codex are in use, and a terminal with `agentcoord` on its `PATH`.
+fn set_up() -> (Repository, Terminal) {
     let repository = Repository::new();
     for folder in [".claude", ".codex"] {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
-    let terminal = on_path(
+
+    let terminal = with_path(
         &repository.bare(),
         Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap(),
     );
     (repository, terminal)
 }
 
-fn on_path(terminal: &Terminal, dir: &Path) -> Terminal {
-    // Other programs of this machine must not count as used here.
+fn with_path(terminal: &Terminal, dir: &Path) -> Terminal {
+    // Keep the coding agents that are installed on this machine from being detected.
     terminal
         .clone()
         .variable("PATH", &format!("{}:/usr/bin:/bin", dir.display()))
 }
 
-/// Returns the line about one thing.
-fn line<'a>(said: &'a Said, about: &str) -> &'a str {
+/// Returns the line of `doctor`'s report that covers `subject`.
+fn report_line<'a>(output: &'a Said, subject: &str) -> &'a str {
     let is_about = |line: &&str| {
         line.split_once("  ")
-            .is_some_and(|(_, rest)| rest.trim_start().starts_with(about))
+            .is_some_and(|(_, rest)| rest.trim_start().starts_with(subject))
     };
-    said.stdout
+    output
+        .stdout
         .lines()
         .find(is_about)
-        .unwrap_or_else(|| panic!("{about}: {}", said.stdout))
+        .unwrap_or_else(|| panic!("{subject}: {}", output.stdout))
 }
 
 #[test]
-fn missing_configuration_is_named_and_written() {
-    let (repository, terminal) = repository();
-    let said = terminal.run(&["doctor"]);
-    assert_eq!(said.exit, 8);
+fn missing_configuration_is_reported_and_fixed() {
+    let (repository, terminal) = set_up();
+
+    let output = terminal.run(&["doctor"]);
+    assert_eq!(output.exit, 8);
     assert!(
-        line(&said, "Claude Code").contains("not set up in .claude/settings.json, .mcp.json"),
+        report_line(&output, "Claude Code").contains("not set up in .claude/settings.json, .mcp.json"),
         "{}",
-        said.stdout
+        output.stdout
     );
-    let said = terminal.run(&["doctor", "--fix"]);
-    assert_eq!(said.exit, 0, "{}", said.stdout);
-    assert!(line(&said, "Claude Code").starts_with("ok"), "{}", said.stdout);
+
+    let output = terminal.run(&["doctor", "--fix"]);
+    assert_eq!(output.exit, 0, "{}", output.stdout);
+    assert!(
+        report_line(&output, "Claude Code").starts_with("ok"),
+        "{}",
+        output.stdout
+    );
+
     // Codex says nothing about hooks that it skips.
     assert!(
-        line(&said, "Codex").contains("not called yet") && said.stdout.contains("type /hooks"),
+        report_line(&output, "Codex").contains("not called yet") && output.stdout.contains("type /hooks"),
         "{}",
-        said.stdout
+        output.stdout
     );
+
     hook(
         &terminal,
         &["hook", "codex"],
         br#"{"hook_event_name":"Stop","session_id":"one","cwd":"."}"#,
     );
-    let said = terminal.run(&["doctor"]);
-    assert!(line(&said, "Codex").contains("last call just now"), "{}", said.stdout);
+    let output = terminal.run(&["doctor"]);
+    assert!(
+        report_line(&output, "Codex").contains("last call just now"),
+        "{}",
+        output.stdout
+    );
     assert_eq!(
         terminal.data(&["agents"])["items"].as_array().unwrap().len(),
         1,
         "doctor registers no agent"
     );
+
     std::fs::write(repository.root().join(".mcp.json"), "{").unwrap();
     assert!(
-        line(&terminal.run(&["doctor", "--fix"]), "Claude Code").contains(".mcp.json: "),
+        report_line(&terminal.run(&["doctor", "--fix"]), "Claude Code").contains(".mcp.json: "),
         "{}",
-        said.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn call_of_a_program_during_the_check_counts() {
-    let (repository, terminal) = repository();
+fn real_hook_call_during_the_check_is_recorded() {
+    let (repository, terminal) = set_up();
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
     let bin = repository.neighbour("bin");
-    // While `doctor` calls the hook, the program calls it too.
+    // While `doctor` calls the hook, the coding agent calls it too.
     let script = format!(
         "#!/bin/sh\ncase \"$*\" in *codex*--check*) printf '{{\"hook_event_name\":\"Stop\",\"session_id\":\"s\",\"cwd\":\".\"}}' | \
          {0} hook codex ;; esac\nexec {0} \"$@\"\n",
@@ -91,18 +106,23 @@ fn call_of_a_program_during_the_check_counts() {
     );
     std::fs::write(bin.join("agentcoord"), script).unwrap();
     std::fs::set_permissions(bin.join("agentcoord"), std::fs::Permissions::from_mode(0o755)).unwrap();
-    let said = on_path(&terminal, &bin).run(&["doctor"]);
-    assert!(line(&said, "Codex").contains("the hooks work"), "{}", said.stdout);
+
+    let output = with_path(&terminal, &bin).run(&["doctor"]);
     assert!(
-        line(&terminal.run(&["doctor"]), "Codex").contains("last call just now"),
+        report_line(&output, "Codex").contains("the hooks work"),
         "{}",
-        said.stdout
+        output.stdout
+    );
+    assert!(
+        report_line(&terminal.run(&["doctor"]), "Codex").contains("last call just now"),
+        "{}",
+        output.stdout
     );
 }
 
 #[test]
-fn hooks_of_every_program_answer_in_its_form() {
-    let (repository, terminal) = repository();
+fn hooks_work_for_every_coding_agent() {
+    let (repository, terminal) = set_up();
     for folder in [
         ".cursor",
         ".gemini",
@@ -114,29 +134,32 @@ fn hooks_of_every_program_answer_in_its_form() {
     ] {
         std::fs::create_dir(repository.root().join(folder)).unwrap();
     }
-    let said = terminal.run(&["doctor", "--fix"]);
+
+    let output = terminal.run(&["doctor", "--fix"]);
     assert!(
-        said.exit == 0 && said.stdout.matches("the hooks work").count() == 9,
+        output.exit == 0 && output.stdout.matches("the hooks work").count() == 9,
         "{}",
-        said.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn events_that_no_hook_can_read_are_named_and_those_of_other_programs_are_not() {
-    let (_repository, terminal) = repository();
+fn malformed_events_are_reported_but_other_agents_events_are_not() {
+    let (_repository, terminal) = set_up();
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
+
     for event in [
-        // Cursor and Copilot CLI run the hooks of Claude Code's file, and also send it events in their own form.
+        // Cursor and Copilot CLI run Claude Code's hooks too, and send them events in their own formats.
         json!({"hook_event_name": "preToolUse", "session_id": "s", "cursor_version": "3"}),
         json!({"hookName": "PermissionRequest", "sessionId": "s", "toolName": "edit"}),
         json!({"hook_event_name": "Notification", "session_id": "s"}),
     ] {
-        let said = hook(&terminal, &["hook", "claude-code"], event.to_string().as_bytes());
-        assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
-        let said = terminal.run(&["doctor"]);
-        assert!(!said.stdout.contains("a hook failed"), "{event}: {}", said.stdout);
+        let output = hook(&terminal, &["hook", "claude-code"], event.to_string().as_bytes());
+        assert_eq!((output.exit, output.stdout.as_str()), (0, ""));
+        let output = terminal.run(&["doctor"]);
+        assert!(!output.stdout.contains("a hook failed"), "{event}: {}", output.stdout);
     }
+
     for (event, problem) in [
         (&b"{\"hook_event_name\":"[..], "an event was not valid JSON"),
         (
@@ -144,20 +167,21 @@ fn events_that_no_hook_can_read_are_named_and_those_of_other_programs_are_not() 
             "an event had no session ID",
         ),
     ] {
-        let said = hook(&terminal, &["hook", "claude-code", "--new-flag"], event);
-        assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
-        let said = terminal.run(&["doctor"]);
+        let output = hook(&terminal, &["hook", "claude-code", "--new-flag"], event);
+        assert_eq!((output.exit, output.stdout.as_str()), (0, ""));
+
+        let output = terminal.run(&["doctor"]);
         assert!(
-            said.stdout.contains(problem) && line(&said, "Claude Code").starts_with("ok"),
+            output.stdout.contains(problem) && report_line(&output, "Claude Code").starts_with("ok"),
             "{}",
-            said.stdout
+            output.stdout
         );
     }
 }
 
-/// What switches a part of the protection off, the part, and what people and agents read about it.
-const CAUSES: [(&str, &str, &str); 6] = [
-    // Hook managers write git's hook anew.
+/// A script that disables part of the protection, that part's name, and the explanation that's reported.
+const DISABLED_PROTECTIONS: [(&str, &str, &str); 6] = [
+    // Hook managers overwrite the git hook.
     (
         "printf '#!/bin/sh\\n' > .git/hooks/pre-commit",
         "commits",
@@ -191,106 +215,134 @@ const CAUSES: [(&str, &str, &str); 6] = [
 ];
 
 #[test]
-fn part_of_the_guard_that_is_off_is_told_to_people_and_agents() {
-    for (script, part, why) in CAUSES {
-        let (repository, terminal) = repository();
+fn disabled_protection_is_reported_to_people_and_agents() {
+    for (script, part, reason) in DISABLED_PROTECTIONS {
+        let (repository, terminal) = set_up();
         assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
-        let start = |session: &str| {
+
+        let start_session = |session: &str| {
             let event = json!({"hook_event_name": "SessionStart", "session_id": session, "cwd": repository.root()});
             hook(&terminal, &["hook", "claude-code"], event.to_string().as_bytes()).stdout
         };
-        assert!(!start("one").contains("AgentCoord is off"), "{}", start("one"));
+
+        assert!(
+            !start_session("one").contains("AgentCoord is off"),
+            "{}",
+            start_session("one")
+        );
         assert!(!terminal.run(&["status"]).stdout.contains("guard"));
-        let done = terminal.program("sh").args(["-ec", script]).output().unwrap();
+
+        let output = terminal.program("sh").args(["-ec", script]).output().unwrap();
         assert!(
-            done.status.success(),
+            output.status.success(),
             "{script}: {}",
-            String::from_utf8_lossy(&done.stderr)
+            String::from_utf8_lossy(&output.stderr)
         );
-        let said = start("two");
+
+        let brief = start_session("two");
         assert!(
-            said.contains(&format!("AgentCoord is off for {part}: ")) && said.contains(why),
-            "{script}: {said}"
+            brief.contains(&format!("AgentCoord is off for {part}: ")) && brief.contains(reason),
+            "{script}: {brief}"
         );
-        let said = terminal.run(&["status"]).stdout;
+
+        let status = terminal.run(&["status"]).stdout;
         assert!(
-            said.contains(&format!("guard   off for {part}; run `agentcoord doctor` to see why")),
-            "{script}: {said}"
+            status.contains(&format!("guard   off for {part}; run `agentcoord doctor` to see why")),
+            "{script}: {status}"
         );
         assert_eq!(terminal.data(&["status"])["unprotected"][0]["part"], part);
-        let said = terminal.run(&["doctor"]);
-        let is_told = |line: &str| line.starts_with("problem") && line.contains(part) && line.contains(why);
+
+        let output = terminal.run(&["doctor"]);
+        let is_reported = |line: &str| line.starts_with("problem") && line.contains(part) && line.contains(reason);
         assert!(
-            said.exit == 8 && said.stdout.lines().any(is_told),
+            output.exit == 8 && output.stdout.lines().any(is_reported),
             "{script}: {}",
-            said.stdout
+            output.stdout
         );
     }
 }
 
 /// Links a worktree to the repository.
-const LINK: &str = "mkdir -p .git/worktrees/w ../w; cd .git/worktrees/w; echo \"$OLDPWD/../w/.git\" >gitdir; \
+const LINK_WORKTREE: &str = "mkdir -p .git/worktrees/w ../w; cd .git/worktrees/w; echo \"$OLDPWD/../w/.git\" >gitdir; \
      echo ../.. >commondir; echo ref: refs/heads/w >HEAD; echo \"gitdir: $PWD\" >\"$OLDPWD/../w/.git\"";
 
 #[test]
 fn main_worktree_counts_unless_the_repository_is_bare() {
-    let (repository, terminal) = repository();
-    assert!(terminal.program("sh").args(["-ec", LINK]).status().unwrap().success());
+    let (repository, terminal) = set_up();
+    assert!(
+        terminal
+            .program("sh")
+            .args(["-ec", LINK_WORKTREE])
+            .status()
+            .unwrap()
+            .success()
+    );
+
     let linked = terminal.clone().directory("../w");
     assert_eq!(linked.run(&["init", "--host", "claude-code", "--yes"]).exit, 0);
     assert_eq!(linked.data(&["status"])["unprotected"], json!([]));
+
     std::fs::write(repository.root().join(".git/index"), "").unwrap();
     assert_eq!(linked.data(&["status"])["unprotected"][0]["part"], "worktrees");
 }
 
 #[test]
-fn hook_of_an_unknown_program_is_named() {
-    let (_repository, terminal) = repository();
+fn hook_for_an_unknown_coding_agent_is_reported() {
+    let (_repository, terminal) = set_up();
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
-    let said = hook(&terminal, &["hook", "../claud-code"], b"{}");
-    assert_eq!((said.exit, said.stdout.as_str()), (0, ""));
-    let said = terminal.run(&["doctor"]);
+
+    let output = hook(&terminal, &["hook", "../claud-code"], b"{}");
+    assert_eq!((output.exit, output.stdout.as_str()), (0, ""));
+
+    let output = terminal.run(&["doctor"]);
     assert!(
-        line(&said, "hooks").contains("unknown coding agent `../claud-code`; use one of "),
+        report_line(&output, "hooks").contains("unknown coding agent `../claud-code`; use one of "),
         "{}",
-        said.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn store_that_is_away_is_a_problem_of_the_hooks_too() {
-    let (_repository, terminal) = repository();
+fn unavailable_backend_is_reported_for_the_hooks_too() {
+    let (_repository, terminal) = set_up();
     assert_eq!(terminal.run(&["init", "--yes"]).exit, 0);
-    let away = terminal
+
+    let unavailable = terminal
         .variable("AGENTCOORD_BACKEND", "redis")
         .variable("REDIS_URL", "redis://127.0.0.1:1");
-    let said = away.run(&["doctor"]);
-    assert_eq!(said.exit, 8);
-    assert!(line(&said, "backend").starts_with("problem"), "{}", said.stdout);
+    let output = unavailable.run(&["doctor"]);
+    assert_eq!(output.exit, 8);
     assert!(
-        line(&said, "Claude Code").contains("the hooks don't work: "),
+        report_line(&output, "backend").starts_with("problem"),
         "{}",
-        said.stdout
+        output.stdout
+    );
+    assert!(
+        report_line(&output, "Claude Code").contains("the hooks don't work: "),
+        "{}",
+        output.stdout
     );
 }
 
 #[test]
 fn missing_or_older_command_is_a_problem() {
-    let (repository, terminal) = repository();
+    let (repository, terminal) = set_up();
     let bin = repository.root().with_file_name("bin");
     std::fs::create_dir(&bin).unwrap();
-    let other = on_path(&terminal, &bin);
-    assert!(line(&other.run(&["doctor"]), "command").contains("is not on your PATH"));
+    let other = with_path(&terminal, &bin);
+    assert!(report_line(&other.run(&["doctor"]), "command").contains("is not on your PATH"));
+
     std::fs::write(bin.join("agentcoord"), "#!/bin/sh\necho 0.0.1\n").unwrap();
     std::fs::set_permissions(bin.join("agentcoord"), std::fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(line(&other.run(&["doctor"]), "command").contains("your PATH has agentcoord 0.0.1"));
+    assert!(report_line(&other.run(&["doctor"]), "command").contains("your PATH has agentcoord 0.0.1"));
 }
 
 #[test]
-fn command_that_programs_of_the_desktop_do_not_find_is_named() {
-    let (repository, terminal) = repository();
+fn command_that_desktop_apps_cannot_find_gets_a_hint() {
+    let (repository, terminal) = set_up();
     let hint = format!("ln -s {} ~/.local/bin/", env!("CARGO_BIN_EXE_agentcoord"));
     assert!(terminal.run(&["doctor"]).stdout.contains(&hint));
+
     let bin = repository.root().with_file_name("home").join(".local/bin");
     std::fs::create_dir_all(&bin).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_agentcoord"), bin.join("agentcoord")).unwrap();
@@ -299,14 +351,16 @@ fn command_that_programs_of_the_desktop_do_not_find_is_named() {
 
 #[test]
 fn command_that_only_npx_finds_is_not_on_the_path() {
-    let (repository, terminal) = repository();
+    let (repository, terminal) = set_up();
     let bin = repository.root().with_file_name("node_modules/.bin");
     std::fs::create_dir_all(&bin).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_agentcoord"), bin.join("agentcoord")).unwrap();
-    let npx = on_path(&terminal, &bin);
-    assert!(line(&npx.run(&["doctor"]), "command").contains("is not on your PATH"));
-    let said = npx.run(&["init", "--host", "claude-code", "--yes"]);
-    assert!(said.stdout.contains("is not on your PATH"), "{}", said.stdout);
+
+    let npx = with_path(&terminal, &bin);
+    assert!(report_line(&npx.run(&["doctor"]), "command").contains("is not on your PATH"));
+
+    let output = npx.run(&["init", "--host", "claude-code", "--yes"]);
+    assert!(output.stdout.contains("is not on your PATH"), "{}", output.stdout);
     assert!(
         npx.run(&["status"])
             .stdout

@@ -1,8 +1,8 @@
-//! What an agent reads on its way from one task to the next: no call more than necessary, and no wait without a reason.
+//! An agent moves from one task to the next without extra calls or needless waiting.
 
 use crate::terminal::{Repository, Terminal};
 
-fn with_tasks(titles: &[&str]) -> (Repository, Terminal) {
+fn repository_with_tasks(titles: &[&str]) -> (Repository, Terminal) {
     let repository = Repository::new();
     let terminal = repository.terminal();
     for title in titles {
@@ -11,7 +11,7 @@ fn with_tasks(titles: &[&str]) -> (Repository, Terminal) {
     (repository, terminal)
 }
 
-fn claim(agent: &Terminal) -> String {
+fn claim_task(agent: &Terminal) -> String {
     agent.data(&["tasks", "claim"])["task"]["id"]
         .as_str()
         .unwrap()
@@ -19,15 +19,17 @@ fn claim(agent: &Terminal) -> String {
 }
 
 #[test]
-fn end_of_a_task_answers_with_the_next_one() {
-    let (_repository, terminal) = with_tasks(&["One", "Two"]);
+fn done_with_next_returns_the_next_task() {
+    let (_repository, terminal) = repository_with_tasks(&["One", "Two"]);
     let ann = terminal.agent("ann");
-    let next = ann.run(&["tasks", "done", &claim(&ann), "--next"]);
+
+    let next = ann.run(&["tasks", "done", &claim_task(&ann), "--next"]);
     assert!(
         next.exit == 0 && next.stdout.contains("One") && next.stdout.contains("Two"),
         "{}",
         next.stdout
     );
+
     let second = ann.data(&["tasks", "--mine", "--status", "claimed"])["items"][0]["id"]
         .as_str()
         .unwrap()
@@ -41,16 +43,19 @@ fn end_of_a_task_answers_with_the_next_one() {
 }
 
 #[test]
-fn answer_without_a_task_says_what_is_left() {
-    let (_repository, terminal) = with_tasks(&["One"]);
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
-    let one = claim(&ann);
-    let left = ben.run(&["tasks", "claim"]);
+fn failed_claim_reports_the_remaining_tasks() {
+    let (_repository, terminal) = repository_with_tasks(&["One"]);
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
+    let id = claim_task(&ann);
+    let output = ben.run(&["tasks", "claim"]);
     assert!(
-        left.exit == 6 && left.stdout.contains(&format!("ann is working on {one}")),
+        output.exit == 6 && output.stdout.contains(&format!("ann is working on {id}")),
         "{}",
-        left.stdout
+        output.stdout
     );
+
     terminal.data(&["tasks", "add", "For others", "--tag", "docs"]);
     assert!(
         ben.run(&["tasks", "claim", "--tag", "backend"])
@@ -58,37 +63,44 @@ fn answer_without_a_task_says_what_is_left() {
             .contains("ann is working on"),
         "ann's task may come back"
     );
-    ann.data(&["tasks", "done", &one]);
-    let left = ben.run(&["tasks", "claim", "--tag", "backend"]);
+
+    ann.data(&["tasks", "done", &id]);
+    let output = ben.run(&["tasks", "claim", "--tag", "backend"]);
     assert!(
-        left.stdout
+        output
+            .stdout
             .contains("1 task ready, but nothing matches your tags and capabilities"),
         "{}",
-        left.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn wait_for_a_task_ends_when_none_can_come() {
-    let (_repository, terminal) = with_tasks(&["One"]);
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
-    let one = claim(&ann);
+fn until_empty_stops_waiting_when_the_last_task_is_done() {
+    let (_repository, terminal) = repository_with_tasks(&["One"]);
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
+    let id = claim_task(&ann);
     let waiting = ben.start(&["tasks", "claim", "--wait", "1h", "--until-empty"]);
     terminal.until(&["agents"], |agents| agents.to_string().contains("ben"));
-    ann.data(&["tasks", "done", &one]);
-    let said = waiting.finish();
+    ann.data(&["tasks", "done", &id]);
+
+    let output = waiting.finish();
     assert!(
-        said.exit == 6 && said.stdout.contains("1 task done, none left"),
+        output.exit == 6 && output.stdout.contains("1 task done, none left"),
         "{}{}",
-        said.stdout,
-        said.stderr
+        output.stdout,
+        output.stderr
     );
 }
 
 #[test]
-fn wait_for_a_file_names_only_what_blocks_it_and_what_changed_meanwhile() {
-    let (_repository, terminal) = with_tasks(&[]);
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+fn lock_wait_reports_only_the_files_that_block_it() {
+    let (_repository, terminal) = repository_with_tasks(&[]);
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
     ann.data(&["locks", "acquire", "src/a.rs", "-m", "rotate keys"]);
     let refused = ben.run(&["locks", "acquire", "src/a.rs", "src/b.rs", "--wait", "1100ms"]);
     assert_eq!(refused.exit, 4);
@@ -102,17 +114,20 @@ fn wait_for_a_file_names_only_what_blocks_it_and_what_changed_meanwhile() {
 }
 
 #[test]
-fn next_answer_mentions_new_messages_once_and_an_urgent_one_in_full() {
-    let (_repository, terminal) = with_tasks(&[]);
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+fn next_command_mentions_new_messages_once_and_quotes_urgent_ones() {
+    let (_repository, terminal) = repository_with_tasks(&[]);
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
+
     ann.data(&["locks", "acquire", "a"]);
     ben.data(&["board", "post", "Later", "read this later", "--to", "@ann"]);
-    let told = ann.run(&["locks", "acquire", "b"]).stderr;
+    let stderr = ann.run(&["locks", "acquire", "b"]).stderr;
     assert!(
-        told.contains("1 new message: agentcoord board read") && !told.contains("read this later"),
-        "{told}"
+        stderr.contains("1 new message: agentcoord board read") && !stderr.contains("read this later"),
+        "{stderr}"
     );
     assert_eq!(ann.run(&["locks", "acquire", "c"]).stderr, "");
+
     ben.data(&[
         "board",
         "post",
@@ -123,36 +138,39 @@ fn next_answer_mentions_new_messages_once_and_an_urgent_one_in_full() {
         "--priority",
         "high",
     ]);
-    let told = ann.run(&["locks", "release", "--all"]).stderr;
+    let stderr = ann.run(&["locks", "release", "--all"]).stderr;
     assert!(
-        told.contains(r#"message from agent:ben: "stop at once""#) && told.contains("1 new message:"),
-        "{told}"
+        stderr.contains(r#"message from agent:ben: "stop at once""#) && stderr.contains("1 new message:"),
+        "{stderr}"
     );
+
     ben.data(&["board", "post", "More", "one more", "--to", "@ann"]);
     ann.data(&["board", "read"]);
     assert_eq!(ann.run(&["locks", "acquire", "a"]).stderr, "", "it has read them");
 }
 
-/// A shell that nothing names gets a name with its first call that needs one, and keeps it.
+/// An unnamed shell gets a name on the first call that needs one, and keeps it.
 #[test]
-fn shell_has_a_name_of_its_own() {
+fn each_shell_gets_its_own_name() {
     let repository = Repository::new();
-    let program = |name: &str| {
-        let file = repository.root().join(".git").join(name);
-        std::os::unix::fs::symlink("/bin/sh", &file).unwrap();
-        let call = format!(
+    let names_in_shell = |name: &str| {
+        let shell = repository.root().join(".git").join(name);
+        std::os::unix::fs::symlink("/bin/sh", &shell).unwrap();
+        let script = format!(
             "{0} locks acquire {name} >/dev/null; sh -c '{0} -o id me'; {0} -o id me",
             env!("CARGO_BIN_EXE_agentcoord")
         );
         let output = repository
             .terminal()
-            .program(file)
-            .args(["-c", &call])
+            .program(shell)
+            .args(["-c", &script])
             .output()
             .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
-    let (one, two) = (program("one"), program("two"));
+
+    let one = names_in_shell("one");
+    let two = names_in_shell("two");
     let names: Vec<&str> = one.lines().collect();
     assert!(
         names.len() == 2 && names[0] == names[1] && names[0].starts_with("agent-"),
@@ -162,17 +180,17 @@ fn shell_has_a_name_of_its_own() {
 }
 
 #[test]
-fn table_is_whole_where_no_terminal_limits_it() {
+fn table_is_not_truncated_without_a_terminal_width() {
     let title = "A title that is much longer than a line of a terminal. ".repeat(3);
-    let (_repository, mut terminal) = with_tasks(&[title.trim()]);
-    terminal = terminal.variable("COLUMNS", "");
+    let (_repository, terminal) = repository_with_tasks(&[title.trim()]);
+    let terminal = terminal.variable("COLUMNS", "");
     assert!(terminal.run(&["tasks"]).stdout.contains(title.trim()));
 }
 
 #[test]
 fn until_empty_never_gives_up_on_a_task_that_can_be_claimed() {
     // The claim races with the check for an empty queue, so one attempt would prove little.
-    let (_repository, terminal) = with_tasks(&["a task"; 10]);
+    let (_repository, terminal) = repository_with_tasks(&["a task"; 10]);
 
     for number in 0..10 {
         let agent = terminal.agent(&format!("agent-{number}"));

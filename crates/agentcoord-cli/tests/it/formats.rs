@@ -1,4 +1,4 @@
-//! The four formats of an answer, and its streams.
+//! The four output formats, and what goes to stdout and stderr.
 
 use std::fs::File;
 use std::process::Stdio;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Transcript};
 
-/// Every command with its own answer, with arguments that work after `ann` has acquired `a`.
+/// Every command with its own output type, and its exit code. The arguments work after `ann` has acquired `a`.
 const COMMANDS: &[(&[&str], i32)] = &[
     (&["status"], 0),
     (&["locks"], 0),
@@ -35,33 +35,32 @@ const COMMANDS: &[(&[&str], i32)] = &[
 ];
 
 #[test]
-fn every_command_answers_as_table_and_as_json() {
+fn every_command_supports_every_output_format() {
     for format in ["table", "json", "jsonl", "id"] {
         let repository = Repository::new();
         let ann = repository.terminal().agent("ann").flag("-o").flag(format);
+
         ann.run(&["locks", "acquire", "a"]);
-        for (words, code) in COMMANDS {
-            let said = ann.run(words);
-            assert_eq!((said.exit, said.stderr.as_str()), (*code, ""), "{format}: {words:?}");
+        for (args, code) in COMMANDS {
+            let output = ann.run(args);
+            assert_eq!((output.exit, output.stderr.as_str()), (*code, ""), "{format}: {args:?}");
+
             match format {
-                "table" => assert!(!said.stdout.trim().is_empty(), "{words:?}"),
+                "table" => assert!(!output.stdout.trim().is_empty(), "{args:?}"),
                 "json" => {
-                    let envelope: Value = serde_json::from_str(&said.stdout).unwrap();
-                    assert_eq!(
-                        (&envelope["v"], &envelope["ok"]),
-                        (&json!(1), &json!(true)),
-                        "{words:?}"
-                    );
+                    let envelope: Value = serde_json::from_str(&output.stdout).unwrap();
+                    assert_eq!((&envelope["v"], &envelope["ok"]), (&json!(1), &json!(true)), "{args:?}");
                     assert!(
                         envelope["data"].is_object() && envelope["meta"]["now"].is_string(),
-                        "{words:?}"
+                        "{args:?}"
                     );
-                    assert_eq!(said.stdout.lines().count(), 1);
+                    assert_eq!(output.stdout.lines().count(), 1);
                 }
-                "jsonl" => said
-                    .stdout
-                    .lines()
-                    .for_each(|line| drop(serde_json::from_str::<Value>(line).unwrap())),
+                "jsonl" => {
+                    for line in output.stdout.lines() {
+                        serde_json::from_str::<Value>(line).unwrap();
+                    }
+                }
                 _ => {}
             }
         }
@@ -69,15 +68,17 @@ fn every_command_answers_as_table_and_as_json() {
 }
 
 #[test]
-fn answers_of_one_agent_in_all_forms() {
+fn output_matches_the_snapshot_in_every_format() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let mut transcript = Transcript::new(&repository);
+
     transcript.run("ann", &ann, &["status"]);
     transcript.run("ann", &ann, &["locks", "acquire", "src/a.rs", "-m", "why", "-o", "id"]);
     for format in ["table", "json", "jsonl", "id"] {
         transcript.run("ann", &ann, &["-o", format, "locks"]);
     }
+
     transcript.run("ann", &ann, &["--json", "status"]);
     transcript.run("ann", &ann, &["--json", "locks", "verify", "src/a.rs", "--token", "7"]);
     transcript.run("ann", &ann, &["--json", "locks", "acquire", "--wat"]);
@@ -86,22 +87,25 @@ fn answers_of_one_agent_in_all_forms() {
         &ann.clone().variable("AGENTCOORD_OUTPUT", "json"),
         &["agents", "show", "nobody"],
     );
+
     transcript.check("forms");
 }
 
 #[test]
-fn help_reads_well() {
+fn help_matches_the_snapshot() {
     let repository = Repository::new();
     let mut transcript = Transcript::new(&repository);
-    for words in [
+
+    for args in [
         &["--help"][..],
         &["help", "agents"],
         &["help", "lokcs"],
         &["locks", "acquire", "--help"],
         &[],
     ] {
-        transcript.run("", &repository.terminal(), words);
+        transcript.run("", &repository.terminal(), args);
     }
+
     transcript.check("help");
 }
 
@@ -109,14 +113,15 @@ fn help_reads_well() {
 fn only_the_main_help_lists_the_global_options() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     assert!(terminal.run(&["--help"]).stdout.contains("--state-dir"));
-    for words in [
+    for args in [
         &["-h"][..],
         &["locks", "-h"],
         &["locks", "run", "--help"],
         &["help", "tasks", "work"],
     ] {
-        let help = terminal.run(words).stdout;
+        let help = terminal.run(args).stdout;
         assert!(
             !help.contains("--state-dir") && help.contains("Global options: agentcoord --help"),
             "{help}"
@@ -125,7 +130,7 @@ fn only_the_main_help_lists_the_global_options() {
 }
 
 #[test]
-fn reader_that_has_gone_away_is_success() {
+fn closed_pipe_is_not_an_error() {
     let repository = Repository::new();
     let mut child = repository
         .terminal()
@@ -133,6 +138,7 @@ fn reader_that_has_gone_away_is_success() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
+
     // The script is larger than a pipe, and the reader is gone.
     drop(child.stdout.take());
     let output = child.wait_with_output().unwrap();
@@ -141,9 +147,10 @@ fn reader_that_has_gone_away_is_success() {
 }
 
 #[test]
-fn answer_that_cannot_be_written_names_what_is_held_and_how_to_give_it_back() {
+fn failed_output_reports_what_is_held_and_how_to_release_it() {
     let repository = Repository::new();
     let terminal = repository.terminal().flag("--as").flag("ann");
+
     let id = terminal.data(&["tasks", "add", "build it"])["task"]["id"]
         .as_str()
         .unwrap()
@@ -153,35 +160,36 @@ fn answer_that_cannot_be_written_names_what_is_held_and_how_to_give_it_back() {
         (&["locks", "acquire", "a.rs", "b c.rs"][..], locked),
         (&["tasks", "claim"], format!("however, {id} \"build it\" is claimed")),
     ];
-    for (words, fact) in cases {
+
+    for (args, expected) in cases {
         let full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
         let closed = || Stdio::from(std::io::pipe().unwrap().1);
+
         for stdout in [full(), closed()] {
-            let said = terminal.command(words).stdout(stdout).output().unwrap();
-            let stderr = String::from_utf8(said.stderr).unwrap();
-            assert_eq!(said.status.code(), Some(1), "{stderr}");
-            assert!(stderr.contains(&fact), "{stderr}");
+            let output = terminal.command(args).stdout(stdout).output().unwrap();
+            let stderr = String::from_utf8(output.stderr).unwrap();
+            assert_eq!(output.status.code(), Some(1), "{stderr}");
+            assert!(stderr.contains(&expected), "{stderr}");
+
             let (_, undo) = stderr.split_once("undo this   agentcoord ").unwrap();
-            let said = repository.terminal().run(&undo.split_whitespace().collect::<Vec<_>>());
-            assert_eq!(said.exit, 0, "{}", said.stderr);
+            let output = repository.terminal().run(&undo.split_whitespace().collect::<Vec<_>>());
+            assert_eq!(output.exit, 0, "{}", output.stderr);
         }
     }
+
     assert_eq!(terminal.data(&["locks"])["items"], json!([]));
     assert_eq!(terminal.data(&["tasks", "show", &id])["task"]["status"], "pending");
 }
 
 #[test]
-fn tables_are_coloured_only_when_asked_off_a_terminal() {
+fn piped_tables_are_coloured_only_on_request() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     ann.data(&["locks", "acquire", "a"]);
     assert!(!ann.run(&["locks"]).stdout.contains('\u{1b}'));
     assert!(ann.run(&["--color", "always", "locks"]).stdout.contains("\u{1b}[1m"));
-    assert!(
-        !ann.clone()
-            .variable("NO_COLOR", "1")
-            .run(&["locks"])
-            .stdout
-            .contains('\u{1b}')
-    );
+
+    let no_color = ann.variable("NO_COLOR", "1");
+    assert!(!no_color.run(&["locks"]).stdout.contains('\u{1b}'));
 }

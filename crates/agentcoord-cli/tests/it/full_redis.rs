@@ -12,7 +12,7 @@ fn add_tasks(terminal: &Terminal) -> [String; 3] {
     ids.map(|id| id.as_str().unwrap().to_owned())
 }
 
-fn fill(server: &RedisServer) {
+fn exhaust_memory(server: &RedisServer) {
     drop(server.command(&["CONFIG", "SET", "maxmemory", "1"]));
 }
 
@@ -20,28 +20,28 @@ fn count_tasks(terminal: &Terminal) -> usize {
     terminal.data(&["tasks"])["items"].as_array().unwrap().len()
 }
 
-fn assert_doctor_reports_it(terminal: &Terminal) {
-    let said = terminal.run(&["--json", "doctor"]);
-    let output: Value = serde_json::from_str(&said.stdout).unwrap();
-    let checks = output["data"]["checks"].as_array().unwrap();
+fn assert_doctor_reports_full_redis(terminal: &Terminal) {
+    let output = terminal.run(&["--json", "doctor"]);
+    let response: Value = serde_json::from_str(&output.stdout).unwrap();
+    let checks = response["data"]["checks"].as_array().unwrap();
     let check = checks.iter().find(|check| check["about"] == "store").unwrap();
 
-    assert_eq!((said.exit, &check["verdict"]), (8, &"problem".into()), "{check}");
+    assert_eq!((output.exit, &check["verdict"]), (8, &"problem".into()), "{check}");
     assert!(check["next"].as_str().unwrap().contains("maxmemory"), "{check}");
 }
 
 #[test]
-fn the_queue_can_be_drained_and_deleted() {
+fn queue_can_be_drained_and_deleted() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let person = repository.on_redis(&server.url());
     let [cancelled, ..] = add_tasks(&person);
     // An upgrade has the same effect: the server lacks this version's functions, and is too full to load them.
     drop(server.command(&["FUNCTION", "FLUSH"]));
-    fill(&server);
+    exhaust_memory(&server);
 
     let refused = person.agent("bob").start(&["tasks", "add", "new"]);
-    assert_doctor_reports_it(&person);
+    assert_doctor_reports_full_redis(&person);
     person.data(&["export"]);
     person.agent("cat").data(&["tasks", "cancel", &cancelled]);
 
@@ -49,8 +49,8 @@ fn the_queue_can_be_drained_and_deleted() {
     let elsewhere = Repository::new();
     let command = [env!("CARGO_BIN_EXE_agentcoord"), "locks", "acquire", "a.rs"];
     let work = [&["tasks", "work", "--until-empty", "--"], &command[..]].concat();
-    let worked = elsewhere.on_redis(&server.url()).run(&work);
-    assert_eq!(worked.exit, 0, "{}", worked.stderr);
+    let output = elsewhere.on_redis(&server.url()).run(&work);
+    assert_eq!(output.exit, 0, "{}", output.stderr);
 
     let refused = refused.finish();
     assert_eq!(refused.exit, 7);
@@ -62,7 +62,7 @@ fn the_queue_can_be_drained_and_deleted() {
 }
 
 #[test]
-fn the_workspace_can_be_moved_and_purged_even_after_a_restart() {
+fn workspace_can_be_moved_and_purged_even_after_a_restart() {
     let arguments = ["--appendonly", "yes", "--appendfsync", "always"];
     let mut server = RedisServer::start_with(&RedisServer::binaries()[0], &arguments);
     let repository = Repository::new();
@@ -70,7 +70,7 @@ fn the_workspace_can_be_moved_and_purged_even_after_a_restart() {
     add_tasks(&person);
     server.kill9();
     server.restart();
-    fill(&server);
+    exhaust_memory(&server);
     assert_eq!(count_tasks(&person), 3);
 
     person.data(&["store", "use", "sqlite"]);
@@ -83,16 +83,16 @@ fn the_workspace_can_be_moved_and_purged_even_after_a_restart() {
 }
 
 #[test]
-fn a_private_server_is_replaced_by_sqlite_and_still_reported() {
+fn private_server_is_replaced_by_sqlite_and_still_reported() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let person = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     add_tasks(&person);
-    fill(&server);
-    assert_doctor_reports_it(&person);
+    exhaust_memory(&server);
+    assert_doctor_reports_full_redis(&person);
 
     person.agent("bob").data(&["tasks", "add", "new"]);
     assert_eq!(person.data(&["store"])["engine"], "files");
     assert_eq!(count_tasks(&person), 4);
-    assert_doctor_reports_it(&person);
+    assert_doctor_reports_full_redis(&person);
 }

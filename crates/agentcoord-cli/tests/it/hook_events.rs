@@ -57,13 +57,13 @@ fn background_command_is_watched_after_its_tool_has_returned() {
 
         std::fs::write(repository.root().join("src/a.rs"), "generated").unwrap();
 
-        let answer = one.tool("PostToolUse", "Edit", json!({"file_path": "src/b.rs"}));
-        assert!(told(&answer).contains("src/a.rs"), "{argument}: {answer}");
+        let response = one.tool("PostToolUse", "Edit", json!({"file_path": "src/b.rs"}));
+        assert!(told(&response).contains("src/a.rs"), "{argument}: {response}");
     }
 }
 
 #[test]
-fn holder_hears_that_a_script_removed_its_uncommitted_file() {
+fn holder_is_notified_when_a_script_removes_its_uncommitted_file() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
     one.terminal

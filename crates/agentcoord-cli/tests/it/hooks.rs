@@ -1,18 +1,19 @@
-//! The hooks of coding agents, called with the events that the real programs have sent.
+//! Coding agents' hooks, called with the events that the real tools send.
 //!
-//! `compat/events` has these events, byte for byte, or as the documentation of a program shows them. Only their directory
-//! and the id of the session are replaced.
+//! The events in `compat/events` were recorded byte for byte, or taken from a tool's documentation. Only the directory
+//! and the session ID are replaced.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use agentcoord_testkit::released;
 use serde_json::{Value, json};
+use walkdir::WalkDir;
 
 use crate::conversation::{Conversation, refused, told};
 use crate::terminal::{Repository, Said, configure, hook};
 
-/// Where the programs ran when the events were recorded.
+/// The working directory in the recorded events.
 pub(crate) const PLACE: &str = "/w/shop";
 
 /// Returns a recorded event.
@@ -25,25 +26,26 @@ pub(crate) fn recorded(name: &str) -> Value {
 }
 
 /// Adds a linked worktree to a repository.
-fn worktree(repository: &Repository) -> PathBuf {
+fn add_worktree(repository: &Repository) -> PathBuf {
     let private = repository.root().join(".git/worktrees/linked");
     std::fs::create_dir_all(&private).unwrap();
     std::fs::write(private.join("HEAD"), "ref: refs/heads/linked\n").unwrap();
     std::fs::write(private.join("commondir"), "../..\n").unwrap();
+
     let linked = repository.root().with_file_name("linked");
     std::fs::create_dir_all(linked.join("src")).unwrap();
     std::fs::write(linked.join(".git"), format!("gitdir: {}\n", private.display())).unwrap();
     linked
 }
 
-/// The events before an edit, one for each tool that changes files, and the program that sends them.
-const EDITS: [(&str, &str); 19] = [
+/// A coding agent and the event that it sends before an edit, for each tool that changes files.
+const EDIT_EVENTS: [(&str, &str); 19] = [
     ("claude-code", "claude-PreToolUse-Edit"),
     ("claude-code", "claude-PreToolUse-Write"),
     ("claude-code", "claude-subagent-PreToolUse-Edit"),
     ("codex", "codex-PreToolUse-apply_patch"),
     ("codex", "codex-PreToolUse-apply_patch-create"),
-    // Copilot CLI runs the hooks of Claude Code's file.
+    // Copilot CLI runs Claude Code's hooks.
     ("claude-code", "copilot-claudefile-PreToolUse-Edit"),
     ("claude-code", "copilot-claudefile-PreToolUse-Write"),
     ("claude-code", "claude-PreToolUse-Bash"),
@@ -52,7 +54,7 @@ const EDITS: [(&str, &str); 19] = [
     // Our plugins send these.
     ("opencode", "opencode-PreToolUse-edit"),
     ("amp", "amp-PreToolUse-edit"),
-    // These are as the programs document them. VS Code runs the hooks of Claude Code's file too.
+    // These come from the tools' documentation. VS Code runs Claude Code's hooks too.
     ("cursor", "cursor-preToolUse-Write"),
     ("claude-code", "vscode-PreToolUse-replace_string_in_file"),
     ("claude-code", "cursor-preToolUse-Write"),
@@ -62,8 +64,8 @@ const EDITS: [(&str, &str); 19] = [
     ("kiro", "kiro-preToolUse-fs_write"),
 ];
 
-/// The states of a file, and what brings it there. Another agent acts in the same checkout, or in a linked worktree.
-const STATES: [&str; 7] = [
+/// The states a file can be in. Its holder may be in the same checkout ("here") or a linked worktree ("elsewhere").
+const FILE_STATES: [&str; 7] = [
     "free",
     "its own",
     "held here",
@@ -73,8 +75,8 @@ const STATES: [&str; 7] = [
     "store away, held",
 ];
 
-/// Returns the answer to an event while its file is in a state.
-fn in_state(program: &'static str, event: &str, state: &str) -> String {
+/// Puts the event's file in `state`, and returns the hook's response to the event.
+fn response_in_state(program: &'static str, event: &str, state: &str) -> String {
     let repository = Repository::new();
     let one = Conversation::new(&repository, program, "one");
     let mut other = Conversation {
@@ -82,18 +84,19 @@ fn in_state(program: &'static str, event: &str, state: &str) -> String {
         session: "other",
         ..one.clone()
     };
-    let both = || ["src/a.rs", "src/new.rs"].map(|file| other.edit(file));
+
+    let lock_both_files = || ["src/a.rs", "src/new.rs"].map(|file| other.edit(file));
     match state {
         "its own" => drop(one.said(event)),
-        "held here" | "store away, held" => drop(both()),
+        "held here" | "store away, held" => drop(lock_both_files()),
         "held elsewhere" => {
-            other.root = worktree(&repository);
+            other.root = add_worktree(&repository);
             for file in ["src/a.rs", "src/new.rs"] {
                 assert_eq!(other.edit(file), Value::Null);
             }
         }
         "holder dead" => {
-            // The process of the agent is the nearest one above the hook that is known as a coding agent.
+            // An agent's process is the hook's nearest ancestor that's a known coding agent.
             let claude = repository.root().join(".git/claude");
             std::os::unix::fs::symlink("/bin/sh", &claude).unwrap();
             for file in ["src/a.rs", "src/new.rs"] {
@@ -113,6 +116,7 @@ fn in_state(program: &'static str, event: &str, state: &str) -> String {
         }
         _ => {}
     }
+
     if state.starts_with("store away") {
         if state == "store away" {
             other.fire("SessionStart");
@@ -122,49 +126,53 @@ fn in_state(program: &'static str, event: &str, state: &str) -> String {
             std::fs::remove_file(namespace.unwrap().path().join("agentcoord.db")).unwrap();
         }
     }
+
     let Said { stdout, stderr, exit } = one.said(event);
-    let answer = if exit == 0 {
+    let response = if exit == 0 {
         stdout + &stderr
     } else {
         format!("[exit {exit}] {stdout}{stderr}")
     };
-    answer.replace(repository.root().to_str().unwrap(), PLACE)
+    response.replace(repository.root().to_str().unwrap(), PLACE)
 }
 
-/// Returns what the program reads of an answer: its exit code, or its fields and words, and not its sentences.
-fn form(answer: &str) -> Vec<String> {
-    let Ok(answer) = serde_json::from_str::<Value>(answer) else {
-        let code = answer.strip_prefix('[').and_then(|answer| answer.split_once(']'));
+/// Returns the parts of a response that a coding agent parses: the exit code, or the fields and their one-word values.
+fn response_shape(response: &str) -> Vec<String> {
+    let Ok(response) = serde_json::from_str::<Value>(response) else {
+        let code = response.strip_prefix('[').and_then(|response| response.split_once(']'));
         return code.into_iter().map(|(code, _)| code.to_owned()).collect();
     };
-    let word = |field: &String| {
-        let value = answer.pointer(&format!("/{}", field.replace('.', "/")))?;
-        value
-            .as_str()
-            .map_or(!value.is_object(), |text| !text.contains(' '))
-            .then(|| format!("{field} = {value}"))
+
+    let with_value = |field: &String| {
+        let value = response.pointer(&format!("/{}", field.replace('.', "/")))?;
+        let is_keyword = value.as_str().map_or(!value.is_object(), |text| !text.contains(' '));
+        is_keyword.then(|| format!("{field} = {value}"))
     };
-    released::fields(&answer)
+
+    released::fields(&response)
         .into_iter()
-        .map(|field| word(&field).unwrap_or(field))
+        .map(|field| with_value(&field).unwrap_or(field))
         .collect()
 }
 
 #[test]
-fn every_tool_gets_the_answer_of_the_state_of_its_file() {
-    let (mut table, mut forms) = (String::new(), Vec::new());
-    for (program, event) in EDITS {
-        for state in STATES {
-            let answer = in_state(program, event, state);
-            table.push_str(&format!("{event}, {state}: {}\n", answer.trim_end()));
-            forms.extend(
-                form(&answer)
+fn every_edit_tool_gets_the_right_response_in_every_file_state() {
+    let mut table = String::new();
+    let mut shapes = Vec::new();
+
+    for (program, event) in EDIT_EVENTS {
+        for state in FILE_STATES {
+            let response = response_in_state(program, event, state);
+            table.push_str(&format!("{event}, {state}: {}\n", response.trim_end()));
+            shapes.extend(
+                response_shape(&response)
                     .into_iter()
                     .map(|part| format!("{event}, {state}: {part}")),
             );
         }
     }
-    released::check("hooks", forms);
+
+    released::check("hooks", shapes);
     let filters = vec![
         ("namespaces/[0-9a-f]+", "namespaces/[name]"),
         (r"epoch \d+", "epoch [number]"),
@@ -178,13 +186,15 @@ fn every_tool_gets_the_answer_of_the_state_of_its_file() {
 fn hook_succeeds_silently_on_unexpected_input() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let edit = recorded("claude-PreToolUse-Edit").to_string();
-    let foreign = |change: fn(&mut Value)| {
+    let altered_edit = |change: fn(&mut Value)| {
         let mut event = recorded("claude-PreToolUse-Edit");
         change(&mut event);
         event.to_string()
     };
-    for (words, text) in [
+
+    for (args, text) in [
         (&["hook"][..], edit.as_str()),
         (&["hook", "unheard-of"], &edit),
         (&["hook", "--nonsense"], &edit),
@@ -193,33 +203,33 @@ fn hook_succeeds_silently_on_unexpected_input() {
         (&["hook", "codex"], "\0"),
         (
             &["hook", "claude-code"],
-            &foreign(|event| event["tool_name"] = json!("Unheard")),
+            &altered_edit(|event| event["tool_name"] = json!("Unheard")),
         ),
         (
             &["hook", "claude-code"],
-            &foreign(|event| event["tool_input"] = json!(["?"])),
+            &altered_edit(|event| event["tool_input"] = json!(["?"])),
         ),
         (
             &["hook", "claude-code"],
-            &foreign(|event| event["cwd"] = json!("/nowhere")),
+            &altered_edit(|event| event["cwd"] = json!("/nowhere")),
         ),
         (
             &["hook", "claude-code"],
-            &foreign(|event| event["cursor_version"] = json!("3.13")),
+            &altered_edit(|event| event["cursor_version"] = json!("3.13")),
         ),
         (
             &["hook", "claude-code"],
-            &foreign(|event| event["hook_event_name"] = json!("Unheard")),
+            &altered_edit(|event| event["hook_event_name"] = json!("Unheard")),
         ),
         (&["hook", "claude-code", "--newer", "flag"], &edit),
         (&["--json", "hook", "claude-code"], ""),
     ] {
-        let said = hook(&terminal, words, text.as_bytes());
+        let output = hook(&terminal, args, text.as_bytes());
         assert_eq!(
-            (said.exit, said.stdout.as_str()),
+            (output.exit, output.stdout.as_str()),
             (0, ""),
-            "{words:?} {text}: {}",
-            said.stderr
+            "{args:?} {text}: {}",
+            output.stderr
         );
     }
 }
@@ -228,6 +238,7 @@ fn hook_succeeds_silently_on_unexpected_input() {
 fn agent_has_one_name_in_its_hooks_and_shells() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
+
     one.edit("src/a.rs");
     let shell = one.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
     assert_eq!(shell.data(&["me"])["locks"]["items"][0]["path"], "src/a.rs");
@@ -235,33 +246,39 @@ fn agent_has_one_name_in_its_hooks_and_shells() {
 }
 
 #[test]
-fn subagents_exclude_each_other_and_their_locks_end_with_them() {
+fn subagents_exclude_each_other_and_release_their_locks_when_they_stop() {
     let repository = Repository::new();
     let main = Conversation::new(&repository, "claude-code", "one");
-    let (first, second) = (main.subagent("a1"), main.subagent("b2"));
+    let first = main.subagent("a1");
+    let second = main.subagent("b2");
+
     assert_eq!(main.edit("src/a.rs"), Value::Null);
+
     let name = told(&first.fire("SubagentStart")).split(' ').nth(2).unwrap().to_owned();
     assert!(name.starts_with("explore-"), "{name}");
     assert_eq!(
         first.edit("src/a.rs"),
         Value::Null,
-        "its agent's lock does not block it"
+        "its parent's lock does not block it"
     );
     assert!(refused(&second.edit("src/a.rs")).contains(&format!("src/a.rs is locked by {name}")));
+
     assert_eq!(first.fire("SubagentStop"), Value::Null);
     assert_eq!(second.edit("src/a.rs"), Value::Null);
+
     main.fire("SessionEnd");
     assert_eq!(
         main.terminal.data(&["agents"])["items"],
         json!([]),
-        "the session ends all of them"
+        "ending the session deregisters all of them"
     );
 }
 
 #[test]
-fn session_ends_with_everything_that_it_holds() {
+fn session_end_releases_locks_and_tasks() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
+
     one.terminal.data(&["tasks", "add", "Rotate keys"]);
     one.edit("src/a.rs");
     one.terminal
@@ -271,6 +288,7 @@ fn session_ends_with_everything_that_it_holds() {
     assert_eq!(one.fire("SessionEnd"), Value::Null);
     assert_eq!(one.terminal.data(&["locks"])["items"], json!([]));
     assert_eq!(one.terminal.data(&["tasks"])["items"][0]["status"], "pending");
+
     let other = Conversation::new(&repository, "codex", "never seen");
     assert_eq!(other.fire("SessionEnd"), Value::Null);
     assert_eq!(
@@ -284,15 +302,15 @@ fn session_ends_with_everything_that_it_holds() {
 }
 
 #[test]
-fn refused_file_is_told_once_when_it_is_free() {
+fn blocked_agent_is_notified_once_when_the_file_is_free() {
     let repository = Repository::new();
-    let (one, two) = (
-        Conversation::new(&repository, "claude-code", "one"),
-        Conversation::new(&repository, "claude-code", "two"),
-    );
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let two = Conversation::new(&repository, "claude-code", "two");
+
     one.edit("src/a.rs");
     refused(&two.edit("src/a.rs"));
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
+
     one.fire("SessionEnd");
     assert_eq!(
         told(&two.fire("UserPromptSubmit")),
@@ -302,59 +320,63 @@ fn refused_file_is_told_once_when_it_is_free() {
 }
 
 #[test]
-fn messages_are_told_once_and_urgent_ones_after_a_tool() {
+fn messages_are_delivered_once_and_urgent_ones_after_a_tool_call() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
+
     one.fire("SessionStart");
-    let to = format!("@{}", one.name());
+    let recipient = format!("@{}", one.name());
     let ada = one.terminal.agent("ada");
-    ada.data(&["board", "post", "Later", "read this later", "--to", &to]);
+    ada.data(&["board", "post", "Later", "read this later", "--to", &recipient]);
     assert_eq!(one.shell("PostToolUse", "ls"), Value::Null);
+
     ada.data(&[
         "board",
         "post",
         "Now",
         "stop at once",
         "--to",
-        &to,
+        &recipient,
         "--priority",
         "high",
     ]);
-    let now = one.shell("PostToolUse", "ls");
+    let after_tool = one.shell("PostToolUse", "ls");
     assert!(
-        told(&now).contains("stop at once") && !told(&now).contains("later"),
-        "{now}"
+        told(&after_tool).contains("stop at once") && !told(&after_tool).contains("later"),
+        "{after_tool}"
     );
     assert_eq!(one.shell("PostToolUse", "ls"), Value::Null);
-    let prompt = one.fire("UserPromptSubmit");
+
+    let at_prompt = one.fire("UserPromptSubmit");
     assert!(
-        told(&prompt).contains("read this later") && !told(&prompt).contains("stop"),
-        "{prompt}"
+        told(&at_prompt).contains("read this later") && !told(&at_prompt).contains("stop"),
+        "{at_prompt}"
     );
     assert_eq!(one.fire("UserPromptSubmit"), Value::Null);
 }
 
 #[test]
-fn command_that_changes_the_whole_checkout_is_refused_while_others_hold_files_in_it() {
+fn checkout_wide_command_is_refused_while_others_hold_files() {
     let repository = Repository::new();
-    let (one, mut two) = (
-        Conversation::new(&repository, "claude-code", "one"),
-        Conversation::new(&repository, "codex", "two"),
-    );
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let mut two = Conversation::new(&repository, "codex", "two");
+
     one.edit("src/a.rs");
     assert_eq!(
         one.shell("PreToolUse", "git stash"),
         Value::Null,
         "these are its own files"
     );
-    let reason = two.shell("PreToolUse", "cargo test; git stash");
+
+    let response = two.shell("PreToolUse", "cargo test; git stash");
     assert!(
-        refused(&reason).starts_with("`git stash push` affects the whole checkout, where other"),
-        "{reason}"
+        refused(&response).starts_with("`git stash push` affects the whole checkout, where other"),
+        "{response}"
     );
     assert!(refused(&two.shell("PreToolUse", "echo x >> src/a.rs")).contains("locked by claude-"));
     assert_eq!(two.shell("PreToolUse", "cat src/a.rs > src/b.rs"), Value::Null);
-    two.root = worktree(&repository);
+
+    two.root = add_worktree(&repository);
     assert_eq!(
         two.shell("PreToolUse", "git stash"),
         Value::Null,
@@ -362,69 +384,72 @@ fn command_that_changes_the_whole_checkout_is_refused_while_others_hold_files_in
     );
 }
 
-/// Changes a file until its time is later than all that has happened before: the clock of files has ticks.
+/// Rewrites a file until its ctime advances, because file timestamps are coarse.
 pub(crate) fn change(path: &Path) {
-    let changed = || {
+    let rewrite = || {
         std::fs::write(path, "changed").unwrap();
-        let file = path.metadata().unwrap();
-        (file.ctime(), file.ctime_nsec())
+        let metadata = path.metadata().unwrap();
+        (metadata.ctime(), metadata.ctime_nsec())
     };
-    let first = changed();
-    while changed() == first {}
+
+    let first = rewrite();
+    while rewrite() == first {}
 }
 
 #[test]
-fn both_agents_are_told_when_a_command_has_changed_a_held_file() {
+fn both_agents_are_warned_when_a_command_changes_a_held_file() {
     let repository = Repository::new();
-    let (one, two) = (
-        Conversation::new(&repository, "claude-code", "one"),
-        Conversation::new(&repository, "codex", "two"),
-    );
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let two = Conversation::new(&repository, "codex", "two");
+
     one.edit("src/a.rs");
     one.edited("src/a.rs");
     assert_eq!(two.shell("PreToolUse", "./format-everything"), Value::Null);
+
     change(&repository.root().join("src/a.rs"));
-    let told_two = two.shell("PostToolUse", "./format-everything");
+    let runner_response = two.shell("PostToolUse", "./format-everything");
     assert!(
-        told(&told_two).contains("is editing, was changed while your command was running"),
-        "{told_two}"
+        told(&runner_response).contains("is editing, was changed while your command was running"),
+        "{runner_response}"
     );
-    let told_one = one.shell("PostToolUse", "ls");
+
+    let holder_response = one.shell("PostToolUse", "ls");
     assert!(
-        told(&told_one).contains("src/a.rs, which you hold, was changed"),
-        "{told_one}"
+        told(&holder_response).contains("src/a.rs, which you hold, was changed"),
+        "{holder_response}"
     );
     assert_eq!(two.shell("PostToolUse", "ls"), Value::Null);
 }
 
 #[test]
-fn agents_in_two_checkouts_are_both_told_that_they_will_meet() {
+fn agents_in_two_checkouts_are_both_warned_of_a_future_merge() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
     let two = Conversation {
-        root: worktree(&repository),
+        root: add_worktree(&repository),
         session: "two",
         ..one.clone()
     };
+
     assert_eq!(one.edit("src/a.rs"), Value::Null);
     assert!(told(&two.edit("src/a.rs")).contains("in another checkout, so your changes will have to be merged"));
-    assert_eq!(two.edit("src/a.rs"), Value::Null, "it is told once");
+    assert_eq!(two.edit("src/a.rs"), Value::Null, "the warning is shown once");
     assert!(
         told(&one.fire("UserPromptSubmit")).contains("in another checkout, so your changes will have to be merged")
     );
-    let person = one.terminal.agent("ada").run(&["locks", "acquire", "src/a.rs"]);
-    assert_eq!(
-        person.exit, 4,
-        "a lock that an agent takes itself holds in all checkouts"
-    );
+
+    let output = one.terminal.agent("ada").run(&["locks", "acquire", "src/a.rs"]);
+    assert_eq!(output.exit, 4, "an explicit lock applies to all checkouts");
 }
 
 #[test]
-fn agent_is_reminded_once_of_what_it_has_taken_itself() {
+fn agent_is_reminded_once_of_its_explicit_locks() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
+
     one.edit("src/a.rs");
-    assert_eq!(one.fire("Stop"), Value::Null, "locks of hooks end by themselves");
+    assert_eq!(one.fire("Stop"), Value::Null, "automatic locks need no reminder");
+
     one.terminal
         .clone()
         .variable("CLAUDE_CODE_SESSION_ID", "one")
@@ -438,18 +463,19 @@ fn agent_is_reminded_once_of_what_it_has_taken_itself() {
 }
 
 #[test]
-fn mode_of_a_repository_decides_what_hooks_do() {
+fn hooks_mode_determines_how_conflicts_are_handled() {
     let repository = Repository::new();
-    let (one, two) = (
-        Conversation::new(&repository, "claude-code", "one"),
-        Conversation::new(&repository, "claude-code", "two"),
-    );
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let two = Conversation::new(&repository, "claude-code", "two");
+
     one.edit("src/a.rs");
     configure(&repository.root(), "[hooks]\nmode = 'warn'\n");
     let warning = two.edit("src/a.rs");
     assert!(told(&warning).contains("src/a.rs is locked by claude-"), "{warning}");
+
     configure(&repository.root(), "[hooks]\nmode = 'off'\n");
     assert_eq!(two.edit("src/a.rs"), Value::Null);
+
     configure(&repository.root(), "[hooks]\nmode = 'strict'\n");
     let broken = two.edit("src/b.rs");
     assert!(
@@ -457,55 +483,62 @@ fn mode_of_a_repository_decides_what_hooks_do() {
             && told(&broken).contains("expected one of auto, warn, off"),
         "{broken}"
     );
-    assert_eq!(two.edit("src/b.rs"), Value::Null, "it is told once a session");
+    assert_eq!(
+        two.edit("src/b.rs"),
+        Value::Null,
+        "the warning is shown once per session"
+    );
 }
 
 #[test]
-fn unknown_key_of_a_repository_switches_no_protection_off() {
+fn unknown_config_key_does_not_disable_protection() {
     let repository = Repository::new();
     configure(&repository.root(), "new_key = 'x'\n[hooks]\nnew_key = 'x'\n");
-    let (one, two) = (
-        Conversation::new(&repository, "claude-code", "one"),
-        Conversation::new(&repository, "claude-code", "two"),
-    );
+    let one = Conversation::new(&repository, "claude-code", "one");
+    let two = Conversation::new(&repository, "claude-code", "two");
+
     one.edit("src/a.rs");
     assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
 }
 
 #[test]
-fn settings_without_approval_let_edits_pass_and_are_told_once() {
+fn untrusted_settings_allow_edits_with_one_warning() {
     let repository = Repository::new();
     configure(
         &repository.root(),
         "namespace = 'theirs'\n[hooks]\non_error = 'closed'\n",
     );
     let one = Conversation::new(&repository, "claude-code", "one");
+
     let first = one.edit("src/a.rs");
     assert!(told(&first).contains("which a person must approve first"), "{first}");
     assert_eq!(one.edit("src/a.rs"), Value::Null);
 }
 
 #[test]
-fn unavailable_store_closes_files_only_where_that_is_set() {
+fn unavailable_backend_blocks_edits_only_if_configured_to() {
     let repository = Repository::new();
     let mut one = Conversation::new(&repository, "claude-code", "one");
     one.terminal = repository
         .bare()
         .variable("AGENTCOORD_BACKEND", "redis")
         .variable("REDIS_URL", "redis://127.0.0.1:1");
-    let open = one.edit("src/a.rs");
+
+    let response = one.edit("src/a.rs");
     assert!(
-        told(&open).starts_with("AgentCoord isn't protecting your edits right now"),
-        "{open}"
+        told(&response).starts_with("AgentCoord isn't protecting your edits right now"),
+        "{response}"
     );
+
     one.terminal = one.terminal.variable("AGENTCOORD_HOOKS_ON_ERROR", "closed");
     assert!(refused(&one.edit("src/a.rs")).contains("hooks.on_error is `closed`"));
 }
 
 #[test]
-fn brief_is_short_also_among_200_agents() {
+fn brief_stays_short_with_200_agents() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "claude-code", "one");
+
     for number in 0..200 {
         let agent = one.terminal.agent(&format!("agent-{number}"));
         agent.data(&[
@@ -518,8 +551,9 @@ fn brief_is_short_also_among_200_agents() {
             agent.data(&["locks", "acquire", &format!("src/part-{number}.rs")]);
         }
     }
-    let begin = one.fire("SessionStart");
-    let brief = told(&begin);
+
+    let response = one.fire("SessionStart");
+    let brief = told(&response);
     assert!(
         brief.len() <= 1_600 && brief.lines().count() <= 40,
         "{} bytes: {brief}",
@@ -529,9 +563,10 @@ fn brief_is_short_also_among_200_agents() {
 }
 
 #[test]
-fn hook_keeps_nothing_of_its_environment() {
+fn hook_does_not_store_its_environment() {
     let repository = Repository::new();
     let mut one = Conversation::new(&repository, "claude-code", "one");
+
     one.terminal = one
         .terminal
         .variable("ANTHROPIC_API_KEY", "sk-secret")
@@ -539,21 +574,15 @@ fn hook_keeps_nothing_of_its_environment() {
     for event in ["SessionStart", "UserPromptSubmit", "Stop"] {
         one.fire(event);
     }
+
     one.edit("src/a.rs");
     one.edited("src/a.rs");
-    let mut dirs = vec![repository.root().join(".git")];
-    while let Some(dir) = dirs.pop() {
-        for entry in std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
-            if entry.is_dir() {
-                dirs.push(entry);
-            } else if entry.is_file() {
-                let bytes = std::fs::read(&entry).unwrap();
-                assert!(
-                    !bytes.windows(9).any(|part| part == b"sk-secret"),
-                    "{}",
-                    entry.display()
-                );
-            }
+
+    for entry in WalkDir::new(repository.root().join(".git")) {
+        let path = entry.unwrap().into_path();
+        if path.is_file() {
+            let bytes = std::fs::read(&path).unwrap();
+            assert!(!bytes.windows(9).any(|part| part == b"sk-secret"), "{}", path.display());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A running `agentcoord serve`, and a client that sends exactly the headers of a test.
+//! A running `agentcoord serve`, and a client that sends only the headers that a test specifies.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Running, Terminal};
 
-/// The token of scripts in the tests.
+/// The bearer token that scripts authenticate with.
 pub(crate) const TOKEN: &str = "a-token-for-scripts";
 
 /// A running server.
@@ -17,11 +17,11 @@ pub(crate) struct Server {
     stderr: BufReader<ChildStderr>,
     /// Its address and port.
     pub(crate) address: String,
-    /// The one-time code that it showed last.
+    /// The one-time code that it printed most recently.
     pub(crate) code: String,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
@@ -36,8 +36,8 @@ impl Server {
     }
 
     /// Starts a server with this command line.
-    pub(crate) fn run(terminal: &Terminal, words: &[&str]) -> Self {
-        let mut running = terminal.clone().variable("AGENTCOORD_SERVE_TOKEN", TOKEN).start(words);
+    pub(crate) fn run(terminal: &Terminal, args: &[&str]) -> Self {
+        let mut running = terminal.clone().variable("AGENTCOORD_SERVE_TOKEN", TOKEN).start(args);
         let stderr = BufReader::new(running.child().stderr.take().unwrap());
         let mut server = Self {
             running,
@@ -49,20 +49,23 @@ impl Server {
         server
     }
 
-    /// Reads what the server writes up to an address, and returns the line.
+    /// Reads stderr up to the line that contains `text`, and returns it. If it has a sign-in link, remembers that.
     pub(crate) fn read_up_to(&mut self, text: &str) -> String {
         let mut line = String::new();
         while !line.contains(text) {
             line.clear();
             assert!(
                 self.stderr.read_line(&mut line).unwrap() > 0,
-                "the server ended before it wrote {text}"
+                "the server exited before it wrote {text}"
             );
         }
-        if let Some((_, invitation)) = line.split_once("://") {
-            let (address, code) = invitation.trim().split_once("/#").unwrap();
-            (self.address, self.code) = (address.to_owned(), code.to_owned());
+
+        if let Some((_, link)) = line.split_once("://") {
+            let (address, code) = link.trim().split_once("/#").unwrap();
+            self.address = address.to_owned();
+            self.code = code.to_owned();
         }
+
         line
     }
 
@@ -100,7 +103,7 @@ impl Server {
         )
     }
 
-    /// Trades a one-time code.
+    /// Exchanges a one-time code for a session.
     pub(crate) fn enter(&self, code: &str) -> Reply {
         self.send(
             "POST /session",
@@ -114,10 +117,10 @@ impl Server {
     }
 }
 
-/// The header of requests with JSON.
+/// The header for a JSON request body.
 pub(crate) const JSON: &str = "Content-Type: application/json";
 
-/// Returns the header of scripts.
+/// Returns the header that authenticates a script.
 pub(crate) fn bearer() -> String {
     format!("Authorization: Bearer {TOKEN}")
 }
@@ -135,18 +138,19 @@ pub(crate) fn open(address: &str, line: &str, headers: &[&str], body: &str) -> B
     BufReader::new(connection)
 }
 
-/// Sends a request, and reads the whole answer.
+/// Sends a request, and reads the whole response.
 pub(crate) fn send(address: &str, line: &str, headers: &[&str], body: &str) -> Reply {
     let mut connection = open(address, line, headers, body);
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
-        assert!(connection.read_line(&mut head).unwrap() > 0, "{line}: no answer");
+        assert!(connection.read_line(&mut head).unwrap() > 0, "{line}: no response");
     }
+
     let head = head.to_lowercase();
     let length = head
         .lines()
         .find_map(|line| line.strip_prefix("content-length:"))
-        .map(|n| n.trim().parse().unwrap());
+        .map(|value| value.trim().parse().unwrap());
     let mut body = vec![0; length.unwrap_or(0)];
     connection.read_exact(&mut body).unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();

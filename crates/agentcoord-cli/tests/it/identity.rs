@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Terminal};
 
-/// Returns the terminal of a conversation of Claude Code.
+/// Returns a shell inside a Claude Code conversation.
 fn conversation(repository: &Repository, id: &str) -> Terminal {
     repository
         .terminal()
@@ -16,11 +16,14 @@ fn conversation(repository: &Repository, id: &str) -> Terminal {
 }
 
 #[test]
-fn conversation_of_a_coding_agent_is_an_agent_without_being_told() {
+fn coding_agents_conversation_is_identified_automatically() {
     let repository = Repository::new();
-    let (one, two) = (conversation(&repository, "one"), conversation(&repository, "two"));
+    let one = conversation(&repository, "one");
+    let two = conversation(&repository, "two");
+
     let name = one.data(&["me"])["name"].as_str().unwrap().to_owned();
     assert!(name.starts_with("claude-"), "{name}");
+
     one.data(&["locks", "acquire", "a"]);
     assert_eq!(
         two.run(&["locks", "acquire", "a"]).exit,
@@ -28,22 +31,25 @@ fn conversation_of_a_coding_agent_is_an_agent_without_being_told() {
         "the other conversation holds it"
     );
     assert_ne!(two.data(&["me"])["name"], json!(name));
-    let mine = conversation(&repository, "one").data(&["me"]);
+
+    let me = conversation(&repository, "one").data(&["me"]);
     assert_eq!(
-        (&mine["name"], &mine["locks"]["items"][0]["path"]),
+        (&me["name"], &me["locks"]["items"][0]["path"]),
         (&json!(name), &json!("a")),
-        "a new shell goes on"
+        "a new shell is the same agent"
     );
-    // A conversation never acts as the person of the terminal.
+
+    // A conversation never acts as the person at the terminal.
     one.data(&["board", "post", "Hello", "from an agent"]);
     assert_eq!(one.data(&["board"])["items"][0]["posted_by"], format!("agent:{name}"));
 }
 
-/// There are 32 names for the conversations of one program.
+/// Each coding agent has 32 generated names.
 #[test]
 fn conversations_with_the_same_generated_name_are_different_agents() {
     let repository = Repository::new();
     let name = |id: u32| conversation(&repository, &id.to_string()).data(&["me"])["name"].to_string();
+
     let names: std::collections::BTreeSet<String> = (0..33).map(name).collect();
     assert_eq!(names.len(), 33, "{names:?}");
     assert!(
@@ -52,49 +58,55 @@ fn conversations_with_the_same_generated_name_are_different_agents() {
     );
 }
 
-/// Some programs export no session id. Their process identifies the conversation.
+/// Some coding agents don't export a session ID.
 #[test]
-fn process_of_a_coding_agent_is_a_conversation() {
+fn conversation_without_a_session_id_is_identified_by_its_process() {
     let repository = Repository::new();
     let program = repository.root().join("opencode");
     std::os::unix::fs::symlink("/bin/sh", &program).unwrap();
-    let ask = format!("{} --json me; {0} --json me", env!("CARGO_BIN_EXE_agentcoord"));
+
+    let script = format!("{} --json me; {0} --json me", env!("CARGO_BIN_EXE_agentcoord"));
     let names = || {
         let output = repository
             .terminal()
             .variable("OPENCODE", "1")
             .program(&program)
-            .args(["-c", &ask])
+            .args(["-c", &script])
             .output();
         let stdout = String::from_utf8(output.unwrap().stdout).unwrap();
-        let answers = stdout
+        let reported = stdout
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).unwrap()["data"]["name"].take());
-        answers
+        reported
             .map(|name| name.as_str().unwrap().to_owned())
             .collect::<Vec<_>>()
     };
-    let (one, two) = (names(), names());
+
+    let one = names();
+    let two = names();
     assert!(one[0].starts_with("opencode-") && one[0] == one[1], "{one:?}");
     assert_ne!(one[0], two[0]);
 }
 
 #[test]
-fn name_belongs_to_one_conversation_as_long_as_its_agent_lives() {
+fn name_belongs_to_one_conversation_until_it_deregisters() {
     let repository = Repository::new();
-    let (one, two) = (conversation(&repository, "one"), conversation(&repository, "two"));
+    let one = conversation(&repository, "one");
+    let two = conversation(&repository, "two");
+
     one.data(&["--as", "reviewer", "locks", "acquire", "a"]);
-    for words in [
+    for args in [
         &["--as", "reviewer", "locks", "acquire", "b"][..],
         &["agents", "register", "reviewer"],
     ] {
-        let said = two.run(words);
+        let output = two.run(args);
         assert!(
-            said.exit == 5 && said.stderr.contains("agentcoord --as reviewer-2"),
+            output.exit == 5 && output.stderr.contains("agentcoord --as reviewer-2"),
             "{}",
-            said.stderr
+            output.stderr
         );
     }
+
     one.data(&["--as", "reviewer", "agents", "deregister"]);
     two.data(&["--as", "reviewer", "locks", "acquire", "b"]);
     assert_eq!(
@@ -105,110 +117,119 @@ fn name_belongs_to_one_conversation_as_long_as_its_agent_lives() {
 }
 
 #[test]
-fn name_that_a_terminal_shares_with_a_conversation_is_said_to_be_shared() {
+fn terminal_is_warned_when_it_shares_a_name_with_a_conversation() {
     let repository = Repository::new();
     conversation(&repository, "one").data(&["--as", "reviewer", "locks", "acquire", "a"]);
-    let said = repository
+
+    let output = repository
         .terminal()
         .run(&["--as", "reviewer", "locks", "acquire", "a"]);
     assert!(
-        said.exit == 0 && said.stdout.starts_with("already yours: a"),
+        output.exit == 0 && output.stdout.starts_with("already yours: a"),
         "{}{}",
-        said.stdout,
-        said.stderr
+        output.stdout,
+        output.stderr
     );
     assert!(
-        said.stderr
+        output
+            .stderr
             .contains("another shell is also using the agent name reviewer"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn lock_that_a_name_has_already_is_shown_with_its_time_and_reason() {
+fn reacquired_lock_is_shown_with_its_age_and_reason() {
     let repository = Repository::new();
     let twin = repository.terminal().flag("--as").flag("twin");
+
     twin.data(&["locks", "acquire", "t.txt", "-m", "from one shell"]);
-    let said = twin.run(&["locks", "acquire", "t.txt", "-m", "from another one"]);
+    let output = twin.run(&["locks", "acquire", "t.txt", "-m", "from another one"]);
     assert!(
-        said.stdout.contains("locked just now for \"from one shell\""),
+        output.stdout.contains("locked just now for \"from one shell\""),
         "{}",
-        said.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn evicted_agent_is_told_why_by_its_next_call() {
+fn evicted_agent_sees_the_reason_on_its_next_call() {
     let repository = Repository::new();
     let amber = repository.terminal().flag("--as").flag("amber");
-    for verb in [&["locks", "release", "--all"][..], &["locks", "acquire", "b"]] {
+
+    // Only the release depends on what the agent held, so only that fails.
+    for (args, exit) in [(&["locks", "release", "--all"][..], 9), (&["locks", "acquire", "b"], 0)] {
         amber.data(&["locks", "acquire", "a"]);
         let evicted = repository
             .terminal()
             .run(&["agents", "evict", "amber", "-m", "it hangs", "--by", "ada"]);
         assert_eq!(evicted.exit, 0, "{}", evicted.stderr);
-        let said = amber.run(verb);
+
+        let output = amber.run(args);
         assert!(
-            said.stderr.contains("evicted by human:ada: it hangs"),
+            output.stderr.contains("evicted by human:ada: it hangs"),
             "{}",
-            said.stderr
+            output.stderr
         );
-        assert_eq!(
-            said.exit,
-            if verb[1] == "release" { 9 } else { 0 },
-            "it relied on what it held, or not"
-        );
+        assert_eq!(output.exit, exit, "{args:?}");
     }
-    assert_eq!(amber.run(&["locks", "acquire", "b"]).stderr, "", "it is told once");
+
+    assert_eq!(
+        amber.run(&["locks", "acquire", "b"]).stderr,
+        "",
+        "the notice is shown once"
+    );
 }
 
 #[test]
-fn agent_that_has_lost_a_lock_is_told_why_by_its_next_call() {
+fn agent_that_lost_a_lock_sees_the_reason_on_its_next_call() {
     let repository = Repository::new();
     let amber = repository.terminal().flag("--as").flag("amber");
+
     amber.data(&["locks", "acquire", "a", "b"]);
     let revoked = repository
         .terminal()
         .run(&["locks", "revoke", "a", "-m", "needed", "--by", "ada"]);
     assert_eq!(revoked.exit, 0, "{}", revoked.stderr);
-    let said = amber.run(&["locks", "release", "a"]);
+
+    let output = amber.run(&["locks", "release", "a"]);
     assert!(
-        said.stderr.contains("human:ada revoked the lock on a: needed") && said.exit == 9,
+        output.stderr.contains("human:ada revoked the lock on a: needed") && output.exit == 9,
         "{}",
-        said.stderr
+        output.stderr
     );
+
     amber.data(&["locks", "acquire", "short", "--ttl", "1s"]);
     repository.terminal().until(&["locks"], |data| data["total"] == 1);
-    // Any change settles what has expired.
+
+    // Any write processes expired locks.
     repository.terminal().data(&["tasks", "add", "anything"]);
     assert!(amber.run(&["me"]).stderr.contains("the lock on short has expired"));
-    assert_eq!(amber.run(&["me"]).stderr, "", "it is told once");
+    assert_eq!(amber.run(&["me"]).stderr, "", "the notice is shown once");
 }
 
 #[test]
-fn claim_names_the_tasks_that_the_agent_still_has() {
+fn claim_mentions_the_agents_other_tasks() {
     let repository = Repository::new();
     let amber = repository.terminal().flag("--as").flag("amber");
+
     for title in ["first", "second"] {
         amber.data(&["tasks", "add", title]);
     }
+
     assert_eq!(amber.run(&["tasks", "claim"]).stderr, "");
-    assert!(
-        amber
-            .run(&["tasks", "claim"])
-            .stderr
-            .contains("amber has other claimed tasks: "),
-        "the first task"
-    );
+    let stderr = amber.run(&["tasks", "claim"]).stderr;
+    assert!(stderr.contains("amber has other claimed tasks: "), "{stderr}");
     assert_eq!(amber.data(&["me"])["tasks"]["items"].as_array().unwrap().len(), 2);
 }
 
 #[test]
-fn reading_registers_no_agent() {
+fn read_only_commands_register_no_agent() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    for words in [
+
+    for args in [
         &["status"][..],
         &["locks"],
         &["locks", "show", "a"],
@@ -216,17 +237,19 @@ fn reading_registers_no_agent() {
         &["hung"],
         &["config", "show"],
     ] {
-        ann.data(words);
+        ann.data(args);
     }
+
     assert_eq!(ann.run(&["locks", "verify", "a", "--token", "1"]).exit, 9);
     assert_eq!(ann.run(&["locks", "release", "--all"]).exit, 3);
     assert_eq!(ann.data(&["agents", "list", "--all"])["items"], json!([]));
 }
 
 #[test]
-fn agent_that_left_comes_back_under_its_name_with_empty_hands() {
+fn deregistered_agent_returns_with_its_name_but_no_locks() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     ann.data(&["locks", "acquire", "a"]);
     assert_eq!(ann.data(&["agents", "deregister"])["agent"]["state"], "gone");
     assert_eq!(ann.data(&["locks"])["items"], json!([]));
@@ -235,15 +258,17 @@ fn agent_that_left_comes_back_under_its_name_with_empty_hands() {
         9,
         "it holds nothing any more"
     );
+
     ann.data(&["locks", "acquire", "b"]);
     assert_eq!(ann.data(&["agents"])["items"][0]["name"], "ann");
 }
 
 #[test]
-fn agent_says_what_it_does() {
+fn agent_can_describe_its_role_and_work() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let words = [
+
+    let args = [
         "agents",
         "register",
         "--role",
@@ -253,11 +278,12 @@ fn agent_says_what_it_does() {
         "--working-on",
         "keys",
     ];
-    let agent = ann.data(&words)["agent"].take();
+    let agent = ann.data(&args)["agent"].take();
     assert_eq!(
         (&agent["role"], &agent["capabilities"]),
         (&json!("Engineer"), &json!(["rust"]))
     );
+
     let agent = ann.data(&["agents", "update", "--status", "compiling", "--busy-for", "10m"])["agent"].take();
     assert_eq!(
         (&agent["state"], &agent["working_on"], &agent["status"]),
@@ -268,9 +294,10 @@ fn agent_says_what_it_does() {
 }
 
 #[test]
-fn agent_that_is_here_keeps_its_role_and_capabilities() {
+fn registered_agent_cannot_change_its_role_or_capabilities() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     let id = ann.data(&["agents", "register", "--capability", "rust", "--capability", "gpu"])["agent"]["id"].take();
     let same = ann.data(&[
         "agents",
@@ -282,23 +309,27 @@ fn agent_that_is_here_keeps_its_role_and_capabilities() {
         "--capability",
         "rust",
     ]);
-    assert_eq!(same["agent"]["id"], id, "the same again goes on");
-    for asked in [["--role", "Engineer"], ["--capability", "gpu"]] {
-        let said = ann.run(&[&["agents", "register", "--working-on", "keys"][..], &asked].concat());
-        assert_eq!(said.exit, 5, "{}", said.stderr);
+    assert_eq!(same["agent"]["id"], id, "an identical registration keeps the agent");
+
+    for change in [["--role", "Engineer"], ["--capability", "gpu"]] {
+        let output = ann.run(&[&["agents", "register", "--working-on", "keys"][..], &change].concat());
+        assert_eq!(output.exit, 5, "{}", output.stderr);
         assert!(
-            said.stderr
+            output
+                .stderr
                 .contains("capabilities rust, gpu; to change them, end its session first"),
             "{}",
-            said.stderr
+            output.stderr
         );
-        assert!(said.stderr.contains("agents deregister"), "{}", said.stderr);
+        assert!(output.stderr.contains("agents deregister"), "{}", output.stderr);
     }
+
     assert_eq!(
         ann.data(&["agents", "show", "ann"])["agent"]["working_on"],
         json!(null),
         "nothing was written"
     );
+
     ann.data(&["agents", "deregister"]);
     let agent = ann.data(&["agents", "register", "--role", "Engineer", "--capability", "gpu"])["agent"].take();
     assert_eq!(
@@ -308,9 +339,10 @@ fn agent_that_is_here_keeps_its_role_and_capabilities() {
 }
 
 #[test]
-fn person_without_login_variables_has_the_name_of_the_system() {
+fn person_without_login_variables_gets_the_system_user_name() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let name = terminal.program("id").arg("-un").output().unwrap().stdout;
     terminal.data(&["board", "post", "Hello"]);
     let expected = format!("human:{}", String::from_utf8(name).unwrap().trim());
@@ -318,22 +350,25 @@ fn person_without_login_variables_has_the_name_of_the_system() {
 }
 
 #[test]
-fn two_shells_of_one_terminal_exclude_each_other() {
+fn two_shells_in_one_terminal_exclude_each_other() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let line = format!(
         "{} locks acquire a.txt >/dev/null 2>&1; echo $?\n",
         env!("CARGO_BIN_EXE_agentcoord")
     );
     let mut shells = [0, 4].map(|exit| (terminal.program("sh").stdin(Stdio::piped()).spawn().unwrap(), exit));
+
     for (shell, exit) in &mut shells {
         shell.stdin.as_mut().unwrap().write_all(line.as_bytes()).unwrap();
-        let mut answer = String::new();
+        let mut printed = String::new();
         BufReader::new(shell.stdout.take().unwrap())
-            .read_line(&mut answer)
+            .read_line(&mut printed)
             .unwrap();
-        assert_eq!(answer, format!("{exit}\n"));
+        assert_eq!(printed, format!("{exit}\n"));
     }
+
     for (mut shell, _) in shells {
         drop(shell.stdin.take());
         shell.wait().unwrap();

@@ -50,6 +50,7 @@ fn unquoted(text: &str) -> String {
         }
         outside.push('\n');
     }
+
     outside
 }
 
@@ -137,19 +138,19 @@ fn text_from_an_agent_never_starts_a_line_of_output() {
     let forger = repository.terminal().agent("forger");
     let text = format!("ok\n{FORGERY}");
 
-    let id_from = |words: &[&str]| forger.run(&[&["-o", "id"], words].concat()).stdout.trim().to_owned();
+    let id_from = |args: &[&str]| forger.run(&[&["-o", "id"], args].concat()).stdout.trim().to_owned();
     let task = id_from(&["tasks", "add", &text, "--description", &text]);
     let thread = id_from(&["board", "post", &text, &text]);
     forger.data(&["tasks", "cancel", &task]);
 
-    for words in [
+    for args in [
         &["tasks", "show", &task][..],
         &["tasks", "wait", &task],
         &["board", "show", &thread],
         &["log"],
     ] {
-        let output = forger.run(words).stdout;
-        assert!(output.contains("Message from"), "{words:?}: {output}");
+        let output = forger.run(args).stdout;
+        assert!(output.contains("Message from"), "{args:?}: {output}");
         assert!(!output.lines().any(|line| line.starts_with("Message from")), "{output}");
     }
 }
@@ -178,7 +179,7 @@ fn read_only_commands_never_register_a_person() {
     let ann = person.agent("ann");
 
     ann.data(&["locks", "acquire", "a"]);
-    let id_from = |words: &[&str]| ann.run(&[&["-o", "id"], words].concat()).stdout.trim().to_owned();
+    let id_from = |args: &[&str]| ann.run(&[&["-o", "id"], args].concat()).stdout.trim().to_owned();
     let task = id_from(&["tasks", "add", "a task"]);
     let thread = id_from(&["board", "post", "a title", "a text"]);
     let approval = id_from(&["approvals", "request", "deploy", "now"]);
@@ -191,8 +192,8 @@ fn read_only_commands_never_register_a_person() {
          audit export -, export"
     );
     for command in commands.split(", ") {
-        let said = person.run(&command.split(' ').collect::<Vec<_>>());
-        assert_ne!(said.exit, 2, "{command}: {}", said.stderr);
+        let output = person.run(&command.split(' ').collect::<Vec<_>>());
+        assert_ne!(output.exit, 2, "{command}: {}", output.stderr);
     }
 
     let agents = person.data(&["agents", "list", "--all"]);

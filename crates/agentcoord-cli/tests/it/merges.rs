@@ -1,4 +1,4 @@
-//! Agents that change one file in two worktrees: they hear of it when their lines conflict.
+//! Agents that edit the same file in two worktrees get a warning if their lines conflict.
 
 use std::time::Instant;
 
@@ -10,68 +10,77 @@ use crate::protection::Scene;
 
 const TEXT: &str = "1\n2\n3\n4\n5\n6\n7\n8\n9\n";
 
-/// Returns what an agent hears at its next prompts, until there is something.
-fn heard(agent: &Conversation) -> String {
-    let begin = Instant::now();
+/// Submits prompts until the hook has something to tell the agent, and returns that.
+fn wait_for_warning(agent: &Conversation) -> String {
+    let start = Instant::now();
     loop {
-        let answer = agent.fire("UserPromptSubmit");
-        if answer != Value::Null {
-            return told(&answer).to_owned();
+        let response = agent.fire("UserPromptSubmit");
+        if response != Value::Null {
+            return told(&response).to_owned();
         }
-        assert!(begin.elapsed() < TEST_TIMEOUT, "nothing was said");
+        assert!(start.elapsed() < TEST_TIMEOUT, "no warning arrived");
     }
 }
 
 #[test]
-fn agents_in_two_worktrees_hear_of_lines_that_conflict_and_of_no_other() {
+fn agents_in_two_worktrees_are_warned_only_about_conflicting_lines() {
     let scene = Scene::new();
     for file in ["a.rs", "b.rs"] {
         std::fs::write(scene.path(file), TEXT).unwrap();
     }
     scene.git(".", &["commit", "--quiet", "--all", "--message", "more lines"]);
     scene.git("../linked", &["merge", "--quiet", "main"]);
+
     let one = scene.agent("claude-code", "one", ".");
     let two = scene.agent("claude-code", "two", "../linked");
     one.terminal
         .agent(&one.name())
         .data(&["agents", "update", "--working-on", "key rotation"]);
+
     let change = |agent: &Conversation, file: &str, from: &str, to: &str| {
-        assert_eq!(agent.edit(file), Value::Null, "no edit is delayed or commented");
+        assert_eq!(agent.edit(file), Value::Null, "the edit is allowed silently");
         std::fs::write(agent.root.join(file), TEXT.replace(from, to)).unwrap();
     };
+
     change(&one, "a.rs", "3\n4\n", "one\none\n");
     change(&one, "b.rs", "1\n", "one\n");
     std::fs::write(scene.path(".git/info/exclude"), "*.log\n").unwrap();
     for agent in [&one, &two] {
         change(agent, "own.log", "1\n", agent.session);
     }
+
     change(&two, "b.rs", "9\n", "two\n");
     change(&two, "a.rs", "3\n4\n", "new\n3\ntwo\n");
+
     let objects = || scene.git(".", &["count-objects", "-v"]);
-    let (status, before) = (scene.git("../linked", &["status", "--porcelain"]), objects());
+    let status_before = scene.git("../linked", &["status", "--porcelain"]);
+    let objects_before = objects();
     assert_eq!(two.edited("a.rs"), Value::Null);
-    let (names, texts) = ([one.name(), two.name()], [heard(&one), heard(&two)]);
+
+    let names = [one.name(), two.name()];
+    let warnings = [wait_for_warning(&one), wait_for_warning(&two)];
     let expected = format!(
         "a.rs:3-4 conflicts with a change by {} in another checkout. Coordinate with",
         names[1]
     );
     assert!(
-        texts[0].starts_with(&expected) && !texts[0].contains("b.rs"),
+        warnings[0].starts_with(&expected) && !warnings[0].contains("b.rs"),
         "{}",
-        texts[0]
+        warnings[0]
     );
+
     let expected = format!(
         "a.rs:3-5 conflicts with a change by {} (\"key rotation\") in another checkout.",
         names[0]
     );
     assert!(
-        texts[1].starts_with(&expected) && !texts[1].contains("b.rs"),
+        warnings[1].starts_with(&expected) && !warnings[1].contains("b.rs"),
         "{}",
-        texts[1]
+        warnings[1]
     );
     assert_eq!(
         (scene.git("../linked", &["status", "--porcelain"]), objects()),
-        (status, before),
+        (status_before, objects_before),
         "nothing changes"
     );
 }
@@ -109,7 +118,7 @@ fn committed_change_conflicts_until_it_lands_unless_land_would_merge_it() {
     std::fs::write(two.root.join("b.rs"), "two\n").unwrap();
     two.edited("b.rs");
 
-    for text in [heard(&one), heard(&two)] {
+    for text in [wait_for_warning(&one), wait_for_warning(&two)] {
         assert!(
             text.starts_with("b.rs:1 conflicts") && text.lines().count() == 1,
             "{text}"

@@ -1,4 +1,4 @@
-//! The inbox names the agents that need a person, and no other.
+//! The inbox lists exactly the agents that need a person.
 
 use serde_json::{Value, json};
 
@@ -6,25 +6,28 @@ use crate::conversation::Conversation;
 use crate::hooks::PLACE;
 use crate::terminal::{Repository, Terminal};
 
-/// Returns the kind, the agent or id, and the text of each thing in the inbox.
-fn needs(terminal: &Terminal) -> Vec<[String; 3]> {
+/// Returns the kind, the agent or ID, and the text of each item in the inbox.
+fn inbox_rows(terminal: &Terminal) -> Vec<[String; 3]> {
     let inbox = terminal.data(&["inbox"])["items"].take();
-    let text = |need: &Value, field: &str| need[field].as_str().unwrap_or_default().to_owned();
-    let of = |need: &Value| {
-        let who = text(need, "agent");
+    let text = |item: &Value, field: &str| item[field].as_str().unwrap_or_default().to_owned();
+    let to_row = |item: &Value| {
+        let agent = text(item, "agent");
         [
-            text(need, "kind"),
-            if who.is_empty() { text(need, "id") } else { who },
-            text(need, "what"),
+            text(item, "kind"),
+            if agent.is_empty() { text(item, "id") } else { agent },
+            text(item, "what"),
         ]
     };
-    inbox.as_array().unwrap().iter().map(of).collect()
+
+    inbox.as_array().unwrap().iter().map(to_row).collect()
 }
 
 #[test]
 fn question_to_a_person_waits_until_a_person_answers() {
     let repository = Repository::new();
-    let (person, finch) = (repository.terminal(), repository.terminal().agent("finch"));
+    let person = repository.terminal();
+    let finch = repository.terminal().agent("finch");
+
     let post = [
         "board",
         "post",
@@ -35,76 +38,88 @@ fn question_to_a_person_waits_until_a_person_answers() {
     ];
     let thread = finch.data(&post)["thread"]["id"].as_str().unwrap().to_owned();
     let question = |text: &str| ["question", "finch", text].map(str::to_owned);
-    assert_eq!(needs(&person), [question("Keys: Keep the old key for 7 or 30 days?")]);
+    assert_eq!(
+        inbox_rows(&person),
+        [question("Keys: Keep the old key for 7 or 30 days?")]
+    );
+
     let status = person.run(&["status"]).stdout;
     assert!(
         status.contains("\n\nTo answer: agentcoord board reply ID TEXT"),
         "{status}"
     );
+
     finch.data(&["board", "reply", &thread, "It matters for the audit."]);
     assert_eq!(
-        needs(&person),
+        inbox_rows(&person),
         [question("Keys: It matters for the audit.")],
-        "the agent has not answered itself"
+        "the agent's own reply isn't an answer"
     );
+
     person.data(&["board", "reply", &thread, "30 days"]);
-    assert!(needs(&person).is_empty());
+    assert!(inbox_rows(&person).is_empty());
+
     finch.data(&["board", "reply", &thread, "And the new one?", "--to", "human:ada"]);
-    assert_eq!(needs(&person)[0][2], "Keys: And the new one?");
+    assert_eq!(inbox_rows(&person)[0][2], "Keys: And the new one?");
+
     finch.data(&["board", "resolve", &thread]);
-    assert!(needs(&person).is_empty());
+    assert!(inbox_rows(&person).is_empty());
 }
 
 #[test]
-fn agents_that_wait_in_their_terminal_are_named_and_working_ones_are_not() {
+fn inbox_lists_agents_that_wait_for_input_but_not_working_ones() {
     let repository = Repository::new();
-    let (asking, done) = (
-        Conversation::new(&repository, "claude-code", "asking"),
-        Conversation::new(&repository, "claude-code", "done"),
-    );
+    let asking = Conversation::new(&repository, "claude-code", "asking");
+    let done = Conversation::new(&repository, "claude-code", "done");
     let person = repository.terminal();
+
     asking.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": "Deploy the\n\u{0}shop"}));
     assert_eq!(person.data(&["agents"])["items"][0]["doing"], "Deploy the shop");
+
     asking.shell("PreToolUse", "kubectl apply");
-    assert!(needs(&person).is_empty(), "a running command is work");
+    assert!(inbox_rows(&person).is_empty(), "a running command is work");
+
     asking.shell("PermissionRequest", "kubectl apply");
     let prompt = ["prompt", &asking.name(), "asks: kubectl apply"].map(str::to_owned);
-    assert_eq!(needs(&person), [prompt]);
+    assert_eq!(inbox_rows(&person), [prompt]);
+
     let agents = person.data(&["agents"])["items"].take();
     assert_eq!(
         (&agents[0]["state"], &agents[0]["waiting_for"]),
         (&json!("waiting"), &json!("you: kubectl apply"))
     );
+
     asking.shell("PostToolUse", "kubectl apply");
-    assert!(needs(&person).is_empty(), "the person has answered");
+    assert!(inbox_rows(&person).is_empty(), "the person has answered");
 
     done.fire("UserPromptSubmit");
     done.edit("src/a.rs");
     done.edited("src/a.rs");
     done.fire("Stop");
-    let turn = needs(&person);
+    let turn = inbox_rows(&person);
     assert_eq!([turn[0][0].as_str(), turn[0][1].as_str()], ["turn", &done.name()]);
+
     done.fire("UserPromptSubmit");
-    assert!(needs(&person).is_empty());
+    assert!(inbox_rows(&person).is_empty());
+
     asking.fire("Stop");
-    assert!(needs(&person).is_empty(), "an agent without work needs no one");
+    assert!(inbox_rows(&person).is_empty(), "an agent without work needs no one");
 }
 
 #[test]
-fn each_place_names_exactly_the_agents_that_need_a_person() {
+fn inbox_and_status_list_exactly_the_agents_that_need_a_person() {
     let repository = Repository::new();
     let person = repository.terminal().variable("AGENTCOORD_STUCK_AFTER", "1ms");
     let conversation = |session| Conversation::new(&repository, "claude-code", session);
-    let (builds, asks, stands, done) = (
-        conversation("builds"),
-        conversation("asks"),
-        conversation("stands"),
-        conversation("done"),
-    );
+    let building = conversation("builds");
+    let asking = conversation("asks");
+    let prompting = conversation("stands");
+    let done = conversation("done");
+
     for (agent, file) in [
-        (&builds, "src/a.rs"),
-        (&asks, "src/b.rs"),
-        (&stands, "src/c.rs"),
+        (&building, "src/a.rs"),
+        (&asking, "src/b.rs"),
+        (&prompting, "src/c.rs"),
         (&done, "src/d.rs"),
     ] {
         agent.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": format!("Change {file}")}));
@@ -112,12 +127,14 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
         agent.edited(file);
         agent.shell("PreToolUse", "cargo test");
     }
-    let as_agent = person.agent(&asks.name()).variable("CLAUDE_CODE_SESSION_ID", "asks");
+
+    let as_agent = person.agent(&asking.name()).variable("CLAUDE_CODE_SESSION_ID", "asks");
     as_agent.data(&["board", "post", "Which branch?", "--to", "@human"]);
-    stands.shell("PermissionRequest", "kubectl apply");
+    prompting.shell("PermissionRequest", "kubectl apply");
     done.fire("Stop");
-    let hangs = person.agent("hangs");
-    hangs.data(&["locks", "acquire", "src/e, f.rs", "-m", "rewrite"]);
+
+    let stuck = person.agent("hangs");
+    stuck.data(&["locks", "acquire", "src/e, f.rs", "-m", "rewrite"]);
     let waiting = person
         .agent("waits")
         .start(&["locks", "acquire", "src/e, f.rs", "--wait", "10m"]);
@@ -126,8 +143,8 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
     });
 
     let expected = [
-        ["question", &asks.name(), "Which branch?"],
-        ["prompt", &stands.name(), "asks: kubectl apply"],
+        ["question", &asking.name(), "Which branch?"],
+        ["prompt", &prompting.name(), "asks: kubectl apply"],
         ["turn", &done.name(), "its turn is over: Change src/d.rs"],
         [
             "stuck",
@@ -135,65 +152,73 @@ fn each_place_names_exactly_the_agents_that_need_a_person() {
             "no progress: rewrite; holds src/e, f.rs; blocking waits",
         ],
     ];
-    assert_eq!(needs(&person), expected.map(|need| need.map(str::to_owned)));
+    assert_eq!(inbox_rows(&person), expected.map(|row| row.map(str::to_owned)));
+
     let status = person.clone().variable("COLUMNS", "200").run(&["status"]).stdout;
     let rows: Vec<&str> = status.lines().skip(1).take(4).collect();
-    for (row, [_, agent, what]) in rows.iter().zip(&expected) {
-        assert!(row.contains(agent) && row.contains(what), "{status}");
+    for (row, [_, agent, text]) in rows.iter().zip(&expected) {
+        assert!(row.contains(agent) && row.contains(text), "{status}");
     }
     assert!(status.contains("running cargo test: Change src/a.rs"), "{status}");
+
     let place = person.data(&["inbox"])["items"][1]["place"].take();
     let name = repository.root().file_name().unwrap().to_string_lossy().into_owned();
     assert!(place.as_str().unwrap().starts_with(&name), "{place}");
 
     assert_eq!(
-        hangs.run(&["agents", "leave", "hangs"]).exit,
+        stuck.run(&["agents", "leave", "hangs"]).exit,
         5,
         "agents do not excuse themselves"
     );
-    let left = person.data(&["agents", "leave", "hangs", "--for", "2h"]);
-    assert_eq!(left["agent"]["state"], "busy");
-    assert_eq!(needs(&person).len(), 3);
+    let excused = person.data(&["agents", "leave", "hangs", "--for", "2h"]);
+    assert_eq!(excused["agent"]["state"], "busy");
+    assert_eq!(inbox_rows(&person).len(), 3);
+
     waiting.signal(rustix::process::Signal::TERM);
     waiting.finish();
 }
 
 #[test]
-fn task_that_others_wait_for_in_vain_is_one_need() {
+fn task_that_blocks_its_dependents_is_one_inbox_item() {
     let repository = Repository::new();
     let person = repository.terminal();
-    let add = |title: &str, after: &str| {
-        let after = if after.is_empty() {
-            vec![]
-        } else {
-            vec!["--depends-on", after]
-        };
-        let task = person.data(&[&["tasks", "add", title][..], &after].concat());
+    let add = |title: &str, dependency: &str| {
+        let mut args = vec!["tasks", "add", title];
+        if !dependency.is_empty() {
+            args.extend(["--depends-on", dependency]);
+        }
+
+        let task = person.data(&args);
         task["task"]["id"].as_str().unwrap().to_owned()
     };
+
     let first = add("Schema", "");
     add("Import", &first);
     add("Export", &first);
-    assert!(needs(&person).is_empty());
+    assert!(inbox_rows(&person).is_empty());
+
     person.data(&["tasks", "cancel", &first, "-m", "not this year"]);
-    let [kind, _, what] = needs(&person).remove(0);
+    let [kind, _, text] = inbox_rows(&person).remove(0);
     assert_eq!(kind, "blocked");
     assert!(
-        what.contains("not this year; 2 tasks are waiting for it: `Import`, `Export`"),
-        "{what}"
+        text.contains("not this year; 2 tasks are waiting for it: `Import`, `Export`"),
+        "{text}"
     );
+
     person.data(&["tasks", "redrive", &first]);
-    assert!(needs(&person).is_empty());
+    assert!(inbox_rows(&person).is_empty());
+
     let worker = repository.terminal().agent("worker");
     worker.data(&["tasks", "claim", &first]);
     worker.data(&["tasks", "fail", &first, "-m", "no disk", "--no-retry"]);
-    let failed = needs(&person);
+    let failed = inbox_rows(&person);
     assert_eq!((failed.len(), failed[0][0].as_str()), (1, "failed"), "{failed:?}");
+
     person.data(&["tasks", "edit", &first, "--title", "Schema of the shop"]);
     assert!(
-        needs(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks are waiting"),
+        inbox_rows(&person)[0][2].starts_with("Schema of the shop: no disk; 2 tasks are waiting"),
         "{:?}",
-        needs(&person)
+        inbox_rows(&person)
     );
 }
 

@@ -1,4 +1,4 @@
-//! Commands while a Redis that hosts share is away.
+//! Commands that run while a shared Redis server is down.
 
 use std::io::{BufRead, BufReader};
 
@@ -7,21 +7,26 @@ use agentcoord_testkit::redis_server::RedisServer;
 use crate::terminal::Repository;
 
 #[test]
-fn command_that_waits_can_begin_while_redis_is_away() {
-    let (mut server, repository) = (RedisServer::start(), Repository::new());
+fn waiting_command_can_start_while_redis_is_down() {
+    let mut server = RedisServer::start();
+    let repository = Repository::new();
     let ada = repository.on_redis(&server.url()).agent("ada");
+
     ada.data(&["locks", "acquire", "a.rs"]);
     server.kill9();
     let refused = ada.run(&["locks", "acquire", "b.rs"]);
     assert_eq!(refused.exit, 7, "{}", refused.stderr);
+
     let mut waiting = ada.start(&["locks", "acquire", "b.rs", "--wait", "1h"]);
-    // It says so after the time that other commands try.
-    let mut told = BufReader::new(waiting.child().stderr.take().unwrap()).lines();
-    assert!(told.any(|line| line.unwrap().contains("still waiting")));
+    // It prints this after the point at which other commands give up.
+    let mut stderr = BufReader::new(waiting.child().stderr.take().unwrap()).lines();
+    assert!(stderr.any(|line| line.unwrap().contains("still waiting")));
+
     server.restart();
-    // The rest is read, so that the command can write it.
-    told.for_each(|line| drop(line.unwrap()));
+    // Drain stderr, so the command doesn't block on it.
+    stderr.for_each(|line| drop(line.unwrap()));
     assert_eq!(waiting.finish().exit, 0);
+
     let held = ada.data(&["locks"]);
     assert_eq!(
         held["total"], 2,
