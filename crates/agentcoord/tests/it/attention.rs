@@ -207,8 +207,8 @@ async fn every_task_that_can_never_start_is_listed() {
 
     // These will start in their own time, and come first in the queue.
     let healthy = create_after(&ada, "healthy", &[]).await;
-    let patient = (0..250).map(|_| NewTask::titled("patient").depends_on(&healthy));
-    ada.create_tasks(patient.collect()).await.unwrap();
+    let blocked = (0..250).map(|_| NewTask::titled("patient").depends_on(&healthy));
+    ada.create_tasks(blocked.collect()).await.unwrap();
 
     let root = create_after(&ada, "root", &[]).await;
     let left = create_after(&ada, "left", &[&root]).await;
@@ -260,7 +260,7 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
             create_after(&ada, "other", &[]).await,
         );
         let orphan = create_after(&ada, "orphan", &[&gone]).await;
-        let patient = create_after(&ada, "patient", &[&gone, &other]).await;
+        let blocked = create_after(&ada, "patient", &[&gone, &other]).await;
         create_after(&ada, "behind", &[&orphan]).await;
 
         // While the dependency exists, that's the task to retry.
@@ -274,10 +274,10 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
         assert_eq!(needs.len(), 2);
 
         assert_eq!(ada.redrive_task(&orphan).await.unwrap(), TaskStatus::Pending);
-        assert_eq!(ada.redrive_task(&patient).await.unwrap(), TaskStatus::Blocked);
+        assert_eq!(ada.redrive_task(&blocked).await.unwrap(), TaskStatus::Blocked);
         assert_eq!(list_needs(&ada, NEVER).await, []);
 
         ada.settle_task(&other, None).await.unwrap();
-        ada.claim_task_by_id(&patient).await.unwrap();
+        ada.claim_task_by_id(&blocked).await.unwrap();
     }
 }

@@ -1,4 +1,4 @@
-//! The board through the library: inboxes and threads as streams, on both engines.
+//! Inboxes and threads as streams, on both backends.
 
 use std::time::Duration;
 
@@ -10,88 +10,95 @@ use futures_util::StreamExt;
 
 use crate::place::Place;
 
-/// The time limit for a wake-up. It is shorter than the interval of the slow poll, which is five seconds.
-const SOON: Duration = Duration::from_secs(4);
+/// How long to wait for a wake-up. This is shorter than the five-second fallback poll.
+const WAKE_TIMEOUT: Duration = Duration::from_secs(4);
 
-async fn agents(place: &Place) -> (CoordinationClient, CoordinationClient) {
+async fn open_sessions(place: &Place) -> (CoordinationClient, CoordinationClient) {
     (place.session("ada").await.unwrap(), place.session("bob").await.unwrap())
 }
 
-async fn both() -> [Place; 2] {
-    [Place::files(), Place::redis()]
-}
-
 #[tokio::test]
-async fn mailbox_gives_each_message_once_and_marks_it_read_when_the_next_is_asked_for() {
-    for place in both().await {
-        let (ada, bob) = agents(&place).await;
+async fn mailbox_marks_a_message_read_when_the_next_is_requested() {
+    for place in [Place::files(), Place::redis()] {
+        let (ada, bob) = open_sessions(&place).await;
         for number in 0..40 {
             ada.post_thread("hello", format!("{number}")).to("@bob").await.unwrap();
         }
+
         let mut mailbox = bob.mailbox();
         for number in 0..40 {
             assert_eq!(mailbox.next().await.unwrap().message.content, number.to_string());
         }
         drop(mailbox);
+
         let page = bob.inbox(10).await.unwrap();
         assert_eq!(
             page.items.len(),
             1,
-            "the last one was given, but nothing was asked for after it"
+            "the last message stays unread until the next is requested"
         );
+
         bob.mark_read(&page).await.unwrap();
         assert!(bob.inbox(10).await.unwrap().items.is_empty());
+
         ada.close().await.unwrap();
         bob.close().await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn message_wakes_the_mailboxes_of_its_addressee_and_of_the_role() {
-    for place in both().await {
-        let (ada, bob) = agents(&place).await;
+async fn message_wakes_its_recipient_by_name_or_role() {
+    for place in [Place::files(), Place::redis()] {
+        let (ada, bob) = open_sessions(&place).await;
         for to in ["@bob", "role:Engineer"] {
             let mut mailbox = bob.mailbox();
-            // The first message is read. The next call has subscribed and waits.
+            // Once the first message is marked read, the second call has subscribed and is waiting.
             let waiting = tokio::spawn(async move {
                 let first = mailbox.next().await.unwrap().message.content;
                 (first, mailbox.next().await.unwrap().message.content)
             });
+
             ada.post_thread("one", "first").to(to).await.unwrap();
             let unread = async || bob.store().await.unwrap().board().unread("agent:bob", 9).await.unwrap();
             while unread().await != 0 {
                 tokio::task::yield_now().await;
             }
+
             ada.post_thread("two", "second").to(to).await.unwrap();
-            let heard = tokio::time::timeout(SOON, waiting)
+            let received = tokio::time::timeout(WAKE_TIMEOUT, waiting)
                 .await
-                .expect("woken before the slow look")
+                .expect("should be woken before the fallback poll")
                 .unwrap();
-            assert_eq!(heard, ("first".to_owned(), "second".to_owned()));
+            assert_eq!(received, ("first".to_owned(), "second".to_owned()));
+
             bob.mark_read(&bob.inbox(9).await.unwrap()).await.unwrap();
         }
+
         ada.close().await.unwrap();
         bob.close().await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn thread_is_followed_from_any_message_on() {
-    for place in both().await {
-        let (ada, bob) = agents(&place).await;
+async fn thread_can_be_followed_from_any_message() {
+    for place in [Place::files(), Place::redis()] {
+        let (ada, bob) = open_sessions(&place).await;
         let thread = ada.post_thread("a question", "one").await.unwrap().thread;
         ada.reply(&thread, "two").await.unwrap();
+
         let mut feed = bob.follow_thread(&thread, 1).await.unwrap();
         let waiting = tokio::spawn(async move {
             let second = feed.next().await.unwrap().content;
             (second, feed.next().await.unwrap().content)
         });
+
         ada.reply(&thread, "three").await.unwrap();
-        let heard = tokio::time::timeout(SOON, waiting)
+        let received = tokio::time::timeout(WAKE_TIMEOUT, waiting)
             .await
-            .expect("woken before the slow look")
+            .expect("should be woken before the fallback poll")
             .unwrap();
-        assert_eq!(heard, ("two".to_owned(), "three".to_owned()));
+        assert_eq!(received, ("two".to_owned(), "three".to_owned()));
+
         ada.close().await.unwrap();
         bob.close().await.unwrap();
     }
@@ -100,10 +107,11 @@ async fn thread_is_followed_from_any_message_on() {
 #[tokio::test]
 async fn mailbox_is_a_stream() {
     let place = Place::files();
-    let (ada, bob) = agents(&place).await;
+    let (ada, bob) = open_sessions(&place).await;
     for text in ["one", "two", "three"] {
         ada.post_thread("count", text).to("@bob").await.unwrap();
     }
+
     let texts: Vec<String> = bob
         .mailbox()
         .take(3)
@@ -111,6 +119,7 @@ async fn mailbox_is_a_stream() {
         .collect()
         .await;
     assert_eq!(texts, ["one", "two", "three"]);
+
     ada.close().await.unwrap();
     bob.close().await.unwrap();
 }
@@ -118,21 +127,24 @@ async fn mailbox_is_a_stream() {
 #[tokio::test]
 async fn dropped_wait_loses_no_message() {
     let place = Place::files();
-    let (ada, bob) = agents(&place).await;
+    let (ada, bob) = open_sessions(&place).await;
     let mut mailbox = bob.mailbox();
+
     for number in 0..20 {
         let short = Duration::from_micros(50 * number);
         drop(tokio::time::timeout(short, mailbox.next()).await);
-        // The dropped wait holds up no other call.
+        // The dropped wait doesn't block other calls.
         assert!(bob.claim_task([]).await.unwrap().is_none());
     }
+
     ada.post_thread("hello", "still there").to("@bob").await.unwrap();
     assert_eq!(mailbox.next().await.unwrap().message.content, "still there");
+
     ada.close().await.unwrap();
     bob.close().await.unwrap();
 }
 
-/// Checks that the messages that wait for people are read together, however many threads they are in.
+/// Open questions are read in one batch, however many threads they're in.
 #[tokio::test]
 async fn many_questions_take_as_many_round_trips_as_one() {
     let server = RedisServer::start();
@@ -142,15 +154,18 @@ async fn many_questions_take_as_many_round_trips_as_one() {
     let reader = place.session("reader").redis_url(proxy.url()).await.unwrap();
     let store = reader.store().await.unwrap();
     proxy.answer_in_rounds();
+
     let mut costs = Vec::new();
-    for many in [1, 20] {
-        for _ in 0..many {
+    for count in [1, 20] {
+        for _ in 0..count {
             agent.post_thread("a question", "may I?").to("human:eve").await.unwrap();
         }
+
         store.questions().await.unwrap();
         let before = proxy.round_trips();
         let found = store.questions().await.unwrap().len();
         costs.push((found, proxy.round_trips() - before));
     }
+
     assert_eq!(costs, [(1, costs[0].1), (21, costs[0].1)]);
 }

@@ -16,11 +16,11 @@ use futures_util::FutureExt;
 use crate::place::Place;
 
 on_both_engines!(
-    an_approval_is_reported_exactly_once,
+    approval_is_consumed_exactly_once,
     locks_and_permits_are_never_left_behind,
     claims_never_strand_a_task_or_use_up_an_attempt,
     streams_lose_and_repeat_nothing,
-    waits_that_only_read_can_be_repeated,
+    read_only_waits_can_be_repeated,
 );
 
 const ROUNDS: usize = 20;
@@ -28,8 +28,8 @@ const ROUNDS: usize = 20;
 /// Runs a future, and drops it at a random point: either as it's woken up, or right after it has been polled.
 async fn cancel<F: IntoFuture>(random: &mut Random, future: F) -> Option<F::Output> {
     let mut future = pin!(future.into_future());
-    let most = 2 << random.below(5);
-    let mut points = random.below(most) + 1;
+    let max_points = 2 << random.below(5);
+    let mut points = random.below(max_points) + 1;
     let mut is_cancelled = move || points.checked_sub(1).map(|left| points = left).is_none();
 
     poll_fn(|context| {
@@ -55,22 +55,22 @@ async fn repeat<T>(random: &mut Random, mut call: impl AsyncFnMut() -> T) -> T {
 }
 
 /// Waits until the session has withdrawn its dropped requests, which a new lock request does first.
-async fn withdrawn(client: &CoordinationClient) {
+async fn wait_for_withdrawals(client: &CoordinationClient) {
     let lock = client.lock_file("@unrelated").wait(TEST_TIMEOUT).await.unwrap();
     lock.release().await.unwrap();
 }
 
-async fn an_approval_is_reported_exactly_once(place: &Place) {
+async fn approval_is_consumed_exactly_once(place: &Place) {
     let client = place.session("agent").await.unwrap();
     let (mut one, mut two) = (Random::new(1), Random::new(2));
 
     for _ in 0..ROUNDS {
         let approval = client.request_approval("deploy", "Ship it").await.unwrap();
         let approve = async {
-            let asked = approval.look().await.unwrap();
+            let request = approval.look().await.unwrap();
             client
                 .connection()
-                .vote("ada", &asked, Ballot::approve())
+                .vote("ada", &request, Ballot::approve())
                 .await
                 .unwrap();
         };
@@ -109,7 +109,7 @@ async fn locks_and_permits_are_never_left_behind(place: &Place) {
             .transpose()
             .unwrap();
 
-        tokio::join!(withdrawn(&client), withdrawn(&rival));
+        tokio::join!(wait_for_withdrawals(&client), wait_for_withdrawals(&rival));
         let locks = client.store().await.unwrap().locks().list().await.unwrap();
         assert!(locks.is_empty(), "round {round}: {locks:?}");
     }
@@ -192,9 +192,9 @@ async fn streams_lose_and_repeat_nothing(place: &Place) {
 
             let event = repeat(&mut random, async || events.next().await.unwrap()).await;
             let raw_event = repeat(&mut random, async || raw_events.next().await.unwrap()).await;
-            for (live, last) in [event, raw_event].into_iter().zip(&mut last) {
-                let StreamItem::Event(event) = live else {
-                    panic!("{live:?}")
+            for (item, last) in [event, raw_event].into_iter().zip(&mut last) {
+                let StreamItem::Event(event) = item else {
+                    panic!("{item:?}")
                 };
                 assert!(last.replace(event.csn.0).is_none_or(|last| event.csn.0 == last + 1));
             }
@@ -203,7 +203,7 @@ async fn streams_lose_and_repeat_nothing(place: &Place) {
     tokio::join!(write, read);
 }
 
-async fn waits_that_only_read_can_be_repeated(place: &Place) {
+async fn read_only_waits_can_be_repeated(place: &Place) {
     let observer = place.session("observer").await.unwrap();
     let mut random = Random::new(6);
 
@@ -234,7 +234,7 @@ async fn waits_that_only_read_can_be_repeated(place: &Place) {
 }
 
 #[tokio::test]
-async fn wait_that_is_cancelled_during_an_outage_leaves_the_approval_alone() {
+async fn wait_cancelled_during_an_outage_does_not_consume_the_approval() {
     let mut server = RedisServer::start();
     let mut place = Place::on(&server.url());
     place.backend = BackendChoice::Redis;

@@ -1,4 +1,4 @@
-//! A session in a process of its own, which tests can kill and stop. The process is this test binary, started again.
+//! A session in its own process, which tests can kill or suspend. The process is this test binary, re-executed.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -9,16 +9,16 @@ use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
-const NAME: &str = "AGENTCOORD_TEST_CHILD";
-const STATE: &str = "AGENTCOORD_TEST_STATE";
-const REDIS: &str = "AGENTCOORD_TEST_REDIS";
-const TTL: &str = "AGENTCOORD_TEST_TTL";
+const NAME_VAR: &str = "AGENTCOORD_TEST_CHILD";
+const STATE_VAR: &str = "AGENTCOORD_TEST_STATE";
+const REDIS_VAR: &str = "AGENTCOORD_TEST_REDIS";
+const TTL_VAR: &str = "AGENTCOORD_TEST_TTL";
 
 /// A process with a session. Killed on drop.
 pub(crate) struct Process {
     child: Child,
-    orders: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
 }
 
 impl Process {
@@ -26,41 +26,43 @@ impl Process {
     pub(crate) fn start(place: &Place, name: &str, ttl: Duration) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args([
-            "child::locks_and_releases_as_it_is_told",
+            "child::child_process_runs_commands",
             "--exact",
             "--nocapture",
             "--test-threads=1",
         ]);
         command
-            .env(NAME, name)
-            .env(STATE, place.dir.path())
-            .env(TTL, ttl.as_millis().to_string());
+            .env(NAME_VAR, name)
+            .env(STATE_VAR, place.dir.path())
+            .env(TTL_VAR, ttl.as_millis().to_string());
         if let Some(url) = &place.redis_url {
-            command.env(REDIS, url);
+            command.env(REDIS_VAR, url);
         }
+
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (orders, answers) = (
+        let (stdin, stdout) = (
             child.stdin.take().unwrap(),
             BufReader::new(child.stdout.take().unwrap()),
         );
-        let mut process = Self { child, orders, answers };
-        assert_eq!(process.answer(), "ready");
+
+        let mut process = Self { child, stdin, stdout };
+        assert_eq!(process.read_reply(), "ready");
         process
     }
 
-    /// Sends an order and waits for the answer.
-    pub(crate) fn ask(&mut self, order: &str) -> String {
-        writeln!(self.orders, "{order}").unwrap();
-        self.answer()
+    /// Sends a command and waits for the reply.
+    pub(crate) fn send(&mut self, command: &str) -> String {
+        writeln!(self.stdin, "{command}").unwrap();
+        self.read_reply()
     }
 
-    fn answer(&mut self) -> String {
+    fn read_reply(&mut self) -> String {
         loop {
             let mut line = String::new();
-            assert!(self.answers.read_line(&mut line).unwrap() > 0, "the process has ended");
-            // Other lines are those of the test harness.
-            if let Some((_, answer)) = line.split_once("@ ") {
-                return answer.trim().to_owned();
+            assert!(self.stdout.read_line(&mut line).unwrap() > 0, "the process has exited");
+            // Any other line comes from the test harness.
+            if let Some((_, text)) = line.split_once("@ ") {
+                return text.trim().to_owned();
             }
         }
     }
@@ -83,36 +85,38 @@ impl Drop for Process {
     }
 }
 
-fn say(answer: &str) {
+fn reply(text: &str) {
     let mut out = std::io::stdout();
-    writeln!(out, "@ {answer}").unwrap();
+    writeln!(out, "@ {text}").unwrap();
     out.flush().unwrap();
 }
 
-/// Runs a small test by itself. Started by [`Process`], it follows orders until they end or it is killed.
+/// When started by [`Process`], runs the commands on its stdin. Otherwise, it tests [`Process`] itself.
 #[tokio::test(flavor = "multi_thread")]
-async fn locks_and_releases_as_it_is_told() {
-    let value = |name| std::env::var(name).ok();
-    let Some(name) = value(NAME) else {
+async fn child_process_runs_commands() {
+    let var = |name| std::env::var(name).ok();
+    let Some(name) = var(NAME_VAR) else {
         let place = Place::files();
         let mut process = Process::start(&place, "one", Duration::from_secs(30));
-        assert_eq!(process.ask("lock a"), "held");
-        assert_eq!(process.ask("release"), "released");
+        assert_eq!(process.send("lock a"), "held");
+        assert_eq!(process.send("release"), "released");
         return;
     };
-    let dir = std::path::PathBuf::from(value(STATE).unwrap());
-    let ttl = Duration::from_millis(value(TTL).unwrap().parse().unwrap());
+
+    let dir = std::path::PathBuf::from(var(STATE_VAR).unwrap());
+    let ttl = Duration::from_millis(var(TTL_VAR).unwrap().parse().unwrap());
     let mut session = CoordinationClient::session(name)
         .role("Engineer")
         .dir(&dir)
         .state_dir(dir.join("state"))
         .ttl(ttl);
-    session = match value(REDIS) {
+    session = match var(REDIS_VAR) {
         Some(url) => session.redis_url(url),
         None => session.backend(BackendChoice::Files),
     };
     let session = session.await.unwrap();
-    say("ready");
+    reply("ready");
+
     let mut held = None;
     for line in std::io::stdin().lines() {
         let line = line.unwrap();
@@ -120,23 +124,24 @@ async fn locks_and_releases_as_it_is_told() {
             Some(("lock", path)) => match session.lock_file(path).wait(TEST_TIMEOUT).await {
                 Ok(lock) => {
                     held = Some(lock);
-                    say("held");
+                    reply("held");
                 }
-                Err(error) => say(&format!("{error:?}")),
+                Err(error) => reply(&format!("{error:?}")),
             },
-            // Works until it is killed, without finishing anything.
+            // Claims a task and never finishes it.
             None if line == "work" => {
-                let begun = |task: std::sync::Arc<agentcoord::Task>| async move {
-                    say(task.id());
+                let handler = |task: std::sync::Arc<agentcoord::Task>| async move {
+                    reply(task.id());
                     std::future::pending::<Result<(), agentcoord::Failure>>().await
                 };
-                drop(session.worker([]).run(begun).await);
+                drop(session.worker([]).run(handler).await);
             }
             _ => match held.take().unwrap().release().await {
-                Ok(()) => say("released"),
-                Err(error) => say(&format!("{error:?}")),
+                Ok(()) => reply("released"),
+                Err(error) => reply(&format!("{error:?}")),
             },
         }
     }
+
     session.close().await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! The details of a task that come with its claim.
+//! The task details that are returned with a claim.
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
@@ -8,12 +8,9 @@ use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
 
-on_both_engines!(
-    claimed_task_is_told_as_it_is_stored,
-    waited_for_task_is_told_as_it_is_stored
-);
+on_both_engines!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
 
-fn rich(title: &str) -> NewTask {
+fn detailed_task(title: &str) -> NewTask {
     NewTask {
         tags: vec!["a".to_owned()],
         description: Some("in many words".to_owned()),
@@ -28,54 +25,63 @@ fn rich(title: &str) -> NewTask {
     }
 }
 
-/// Checks that the details that came with a claim equal those in the store.
-async fn assert_is_stored(client: &CoordinationClient, task: &Task) {
-    let mut told = task.detail().clone();
+/// Checks that the details returned with a claim match those in the backend.
+async fn assert_matches_stored(client: &CoordinationClient, task: &Task) {
+    let mut claimed = task.detail().clone();
     let id = IdPrefix::parse("id", task.id()).unwrap();
     let stored = client.store().await.unwrap().tasks().show(&id).await.unwrap();
-    // The wall time of the deadline is estimated from two readings of the clock. The deadline itself is compared.
-    assert!(told.task.deadline.is_some() && told.task.deadline_at.is_some());
-    told.task.deadline_at = stored.task.deadline_at;
-    assert_eq!(told, stored);
+
+    // `deadline_at` is estimated from two clock readings, so only `deadline` is compared exactly.
+    assert!(claimed.task.deadline.is_some() && claimed.task.deadline_at.is_some());
+    claimed.task.deadline_at = stored.task.deadline_at;
+    assert_eq!(claimed, stored);
 }
 
-async fn claimed_task_is_told_as_it_is_stored(place: &Place) {
+async fn claim_returns_the_stored_task(place: &Place) {
     let session = place.session("worker").await.unwrap();
-    let first = session.create_task(rich("first")).await.unwrap().key;
+    let first = session.create_task(detailed_task("first")).await.unwrap().key;
+
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
-    assert_is_stored(&session, &task).await;
+    assert_matches_stored(&session, &task).await;
+
     let dependent = NewTask {
         depends_on: vec![first],
-        ..rich("second")
+        ..detailed_task("second")
     };
     session.create_task(dependent).await.unwrap();
     let next = task.complete_and_claim((), ["a"]).await.unwrap().unwrap();
-    assert_is_stored(&session, &next).await;
+    assert_matches_stored(&session, &next).await;
     assert_eq!(next.detail().depends_on.len(), 1);
+
     next.fail(Failure::retry("no luck")).await.unwrap();
-    let again = session.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
-    assert_is_stored(&session, &again).await;
-    assert_eq!(again.detail().failed_attempts.len(), 1);
-    again.release().await.unwrap();
-    let named = session.claim_task_by_id(again.id()).await.unwrap();
-    assert_is_stored(&session, &named).await;
+    let retried = session.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
+    assert_matches_stored(&session, &retried).await;
+    assert_eq!(retried.detail().failed_attempts.len(), 1);
+
+    retried.release().await.unwrap();
+    let by_id = session.claim_task_by_id(retried.id()).await.unwrap();
+    assert_matches_stored(&session, &by_id).await;
+
     session.close().await.unwrap();
 }
 
-async fn waited_for_task_is_told_as_it_is_stored(place: &Place) {
+async fn waiting_claim_returns_the_stored_task(place: &Place) {
     let (lead, worker) = (
         place.session("lead").await.unwrap(),
         place.session("worker").await.unwrap(),
     );
+
     let waiting = async { worker.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap() };
-    let giving = async {
+    let creating = async {
         while lead.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {
             tokio::task::yield_now().await;
         }
-        lead.create_task(rich("given")).await.unwrap();
+        lead.create_task(detailed_task("given")).await.unwrap();
     };
-    let (task, ()) = tokio::join!(waiting, giving);
-    assert_is_stored(&lead, &task).await;
+    let (task, ()) = tokio::join!(waiting, creating);
+
+    assert_matches_stored(&lead, &task).await;
+
     worker.close().await.unwrap();
     lead.close().await.unwrap();
 }

@@ -9,7 +9,7 @@ use crate::place::Place;
 
 on_both_engines!(
     closing_a_session_ends_its_waits,
-    closed_session_still_reads_what_is_there,
+    closed_session_can_still_read,
     dropped_task_is_only_released_on_request,
     dropping_a_failed_task_leaves_its_next_attempt_alone,
     panic_in_a_callback_leaves_no_task_claimed,
@@ -25,7 +25,7 @@ fn is_closed<T>(outcome: &Result<T>) -> bool {
     )
 }
 
-async fn status(client: &CoordinationClient, id: &str) -> TaskStatus {
+async fn task_status(client: &CoordinationClient, id: &str) -> TaskStatus {
     client.task(id).await.unwrap().task.status
 }
 
@@ -63,6 +63,7 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
             }
             client.close().await
         };
+
         let (waits, closed) = tokio::join!(tokio::time::timeout(TEST_TIMEOUT, waits), close);
         closed.unwrap();
         let outcomes: [Result<()>; 7] = waits.unwrap().into();
@@ -70,7 +71,7 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
     }
 }
 
-async fn closed_session_still_reads_what_is_there(place: &Place) {
+async fn closed_session_can_still_read(place: &Place) {
     let client = place.session("agent").await.unwrap();
     let mut events = client.events(None).await.unwrap();
     let ids = client
@@ -111,8 +112,8 @@ async fn dropped_task_is_only_released_on_request(place: &Place) {
 
     let again = claim().await;
     assert_eq!((again.id(), again.attempt()), (ids[2].id(), 1));
-    assert_eq!(status(&client, ids[0].id()).await, TaskStatus::Claimed);
-    assert_eq!(status(&client, ids[1].id()).await, TaskStatus::Completed);
+    assert_eq!(task_status(&client, ids[0].id()).await, TaskStatus::Claimed);
+    assert_eq!(task_status(&client, ids[1].id()).await, TaskStatus::Completed);
     client.close().await.unwrap();
 }
 

@@ -10,7 +10,7 @@ use tracing::Instrument;
 
 use crate::log::Log;
 
-async fn session() -> CoordinationClient {
+async fn open_session() -> CoordinationClient {
     TempWorkspace::new().unwrap().session("agent").await.unwrap()
 }
 
@@ -24,7 +24,7 @@ async fn with_boxed_error(_: Arc<Task>) -> Result<(), Box<dyn Error + Send + Syn
 
 #[tokio::test]
 async fn reason_keeps_the_causes_of_any_error() {
-    let client = session().await;
+    let client = open_session().await;
     let tasks = ["Work"; 6].map(|title| NewTask::titled(title).max_attempts(1));
     let ids = client.create_tasks(tasks.into()).await.unwrap();
     let once = || client.worker([]).limit(1);
@@ -53,9 +53,9 @@ async fn reason_keeps_the_causes_of_any_error() {
 }
 
 #[tokio::test]
-async fn each_task_runs_in_a_span_inside_the_callers() {
+async fn each_task_runs_in_a_child_span() {
     let mut log = Log::open();
-    let client = session().await;
+    let client = open_session().await;
     let tasks = ["works", "fails", "panics"].map(|title| NewTask::titled(title).max_attempts(1));
     let ids = client.create_tasks(tasks.into()).await.unwrap();
 
@@ -71,7 +71,7 @@ async fn each_task_runs_in_a_span_inside_the_callers() {
 
     for (id, outcome) in ids.iter().zip(["task completed", "broken", "panicked: on purpose"]) {
         for text in ["in the handler", outcome] {
-            let line = log.line(text).await;
+            let line = log.wait_for_line(text).await;
             assert!(line.contains("service") && line.contains(id.id()), "{line}");
         }
     }
@@ -79,7 +79,7 @@ async fn each_task_runs_in_a_span_inside_the_callers() {
 
 #[tokio::test]
 async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
-    let client = session().await;
+    let client = open_session().await;
 
     let created = client.create_task(format!("Task {}", 1)).await?;
     let task = client.claim_task_by_id(created.id()).await?;
@@ -97,7 +97,7 @@ async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
         ["src/", "src/a.rs", "b.rs"]
     );
 
-    // These compiled before, and wouldn't if the conversions were any more general.
+    // These wouldn't compile if the conversions were any more general.
     let tag = String::from("none");
     assert!(client.claim_task(tag.as_ref()).await?.is_none());
     assert!(client.lock_files::<&str>([]).await.is_err());
@@ -108,10 +108,10 @@ async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn path_that_is_not_text_is_refused() {
+async fn non_utf8_path_is_refused() {
     use std::os::unix::ffi::OsStrExt;
 
     let path = Path::new(std::ffi::OsStr::from_bytes(b"caf\xe9.rs"));
-    let refused = session().await.lock_file(path).await.unwrap_err();
+    let refused = open_session().await.lock_file(path).await.unwrap_err();
     assert!(refused.to_string().contains("valid UTF-8"), "{refused}");
 }

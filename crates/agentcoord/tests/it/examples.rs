@@ -25,7 +25,7 @@ const SUMMARY: &str = "Revenue grew by a tenth. Costs were flat. We had one outa
                        faster. Next up is search.";
 
 /// Starts this test binary again as the fan-out example, with none of the developer's settings.
-fn start(place: &Place, role: &str) -> Child {
+fn start_example(place: &Place, role: &str) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["examples::fan_out_survives_a_killed_worker", "--exact", "--nocapture"]);
     command.current_dir(&place.dir).env_clear().env(ROLE, role);
@@ -36,7 +36,7 @@ fn start(place: &Place, role: &str) -> Child {
     command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
 }
 
-async fn until(coord: &CoordinationClient, condition: impl AsyncFn() -> bool) {
+async fn wait_until(coord: &CoordinationClient, condition: impl AsyncFn() -> bool) {
     let mut events = coord.events(None).await.unwrap();
     while !condition().await {
         events.next().await.unwrap();
@@ -49,18 +49,18 @@ async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClien
     let model = coord.semaphore("model", 2);
     let all_permits = (model.acquire().await.unwrap(), model.acquire().await.unwrap());
 
-    let mut planner = start(place, "planner");
-    let mut victim = start(place, "worker");
+    let mut planner = start_example(place, "planner");
+    let mut victim = start_example(place, "worker");
     // Check who holds the semaphore's gate, because this session's own hold on it is released in the background.
-    let victim_is_in_line = async || {
+    let victim_is_queued = async || {
         let locks = coord.locks().await.unwrap();
         let gate = locks.iter().find(|(path, _)| path.as_str() == "@model");
         gate.is_some_and(|(_, state)| state.holders.iter().any(|lock| lock.name == "worker"))
     };
-    until(&coord, victim_is_in_line).await;
+    wait_until(&coord, victim_is_queued).await;
     victim.kill().await.unwrap();
 
-    let _workers = [start(place, "worker"), start(place, "worker")];
+    let _workers = [start_example(place, "worker"), start_example(place, "worker")];
     let mut events = coord.events(None).await.unwrap();
     drop(all_permits);
     while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/snooze") {}
@@ -131,7 +131,7 @@ async fn several_schedulers_create_each_run_once() {
 }
 
 #[test]
-fn the_guide_shows_the_tested_recipe() {
+fn guide_shows_the_tested_recipe() {
     let example = include_str!("../../../../examples/recurring.rs");
     let (_, function) = example.split_once("pub(crate) ").unwrap();
     assert!(include_str!("../../../../docs/guides/rust.md").contains(function));

@@ -1,4 +1,4 @@
-//! The log of the library, as a test reads it.
+//! Captures the library's `tracing` output.
 
 use std::io::Write;
 
@@ -6,10 +6,10 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
 
-/// The lines that are logged on the thread that has opened this.
+/// The lines logged on the thread that opened this.
 pub(crate) struct Log {
     lines: UnboundedReceiver<String>,
-    _logging: DefaultGuard,
+    _guard: DefaultGuard,
     /// With only one subscriber, `tracing` disables any call site that another test's thread reaches first.
     _second: Dispatch,
 }
@@ -18,17 +18,17 @@ impl Log {
     pub(crate) fn open() -> Self {
         let (sender, lines) = unbounded_channel();
         let subscriber = tracing_subscriber::fmt()
-            .with_writer(move || Lines(sender.clone()))
+            .with_writer(move || LineWriter(sender.clone()))
             .finish();
         Self {
             lines,
             _second: Dispatch::new(NoSubscriber::new()),
-            _logging: tracing::subscriber::set_default(subscriber),
+            _guard: tracing::subscriber::set_default(subscriber),
         }
     }
 
-    /// Waits for the next line that contains a text.
-    pub(crate) async fn line(&mut self, text: &str) -> String {
+    /// Waits for the next line that contains `text`.
+    pub(crate) async fn wait_for_line(&mut self, text: &str) -> String {
         loop {
             let line = self.lines.recv().await.unwrap();
             if line.contains(text) {
@@ -38,11 +38,11 @@ impl Log {
     }
 }
 
-struct Lines(UnboundedSender<String>);
+struct LineWriter(UnboundedSender<String>);
 
-impl Write for Lines {
+impl Write for LineWriter {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        // After the test has its answer, the rest is not read.
+        // The test may have stopped reading.
         self.0.send(String::from_utf8_lossy(bytes).into_owned()).ok();
         Ok(bytes.len())
     }

@@ -1,10 +1,10 @@
-//! The client library on real engines.
+//! Tests the client library against real backends.
 #![allow(clippy::unwrap_used)]
 
-/// Runs a test on files and on a private Redis.
+/// Runs each test on SQLite and on a private Redis.
 macro_rules! on_both_engines {
     ($($name:ident),+ $(,)?) => {
-        mod files {
+        mod sqlite {
             $(#[tokio::test] async fn $name() { super::$name(&super::Place::files()).await; })+
         }
         mod redis {
@@ -43,6 +43,7 @@ mod semaphore;
 mod sessions;
 mod sharing;
 mod signatures;
+mod support;
 mod tampering;
 mod task_waits;
 mod turns;

@@ -1,4 +1,4 @@
-//! The locks of one program exclude each other, unless one is taken through another.
+//! Locks within one program exclude each other, unless one is acquired through the other.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -16,122 +16,139 @@ use crate::place::Place;
 
 on_both_engines!(
     two_tasks_of_one_client_exclude_each_other,
-    lock_that_is_taken_through_another_one_passes_it,
-    handlers_of_a_worker_lose_no_update,
-    locks_of_a_task_end_with_it,
-    two_tasks_that_wait_for_another_agent_in_a_cycle_are_told,
-    task_that_waits_for_its_own_lock_is_told_where_it_took_it,
+    nested_lock_is_not_blocked_by_its_parent,
+    worker_handlers_lose_no_updates,
+    task_locks_are_released_with_the_claim,
+    deadlock_between_sessions_is_reported,
+    waiting_for_own_lock_logs_where_it_was_acquired,
     tasks_that_hold_one_lock_at_a_time_never_deadlock,
-    tasks_of_one_session_that_wait_for_each_other_are_told,
+    deadlock_within_a_session_is_reported,
     timeout_says_whether_the_lock_is_your_own,
 );
 
-/// Adds one to a number, with time for a lost update in between.
-async fn count(number: &AtomicU32) {
-    let now = number.load(Ordering::SeqCst);
+/// Increments a counter slowly enough to lose an update if it isn't locked.
+async fn increment(counter: &AtomicU32) {
+    let value = counter.load(Ordering::SeqCst);
     tokio::task::yield_now().await;
     tokio::time::sleep(Duration::from_millis(1)).await;
-    number.store(now + 1, Ordering::SeqCst);
+    counter.store(value + 1, Ordering::SeqCst);
 }
 
 async fn two_tasks_of_one_client_exclude_each_other(place: &Place) {
-    let (client, number) = (
+    let (client, counter) = (
         Arc::new(place.session("agent").await.unwrap()),
         Arc::new(AtomicU32::new(0)),
     );
+
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..8 {
-        let (client, number) = (Arc::clone(&client), Arc::clone(&number));
+        let (client, counter) = (Arc::clone(&client), Arc::clone(&counter));
         tasks.spawn(async move {
             let lock = client.lock_file("counter").wait(TEST_TIMEOUT).await.unwrap();
-            count(&number).await;
+            increment(&counter).await;
             lock.release().await.unwrap();
         });
     }
     tasks.join_all().await;
-    assert_eq!(number.load(Ordering::SeqCst), 8);
+
+    assert_eq!(counter.load(Ordering::SeqCst), 8);
 }
 
-async fn lock_that_is_taken_through_another_one_passes_it(place: &Place) {
+async fn nested_lock_is_not_blocked_by_its_parent(place: &Place) {
     let client = place.session("agent").await.unwrap();
     let outer = client.lock_file("src/").await.unwrap();
+
     let refused = client.lock_file("src/a.rs").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
+
     let inner = outer.lock_file("src/a.rs").await.unwrap();
     assert_eq!(inner.token(), outer.token(), "a resource sees one holder");
+
     outer.release().await.unwrap();
     let refused = client.lock_file("src/a.rs").await;
     assert!(
         matches!(refused, Err(Error::Held { .. })),
-        "the inner lock is one of its own: {refused:?}"
+        "the inner lock outlives the outer one: {refused:?}"
     );
+
     inner.release().await.unwrap();
     client.close().await.unwrap();
 }
 
-async fn handlers_of_a_worker_lose_no_update(place: &Place) {
-    let (client, number) = (place.session("agent").await.unwrap(), Arc::new(AtomicU32::new(0)));
+async fn worker_handlers_lose_no_updates(place: &Place) {
+    let (client, counter) = (place.session("agent").await.unwrap(), Arc::new(AtomicU32::new(0)));
     for _ in 0..8 {
         client.create_task(NewTask::titled("count")).await.unwrap();
     }
-    let counted = Arc::clone(&number);
+
+    let shared_counter = Arc::clone(&counter);
     let worker = client.worker([]).concurrency(4).until_empty().run(move |task| {
-        let number = Arc::clone(&counted);
+        let counter = Arc::clone(&shared_counter);
         async move {
             let _lock = task.lock_file("counter").wait(TEST_TIMEOUT).await?;
-            count(&number).await;
+            increment(&counter).await;
             Ok::<_, Failure>(())
         }
     });
+
     assert_eq!(worker.await.unwrap().completed, 8);
-    assert_eq!(number.load(Ordering::SeqCst), 8);
+    assert_eq!(counter.load(Ordering::SeqCst), 8);
 }
 
-async fn locks_of_a_task_end_with_it(place: &Place) {
+async fn task_locks_are_released_with_the_claim(place: &Place) {
     let client = place.session("agent").await.unwrap();
     client.create_task(NewTask::titled("one")).await.unwrap();
     let task = client.claim_task([]).await.unwrap().unwrap();
     let lock = task.lock_file("a").await.unwrap();
-    // A session below the task, like that of a command that the task starts.
-    let below = place.session(client.name()).parent(task.owner()).await.unwrap();
-    let kept = below.lock_file("b").await.unwrap();
+
+    // A child session, like the one a subprocess of the task would open.
+    let child = place.session(client.name()).parent(task.owner()).await.unwrap();
+    let child_lock = child.lock_file("b").await.unwrap();
+
     task.complete(()).await.unwrap();
     tokio::time::timeout(TEST_TIMEOUT, lock.lost())
         .await
         .expect("the lock ends with the claim");
+
     client.lock_file("a").await.unwrap().release().await.unwrap();
     assert!(matches!(task.lock_file("a").await, Err(Error::Stale { .. })));
-    kept.release().await.unwrap();
+    child_lock.release().await.unwrap();
 }
 
-async fn two_tasks_that_wait_for_another_agent_in_a_cycle_are_told(place: &Place) {
+async fn deadlock_between_sessions_is_reported(place: &Place) {
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
     let (_a, _b) = (one.lock_file("a").await.unwrap(), two.lock_file("b").await.unwrap());
+
     let waiting = one.lock_file("b").wait(TEST_TIMEOUT).into_future();
-    let closing = async {
-        while waiters(&one).await == 0 {
+    let completing_cycle = async {
+        while count_waiters(&one).await == 0 {
             tokio::task::yield_now().await;
         }
         two.lock_file("a").wait(TEST_TIMEOUT).await
     };
+
     tokio::select! {
-        outcome = waiting => panic!("it waits: {outcome:?}"),
-        told = closing => assert!(matches!(told, Err(Error::Deadlock { .. })), "{told:?}"),
+        outcome = waiting => panic!("should still be waiting: {outcome:?}"),
+        result = completing_cycle => assert!(matches!(result, Err(Error::Deadlock { .. })), "{result:?}"),
     }
 }
 
-async fn waiters(client: &CoordinationClient) -> i64 {
+async fn count_waiters(client: &CoordinationClient) -> i64 {
     client.store().await.unwrap().now().await.unwrap().0.lock_waiters
 }
 
-async fn task_that_waits_for_its_own_lock_is_told_where_it_took_it(place: &Place) {
+async fn waiting_for_own_lock_logs_where_it_was_acquired(place: &Place) {
     let mut log = Log::open();
     let client = place.session("agent").await.unwrap();
+
     let line = line!() + 1;
     let _held = client.lock_file("src/").await.unwrap();
+
     tokio::select! {
-        outcome = client.lock_file("src/a.rs").wait(TEST_TIMEOUT) => panic!("it waits: {outcome:?}"),
-        told = log.line("which this program locked at") => assert!(told.contains(&format!("owners.rs:{line}:")), "{told}"),
+        outcome = client.lock_file("src/a.rs").wait(TEST_TIMEOUT) => panic!("should still be waiting: {outcome:?}"),
+        message = log.wait_for_line("which this program locked at") => {
+            assert!(message.contains(&format!("owners.rs:{line}:")), "{message}");
+        }
     }
 }
 
@@ -155,7 +172,7 @@ async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(place: &Place) {
     tasks.join_all().await;
 }
 
-async fn tasks_of_one_session_that_wait_for_each_other_are_told(place: &Place) {
+async fn deadlock_within_a_session_is_reported(place: &Place) {
     let client = place.session("agent").await.unwrap();
     let both_hold = Arc::new(Barrier::new(2));
 
@@ -188,7 +205,7 @@ async fn timeout_says_whether_the_lock_is_your_own(place: &Place) {
 
     let _held = own.lock_file("src/").await.unwrap();
 
-    let told = refusal(&own).await;
-    assert!(told.contains("held by own (your own session)"), "{told}");
+    let message = refusal(&own).await;
+    assert!(message.contains("held by own (your own session)"), "{message}");
     assert!(!refusal(&other).await.contains("your own"));
 }

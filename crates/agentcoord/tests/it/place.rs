@@ -1,16 +1,16 @@
-//! A workspace of its own: a scratch directory, and optionally a private Redis.
+//! An isolated workspace: a temporary directory, and optionally a private Redis.
 
 use agentcoord::{BackendChoice, Config, CoordinationClient, SessionBuilder};
 use agentcoord_testkit::redis_server::RedisServer;
 
-/// The namespace of workspaces that several hosts may share.
+/// The namespace for workspaces that several hosts share.
 pub(crate) const SHARED: &str = "shared";
 
 pub(crate) struct Place {
     pub(crate) dir: tempfile::TempDir,
     pub(crate) redis_url: Option<String>,
     pub(crate) backend: BackendChoice,
-    /// Killed with the place. A static server would outlive the tests.
+    /// Killed on drop. A static server would outlive the tests.
     _server: Option<RedisServer>,
 }
 
@@ -42,12 +42,21 @@ impl Place {
         }
     }
 
+    /// Creates a workspace that uses an existing Redis, and falls back to SQLite.
     pub(crate) fn on(url: &str) -> Self {
         Self {
             dir: tempfile::tempdir().unwrap(),
             redis_url: Some(url.to_owned()),
             backend: BackendChoice::Auto,
             _server: None,
+        }
+    }
+
+    /// Creates one host of a workspace that's shared through an existing Redis.
+    pub(crate) fn shared_at(url: &str) -> Self {
+        Self {
+            backend: BackendChoice::Redis,
+            ..Self::on(url)
         }
     }
 
@@ -60,19 +69,18 @@ impl Place {
     }
 
     pub(crate) fn session(&self, name: &str) -> SessionBuilder {
-        let builder = CoordinationClient::session(name)
+        let mut builder = CoordinationClient::session(name)
             .role("Engineer")
             .dir(self.dir.path())
             .state_dir(self.dir.path().join("state"))
             .backend(self.backend);
-        let builder = if self.backend == BackendChoice::Redis {
-            builder.namespace(SHARED)
-        } else {
-            builder
-        };
-        match &self.redis_url {
-            Some(url) => builder.redis_url(url),
-            None => builder,
+
+        if self.backend == BackendChoice::Redis {
+            builder = builder.namespace(SHARED);
         }
+        if let Some(url) = &self.redis_url {
+            builder = builder.redis_url(url);
+        }
+        builder
     }
 }

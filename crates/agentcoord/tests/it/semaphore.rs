@@ -12,13 +12,13 @@ use tokio::task::JoinSet;
 use crate::place::Place;
 
 on_both_engines!(
-    there_are_never_more_holders_than_permits,
-    a_holder_can_wait_for_a_second_permit,
-    requests_are_served_in_order_and_a_dropped_one_leaves_the_line,
-    a_permit_is_freed_when_its_session_ends,
+    holders_never_outnumber_permits,
+    holder_can_wait_for_a_second_permit,
+    requests_are_served_in_order_and_a_dropped_one_leaves_the_queue,
+    permit_is_freed_when_its_session_ends,
 );
 
-async fn until_in_line(client: &CoordinationClient, count: usize) {
+async fn wait_for_queue_length(client: &CoordinationClient, count: usize) {
     loop {
         let locks = FileLocks::list(client.store().await.unwrap().locks()).await.unwrap();
         let gate = locks.iter().find(|(path, _)| path.as_str() == "@gpu");
@@ -29,7 +29,7 @@ async fn until_in_line(client: &CoordinationClient, count: usize) {
     }
 }
 
-async fn there_are_never_more_holders_than_permits(place: &Place) {
+async fn holders_never_outnumber_permits(place: &Place) {
     let in_use = Arc::new([(); 3].map(|()| AtomicUsize::new(0)));
     let mut workers = JoinSet::new();
 
@@ -50,69 +50,53 @@ async fn there_are_never_more_holders_than_permits(place: &Place) {
     workers.join_all().await;
 }
 
-async fn a_holder_can_wait_for_a_second_permit(place: &Place) {
+async fn holder_can_wait_for_a_second_permit(place: &Place) {
     let ann = place.session("ann").await.unwrap();
     let semaphore = ann.semaphore("gpu", 2);
     let own = semaphore.acquire().prefer(2).await.unwrap();
-    let others = place
-        .session("ben")
-        .await
-        .unwrap()
-        .semaphore("gpu", 2)
-        .acquire()
-        .await
-        .unwrap();
+    let ben = place.session("ben").await.unwrap();
+    let others = ben.semaphore("gpu", 2).acquire().await.unwrap();
 
     for wait in [Duration::ZERO, Duration::from_millis(20)] {
         assert!(matches!(semaphore.acquire().wait(wait).await, Err(Error::Held { .. })));
     }
-    until_in_line(&ann, 0).await;
+    wait_for_queue_length(&ann, 0).await;
 
     let second = tokio::spawn(semaphore.acquire().into_future());
-    until_in_line(&ann, 1).await;
+    wait_for_queue_length(&ann, 1).await;
     others.release().await.unwrap();
 
     assert_eq!((own.slot(), second.await.unwrap().unwrap().slot()), (2, 1));
 }
 
-async fn requests_are_served_in_order_and_a_dropped_one_leaves_the_line(place: &Place) {
+async fn requests_are_served_in_order_and_a_dropped_one_leaves_the_queue(place: &Place) {
     let client = place.session("ann").await.unwrap();
     let semaphore = client.semaphore("gpu", 1);
     let permit = semaphore.acquire().await.unwrap();
-    until_in_line(&client, 0).await;
+    wait_for_queue_length(&client, 0).await;
 
     let mut requests = Vec::new();
     for count in 1..=3 {
         let request = semaphore.acquire();
         requests.push(tokio::spawn(async move { request.await.unwrap().token() }));
-        until_in_line(&client, count).await;
+        wait_for_queue_length(&client, count).await;
     }
     requests.remove(0).abort();
-    until_in_line(&client, 2).await;
+    wait_for_queue_length(&client, 2).await;
     drop(permit);
 
     assert!(requests.remove(0).await.unwrap() < requests.remove(0).await.unwrap());
 }
 
-async fn a_permit_is_freed_when_its_session_ends(place: &Place) {
+async fn permit_is_freed_when_its_session_ends(place: &Place) {
     let ann = place.session("ann").await.unwrap();
     let permit = ann.semaphore("gpu", 1).acquire().await.unwrap();
 
     ann.close().await.unwrap();
 
     permit.lost().await;
-    assert_eq!(
-        place
-            .session("ben")
-            .await
-            .unwrap()
-            .semaphore("gpu", 1)
-            .acquire()
-            .await
-            .unwrap()
-            .slot(),
-        1
-    );
+    let ben = place.session("ben").await.unwrap();
+    assert_eq!(ben.semaphore("gpu", 1).acquire().await.unwrap().slot(), 1);
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
-//! The sessions of one process share their threads and connections, but nothing that would tie their fates together.
+//! Sessions in one process share threads and connections, but fail independently.
 
 use std::process::Command;
 use std::sync::Arc;
 
-use agentcoord::{BackendChoice, Connection, Error, ProcessLifetime, TempWorkspace};
+use agentcoord::{Connection, Error, ProcessLifetime, TempWorkspace};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::future::{join_all, try_join_all};
@@ -24,6 +24,7 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
         assert!(printed.contains("ok. 1 passed"), "{printed}");
         return;
     }
+
     let limit = Some(1024);
     setrlimit(
         Resource::Nofile,
@@ -41,10 +42,10 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
         }
 
         // Each session waits, is woken up, and has its lock released in the background.
-        let turns = sessions
+        let locks = sessions
             .iter()
             .map(async |session| session.lock_file("a").wait(TEST_TIMEOUT).await.map(drop));
-        try_join_all(turns).await.unwrap();
+        try_join_all(locks).await.unwrap();
 
         #[cfg(target_os = "linux")]
         assert!(std::fs::read_dir("/proc/self/task").unwrap().count() < 100);
@@ -77,7 +78,7 @@ fn session_does_not_depend_on_the_runtime_of_another() {
 }
 
 #[tokio::test]
-async fn workspace_that_was_deleted_is_opened_afresh() {
+async fn deleted_workspace_is_recreated() {
     let place = Place::files();
     let before = place.session("before").namespace("same").await.unwrap();
     before.create_task("Work").await.unwrap();
@@ -90,7 +91,7 @@ async fn workspace_that_was_deleted_is_opened_afresh() {
 #[tokio::test]
 async fn subscriptions_of_closed_sessions_do_not_pile_up() {
     let place = Place::redis();
-    let _stays = place.session("stays").await.unwrap();
+    let _long_lived = place.session("stays").await.unwrap();
     for _ in 0..30 {
         let session = place.session("passes").await.unwrap();
         session.worker([]).until_empty().run(async |_| Ok(())).await.unwrap();
@@ -103,16 +104,15 @@ async fn subscriptions_of_closed_sessions_do_not_pile_up() {
 }
 
 #[tokio::test]
-async fn callers_share_one_attempt_to_reach_a_server_that_hangs() {
+async fn callers_share_one_connection_attempt_to_a_hung_server() {
     const CALLERS: usize = 20;
     let server = RedisServer::start();
     let mut place = Place::on(&server.url());
     place.backend = BackendChoice::Redis;
-    drop(
-        Connection::open(place.config(), ProcessLifetime::OneShot)
-            .await
-            .unwrap(),
-    );
+    let connection = Connection::open(place.config(), ProcessLifetime::OneShot)
+        .await
+        .unwrap();
+    drop(connection);
     let connection = Connection::unopened(place.config(), ProcessLifetime::LongRunning).unwrap();
 
     server.pause();

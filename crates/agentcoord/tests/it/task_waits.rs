@@ -13,17 +13,17 @@ use crate::place::Place;
 
 on_both_engines!(
     outcomes_come_back_in_input_order_and_only_result_fails,
-    a_wait_outlasts_retries_but_not_a_redrive,
+    wait_outlasts_retries_but_not_a_redrive,
     any_and_timeout_return_the_rest_as_unfinished,
-    a_lost_ancestor_makes_a_task_unreachable,
-    a_settled_task_shields_its_dependents_from_its_ancestors,
+    lost_ancestor_makes_a_task_unreachable,
+    settled_task_shields_its_dependents_from_its_ancestors,
     pruned_results_are_never_null,
     bad_ids_fail_before_waiting,
-    a_join_task_reads_its_inputs_in_creation_order,
+    join_task_reads_its_inputs_in_creation_order,
     every_option_has_a_setter,
 );
 
-pub(crate) async fn add(coord: &CoordinationClient, task: impl Into<NewTask> + Send) -> String {
+pub(crate) async fn add_task(coord: &CoordinationClient, task: impl Into<NewTask> + Send) -> String {
     coord.create_task(task).await.unwrap().key
 }
 
@@ -44,22 +44,22 @@ pub(crate) async fn start_waiting(coord: &CoordinationClient, ids: &[&String]) -
 /// Returns once the connection's follower has handled everything that has happened so far.
 pub(crate) async fn catch_up(coord: &CoordinationClient) {
     // Only the follower can tell that a task is unreachable before the timeout.
-    let lost = add(coord, "lost").await;
-    let blocked = add(coord, NewTask::titled("blocked").depends_on(&lost)).await;
+    let lost = add_task(coord, "lost").await;
+    let blocked = add_task(coord, NewTask::titled("blocked").depends_on(&lost)).await;
     coord.cancel_task(&lost, None).await.unwrap();
     coord.wait_task(&blocked).await.unwrap();
     coord.cancel_task(&blocked, None).await.unwrap();
 }
 
-pub(crate) fn words(outcomes: &[TaskOutcome]) -> Vec<&str> {
+pub(crate) fn outcome_names(outcomes: &[TaskOutcome]) -> Vec<&str> {
     outcomes.iter().map(|outcome| outcome.kind.word()).collect()
 }
 
 async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) {
     let coord = place.session("planner").await.unwrap();
     let worker = place.session("worker").await.unwrap();
-    let (sum, empty) = (add(&coord, "sum").await, add(&coord, "empty").await);
-    let (broken, dropped) = (add(&coord, "broken").await, add(&coord, "dropped").await);
+    let (sum, empty) = (add_task(&coord, "sum").await, add_task(&coord, "empty").await);
+    let (broken, dropped) = (add_task(&coord, "broken").await, add_task(&coord, "dropped").await);
     let ids = [&dropped, &sum, &broken, &empty, &sum];
     let wait = start_waiting(&coord, &ids).await;
 
@@ -71,7 +71,7 @@ async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) 
 
     let outcomes = wait.await.unwrap();
     assert_eq!(
-        words(&outcomes),
+        outcome_names(&outcomes),
         ["cancelled", "completed", "failed", "completed", "completed"]
     );
     assert_eq!(outcomes[0].kind.to_string(), "cancelled by agent:worker: too late");
@@ -89,10 +89,10 @@ async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) 
     assert_eq!(connection.wait_tasks(ids).await.unwrap(), outcomes);
 }
 
-async fn a_wait_outlasts_retries_but_not_a_redrive(place: &Place) {
+async fn wait_outlasts_retries_but_not_a_redrive(place: &Place) {
     let coord = place.session("planner").await.unwrap();
-    let flaky = add(&coord, NewTask::titled("flaky").max_attempts(2).backoff(Duration::ZERO)).await;
-    let slow = add(&coord, "slow").await;
+    let flaky = add_task(&coord, NewTask::titled("flaky").max_attempts(2).backoff(Duration::ZERO)).await;
+    let slow = add_task(&coord, "slow").await;
     let wait = start_waiting(&coord, &[&flaky, &slow]).await;
 
     for reason in ["first", "second"] {
@@ -115,7 +115,7 @@ async fn a_wait_outlasts_retries_but_not_a_redrive(place: &Place) {
 
 async fn any_and_timeout_return_the_rest_as_unfinished(place: &Place) {
     let coord = place.session("planner").await.unwrap();
-    let (slow, fast) = (add(&coord, "slow").await, add(&coord, "fast").await);
+    let (slow, fast) = (add_task(&coord, "slow").await, add_task(&coord, "fast").await);
     let any = tokio::spawn(coord.wait_tasks([&slow, &fast]).any().into_future());
     let abandoned = start_waiting(&coord, &[&slow, &fast]).await;
     abandoned.abort();
@@ -136,17 +136,17 @@ async fn any_and_timeout_return_the_rest_as_unfinished(place: &Place) {
 }
 
 /// Creates tasks that each depend on the one before.
-pub(crate) async fn chain<const N: usize>(coord: &CoordinationClient) -> [String; N] {
+pub(crate) async fn create_chain<const N: usize>(coord: &CoordinationClient) -> [String; N] {
     let mut ids: Vec<String> = Vec::new();
     for _ in 0..N {
-        ids.push(add(coord, NewTask::titled("link").depends_on_all(ids.last())).await);
+        ids.push(add_task(coord, NewTask::titled("link").depends_on_all(ids.last())).await);
     }
     ids.try_into().unwrap()
 }
 
-async fn a_lost_ancestor_makes_a_task_unreachable(place: &Place) {
+async fn lost_ancestor_makes_a_task_unreachable(place: &Place) {
     let coord = place.session("planner").await.unwrap();
-    let [first, second, _, last] = chain(&coord).await;
+    let [first, second, _, last] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&last]).await;
 
     complete(&coord, &first, ()).await;
@@ -164,9 +164,9 @@ async fn a_lost_ancestor_makes_a_task_unreachable(place: &Place) {
     assert!(!outcome.is_finished());
 }
 
-async fn a_settled_task_shields_its_dependents_from_its_ancestors(place: &Place) {
+async fn settled_task_shields_its_dependents_from_its_ancestors(place: &Place) {
     let coord = place.session("planner").await.unwrap();
-    let [first, second, third, last] = chain(&coord).await;
+    let [first, second, third, last] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&last]).await;
 
     coord.settle_task(&second, None).await.unwrap();
@@ -175,7 +175,7 @@ async fn a_settled_task_shields_its_dependents_from_its_ancestors(place: &Place)
     complete(&coord, &third, ()).await;
     complete(&coord, &last, ()).await;
 
-    assert_eq!(words(&wait.await.unwrap()), ["completed"]);
+    assert_eq!(outcome_names(&wait.await.unwrap()), ["completed"]);
 }
 
 pub(crate) async fn prune(coord: &CoordinationClient) {
@@ -185,7 +185,7 @@ pub(crate) async fn prune(coord: &CoordinationClient) {
 
 async fn pruned_results_are_never_null(place: &Place) {
     let coord = place.session("planner").await.unwrap();
-    let [part, join] = chain(&coord).await;
+    let [part, join] = create_chain(&coord).await;
     complete(&coord, &part, 7).await;
     let task = coord.claim_task_by_id(&join).await.unwrap();
 
@@ -193,7 +193,7 @@ async fn pruned_results_are_never_null(place: &Place) {
     prune(&coord).await;
 
     let inputs = task.dependency_results().await.unwrap();
-    assert_eq!(words(&inputs), ["pruned"]);
+    assert_eq!(outcome_names(&inputs), ["pruned"]);
     assert!(matches!(inputs[0].result::<Option<u8>>(), Err(Error::NoResult { .. })));
     assert!(matches!(coord.wait_task(&part).await, Err(Error::NotFound { .. })));
 }
@@ -213,11 +213,11 @@ async fn bad_ids_fail_before_waiting(place: &Place) {
     assert_eq!(coord.wait_tasks(&ids[..0]).any().await.unwrap(), []);
 }
 
-async fn a_join_task_reads_its_inputs_in_creation_order(place: &Place) {
+async fn join_task_reads_its_inputs_in_creation_order(place: &Place) {
     let coord = place.session("planner").await.unwrap();
     let parts = coord.create_tasks((0..40).map(|_| "part".into()).collect());
     let parts = parts.await.unwrap();
-    let join = add(&coord, NewTask::titled("join").depends_on_all(&parts)).await;
+    let join = add_task(&coord, NewTask::titled("join").depends_on_all(&parts)).await;
     for (n, part) in parts.iter().enumerate().rev() {
         complete(&coord, &part.key, n).await;
     }
@@ -234,13 +234,13 @@ async fn every_option_has_a_setter(place: &Place) {
     let task = NewTask::titled("Deploy").description("to production").requires("prod");
     let task = task.max_attempts(5).backoff(minute).lease(2 * minute).delay(minute);
 
-    let TaskDetail { task, description, .. } = coord.task(&add(&coord, task).await).await.unwrap();
+    let TaskDetail { task, description, .. } = coord.task(&add_task(&coord, task).await).await.unwrap();
     assert_eq!(description.as_deref(), Some("to production"));
     assert_eq!(task.requires, ["prod"]);
     assert_eq!((task.max_attempts, task.status), (5, TaskStatus::Scheduled));
     assert_eq!((task.backoff.unwrap().first, task.lease), (60_000, Some(120_000)));
 
-    let overdue = add(&coord, NewTask::titled("x").not_before(SystemTime::UNIX_EPOCH + minute)).await;
+    let overdue = add_task(&coord, NewTask::titled("x").not_before(SystemTime::UNIX_EPOCH + minute)).await;
     assert_eq!(coord.task(&overdue).await.unwrap().task.not_before, Some(60_000));
     let never = coord.create_task(NewTask::titled("x").delay(Duration::MAX)).await;
     assert!(matches!(never, Err(Error::Invalid { .. })));

@@ -1,13 +1,12 @@
-//! Ends of tasks that the slots of a worker send together.
+//! A worker's slots send their task completions in batches.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::EvictAgent;
-use agentcoord::core::ids::{Csn, IdPrefix};
+use agentcoord::core::ids::Csn;
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskDetail, TaskStatus, TurnTasks};
 use agentcoord::{CoordinationClient, Error, NewTask, Result, WorkerSummary};
 use agentcoord_testkit::TEST_TIMEOUT;
@@ -16,22 +15,23 @@ use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::Barrier;
 
 use crate::place::Place;
+use crate::support::show_task;
 
 const SLOTS: usize = 6;
 
-/// An agent behind a network that holds its turns, and another one beside it.
-struct Stage {
+/// A worker behind a proxy that holds its batches back, and a lead that's connected directly.
+struct Fixture {
     _server: RedisServer,
     _place: Place,
     proxy: Arc<FaultProxy>,
     lead: CoordinationClient,
     agent: CoordinationClient,
     keys: Vec<String>,
-    /// Handlers that have ended.
-    ended: Arc<AtomicUsize>,
+    /// How many handlers have returned.
+    finished: Arc<AtomicUsize>,
 }
 
-impl Stage {
+impl Fixture {
     async fn new() -> Self {
         let server = RedisServer::start();
         let proxy = Arc::new(FaultProxy::start(server.port()));
@@ -43,10 +43,12 @@ impl Stage {
             .patience(Duration::from_secs(60))
             .await
             .unwrap();
+
         let titles = (0..SLOTS).map(|n| NewTask::titled(format!("task {n}")));
         let created = lead.create_tasks(titles.collect()).await.unwrap();
         proxy.hold_requests(Requests::containing("task_turn"));
         let keys = created.into_iter().map(|task| task.key).collect();
+
         Self {
             _server: server,
             _place: place,
@@ -54,78 +56,76 @@ impl Stage {
             lead,
             agent,
             keys,
-            ended: Arc::default(),
+            finished: Arc::default(),
         }
     }
 
-    /// Works on all tasks at the same time, and ends after this many. The result of each is its title. Two turns with
-    /// one end each are under way when the other ends come.
+    /// Runs all the tasks concurrently, stopping after `limit`. Each task's result is its title.
+    ///
+    /// Two batches of one completion each are in flight by the time the other handlers return.
     fn work(&self, limit: usize) -> impl Future<Output = Result<WorkerSummary>> + use<> {
-        let (ended, together) = (Arc::clone(&self.ended), Arc::new(Barrier::new(SLOTS)));
-        let (proxy, places) = (Arc::clone(&self.proxy), Arc::new(AtomicUsize::new(0)));
+        let (finished, barrier) = (Arc::clone(&self.finished), Arc::new(Barrier::new(SLOTS)));
+        let (proxy, positions) = (Arc::clone(&self.proxy), Arc::new(AtomicUsize::new(0)));
+
         self.agent
             .worker([])
             .concurrency(SLOTS)
             .limit(limit as u64)
             .run(move |task| {
-                let (ended, together) = (Arc::clone(&ended), Arc::clone(&together));
-                let (proxy, place) = (Arc::clone(&proxy), places.fetch_add(1, Ordering::SeqCst));
+                let (finished, barrier) = (Arc::clone(&finished), Arc::clone(&barrier));
+                let (proxy, position) = (Arc::clone(&proxy), positions.fetch_add(1, Ordering::SeqCst));
                 async move {
-                    together.wait().await;
-                    while place > 0 && proxy.held() == 0 || place > 1 && ended.load(Ordering::SeqCst) < 2 {
+                    barrier.wait().await;
+                    while (position > 0 && proxy.held() == 0) || (position > 1 && finished.load(Ordering::SeqCst) < 2) {
                         tokio::task::yield_now().await;
                     }
-                    if place > 1 {
-                        all_run().await;
+                    if position > 1 {
+                        yield_to_slots().await;
                     }
-                    ended.fetch_add(1, Ordering::SeqCst);
+
+                    finished.fetch_add(1, Ordering::SeqCst);
                     Ok(task.title().to_owned())
                 }
             })
     }
 
     async fn show(&self, key: &str) -> TaskDetail {
-        self.lead
-            .store()
-            .await
-            .unwrap()
-            .tasks()
-            .show(&IdPrefix::parse("id", key).unwrap())
-            .await
-            .unwrap()
+        show_task(&self.lead, key).await
     }
 
-    /// Returns the number of turns in the log.
-    async fn turns(&self) -> usize {
+    /// Counts the batches in the event log.
+    async fn count_batches(&self) -> usize {
         let events = self.lead.store().await.unwrap().events(Csn(0), 1_000).await.unwrap();
         events.iter().filter(|event| event.verb == TurnTasks::NAME).count()
     }
 
-    /// Waits until all handlers have ended and their slots wait for the answers.
-    async fn all_wait(&self) {
-        while self.proxy.held() == 0 || self.ended.load(Ordering::SeqCst) < SLOTS {
+    /// Waits until every handler has returned, and its slot is waiting for a response.
+    async fn wait_until_slots_block(&self) {
+        while self.proxy.held() == 0 || self.finished.load(Ordering::SeqCst) < SLOTS {
             tokio::task::yield_now().await;
         }
-        all_run().await;
+        yield_to_slots().await;
     }
 }
 
-/// Lets each slot hand in the end of its task: this thread runs all slots in turn.
-async fn all_run() {
+/// Gives every slot the chance to queue its completion. They all run on this thread.
+async fn yield_to_slots() {
     for _ in 0..100 {
         tokio::task::yield_now().await;
     }
 }
 
 #[tokio::test]
-async fn ends_that_wait_go_together_and_each_has_its_own_answer() {
-    let stage = Stage::new().await;
+async fn queued_completions_are_batched_and_get_their_own_results() {
+    let fixture = Fixture::new().await;
+
     let releasing = async {
-        stage.all_wait().await;
-        stage.lead.cancel_task(&stage.keys[SLOTS - 1], None).await.unwrap();
-        stage.proxy.release_requests();
+        fixture.wait_until_slots_block().await;
+        fixture.lead.cancel_task(&fixture.keys[SLOTS - 1], None).await.unwrap();
+        fixture.proxy.release_requests();
     };
-    let (worked, ()) = tokio::join!(stage.work(SLOTS), releasing);
+    let (worked, ()) = tokio::join!(fixture.work(SLOTS), releasing);
+
     assert_eq!(
         worked.unwrap(),
         WorkerSummary {
@@ -134,28 +134,31 @@ async fn ends_that_wait_go_together_and_each_has_its_own_answer() {
             ..WorkerSummary::default()
         }
     );
-    for (n, key) in stage.keys[..SLOTS - 1].iter().enumerate() {
-        assert_eq!(stage.show(key).await.result, Some(format!("\"task {n}\"")));
+    for (n, key) in fixture.keys[..SLOTS - 1].iter().enumerate() {
+        assert_eq!(fixture.show(key).await.result, Some(format!("\"task {n}\"")));
     }
-    // The two that were under way, and at most two of the others.
-    assert!(stage.turns().await <= 4);
+    // The two that were in flight, and at most two for the rest.
+    assert!(fixture.count_batches().await <= 4);
 }
 
 #[tokio::test]
-async fn dropped_worker_records_the_ends_that_are_under_way_and_puts_the_others_back() {
-    let stage = Stage::new().await;
+async fn dropped_worker_records_completions_in_flight_and_releases_the_rest() {
+    let fixture = Fixture::new().await;
+
     tokio::select! {
-        worked = stage.work(SLOTS) => panic!("the worker has ended: {worked:?}"),
-        () = stage.all_wait() => {}
+        worked = fixture.work(SLOTS) => panic!("the worker has ended: {worked:?}"),
+        () = fixture.wait_until_slots_block() => {}
     }
-    stage.proxy.release_requests();
+    fixture.proxy.release_requests();
+
     let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let mut tasks = Vec::new();
-        for key in &stage.keys {
-            let task = stage.show(key).await.task;
+        for key in &fixture.keys {
+            let task = fixture.show(key).await.task;
             tasks.push((task.status, task.attempt));
         }
+
         tasks.sort_by_key(|(status, _)| *status == TaskStatus::Completed);
         if tasks[..SLOTS - 2] == [(TaskStatus::Pending, 0); SLOTS - 2]
             && tasks[SLOTS - 2..] == [(TaskStatus::Completed, 1); 2]
@@ -167,29 +170,29 @@ async fn dropped_worker_records_the_ends_that_are_under_way_and_puts_the_others_
 }
 
 #[tokio::test]
-async fn worker_ends_when_its_session_ends_while_ends_wait() {
-    let stage = Stage::new().await;
+async fn worker_stops_when_evicted_with_completions_queued() {
+    let fixture = Fixture::new().await;
+
     let evicting = async {
-        stage.all_wait().await;
-        let session = Some(stage.agent.session_id().clone());
-        let (reason, audit) = ("it hangs".to_owned(), "{}".to_owned());
+        fixture.wait_until_slots_block().await;
         let evict = EvictAgent {
-            session,
+            session: Some(fixture.agent.session_id().clone()),
             agent: None,
-            reason,
-            audit,
+            reason: "it hangs".to_owned(),
+            audit: "{}".to_owned(),
         };
-        stage
+        fixture
             .lead
             .connection()
             .run(&Actor::Human("grace".to_owned()), evict)
             .await
             .unwrap();
-        stage.proxy.release_requests();
+        fixture.proxy.release_requests();
     };
-    let (worked, ()) = tokio::join!(stage.work(SLOTS + 1), evicting);
+    let (worked, ()) = tokio::join!(fixture.work(SLOTS + 1), evicting);
+
     assert!(matches!(worked, Err(Error::Stale { .. })), "{worked:?}");
-    for key in &stage.keys {
-        assert_eq!(stage.show(key).await.task.status, TaskStatus::Pending);
+    for key in &fixture.keys {
+        assert_eq!(fixture.show(key).await.task.status, TaskStatus::Pending);
     }
 }

@@ -26,15 +26,8 @@ async fn connect_with_history(place: &Place) -> Connection {
 
 async fn count_after_upkeep(connection: &Connection) -> i64 {
     connection.upkeep().await;
-    connection
-        .store()
-        .await
-        .unwrap()
-        .state()
-        .await
-        .unwrap()
-        .counts
-        .completed
+    let store = connection.store().await.unwrap();
+    store.state().await.unwrap().counts.completed
 }
 
 #[tokio::test]
@@ -58,7 +51,7 @@ async fn repository_settings_keep_history_from_a_process_that_ignores_them() {
 }
 
 #[tokio::test]
-async fn a_limit_that_a_session_raised_outlasts_it() {
+async fn raised_retention_limit_outlasts_its_session() {
     let place = Place::files();
     let mut config = place.config();
     config.retention.keep *= 2;

@@ -1,4 +1,4 @@
-//! Waits of a client alongside its other requests, and the cleanup after dropped waits and guards.
+//! Waits run alongside a client's other requests, and are cleaned up when they're dropped.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use agentcoord::core::limits::REPLAY_WINDOW;
 use agentcoord::core::lock::FileLocks;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CreateTasks, NewTask, TaskStatus};
-use agentcoord::{BackendChoice, CoordinationClient, Error, lock_path};
+use agentcoord::{CoordinationClient, Error, lock_path};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -17,26 +17,26 @@ use tokio::task::JoinSet;
 use crate::place::Place;
 
 on_both_engines!(
-    a_long_wait_holds_up_nothing_else,
-    a_client_has_more_waits_than_answers_are_kept,
-    a_wait_that_is_dropped_after_many_requests_is_withdrawn,
+    long_wait_does_not_block_other_requests,
+    client_can_have_more_waits_than_the_replay_window,
+    wait_dropped_after_many_requests_is_withdrawn,
 );
 
-/// Makes work that never ends fail.
+/// Panics if `work` hangs.
 async fn in_time<T>(work: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), work)
         .await
-        .expect("it ends")
+        .expect("should finish within a minute")
 }
 
-/// Sends more requests than the store keeps answers for.
-async fn ask_much(client: &CoordinationClient) {
+/// Sends more requests than the backend's replay window holds.
+async fn overflow_replay_window(client: &CoordinationClient) {
     for number in 0..2 * REPLAY_WINDOW + 100 {
         client.working_on(number.to_string()).await.unwrap();
     }
 }
 
-async fn create(client: &CoordinationClient, tasks: usize) -> Vec<String> {
+async fn create_tasks(client: &CoordinationClient, tasks: usize) -> Vec<String> {
     let mut keys = Vec::new();
     for _ in 0..tasks {
         let created = client.run(CreateTasks::new(vec![NewTask::titled("t")])).await.unwrap();
@@ -45,15 +45,16 @@ async fn create(client: &CoordinationClient, tasks: usize) -> Vec<String> {
     keys
 }
 
-async fn a_long_wait_holds_up_nothing_else(place: &Place) {
+async fn long_wait_does_not_block_other_requests(place: &Place) {
     let (holder, agent) = (
         place.session("holder").await.unwrap(),
         place.session("agent").await.unwrap(),
     );
     let held = holder.lock_file("a").await.unwrap();
+
     let others = async {
-        ask_much(&agent).await;
-        create(&agent, 1).await;
+        overflow_replay_window(&agent).await;
+        create_tasks(&agent, 1).await;
         held.release().await.unwrap();
     };
     let waits = async {
@@ -62,69 +63,72 @@ async fn a_long_wait_holds_up_nothing_else(place: &Place) {
             agent.lock_file("a").wait(TEST_TIMEOUT).into_future()
         )
     };
-    let ((task, lock), ()) = in_time(async { tokio::join!(waits, others) }).await;
+    let ((task, lock), ()) = with_timeout(async { tokio::join!(waits, others) }).await;
+
     task.unwrap().unwrap().complete(()).await.unwrap();
     lock.unwrap().release().await.unwrap();
-    in_time(agent.close()).await.unwrap();
+
+    with_timeout(agent.close()).await.unwrap();
     holder.close().await.unwrap();
 }
 
-async fn a_client_has_more_waits_than_answers_are_kept(place: &Place) {
+async fn client_can_have_more_waits_than_the_replay_window(place: &Place) {
     let (lead, agent) = (
         place.session("lead").await.unwrap(),
         Arc::new(place.session("agent").await.unwrap()),
     );
     let waits = usize::try_from(REPLAY_WINDOW).unwrap() + 50;
+
     let mut claims = JoinSet::new();
     for _ in 0..waits {
         let agent = Arc::clone(&agent);
         claims.spawn(async move {
-            agent
-                .claim_task([])
-                .wait(TEST_TIMEOUT)
-                .await
-                .unwrap()
-                .unwrap()
-                .complete(())
-                .await
+            let task = agent.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
+            task.complete(()).await
         });
     }
-    in_time(async {
-        create(&lead, waits).await;
+
+    with_timeout(async {
+        create_tasks(&lead, waits).await;
         for completed in claims.join_all().await {
             completed.unwrap();
         }
     })
     .await;
-    in_time(Arc::into_inner(agent).unwrap().close()).await.unwrap();
+
+    with_timeout(Arc::into_inner(agent).unwrap().close()).await.unwrap();
     lead.close().await.unwrap();
 }
 
-async fn a_wait_that_is_dropped_after_many_requests_is_withdrawn(place: &Place) {
+async fn wait_dropped_after_many_requests_is_withdrawn(place: &Place) {
     let (holder, agent) = (
         place.session("holder").await.unwrap(),
         place.session("agent").await.unwrap(),
     );
     let held = holder.lock_file("a").await.unwrap();
-    in_time(async {
+
+    with_timeout(async {
         tokio::select! {
             _ = agent.claim_task([]).wait(TEST_TIMEOUT).into_future() => panic!("there is no task"),
             _ = agent.lock_file("a").wait(TEST_TIMEOUT).into_future() => panic!("the lock is held"),
-            () = ask_much(&agent) => {}
+            () = overflow_replay_window(&agent) => {}
         }
-        // A new lock is acquired only after everything that was dropped is withdrawn.
+        // A new lock request first waits for every dropped request to be withdrawn.
         agent.lock_file("b").await.unwrap().release().await.unwrap();
     })
     .await;
+
     let root = place.dir.path().canonicalize().unwrap();
     let path = lock_path(&root, &root, "a").unwrap();
     let store = holder.store().await.unwrap();
     assert!(store.at(&path).await.unwrap().waiters.is_empty());
-    let key = create(&holder, 1).await.remove(0);
+
+    let key = create_tasks(&holder, 1).await.remove(0);
     let task = store.tasks().find(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(task.status, TaskStatus::Pending);
+
     held.release().await.unwrap();
-    in_time(agent.close()).await.unwrap();
+    with_timeout(agent.close()).await.unwrap();
     holder.close().await.unwrap();
 }
 
@@ -134,41 +138,35 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     let proxy = FaultProxy::start(server.port());
     let mut place = Place::on(&server.url());
     place.backend = BackendChoice::Redis;
-    let near = place.session("near").await.unwrap();
-    let far = place
+    let direct = place.session("near").await.unwrap();
+    let proxied = place
         .session("far")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(100))
         .await
         .unwrap();
-    let lock = far.lock_file("a").await.unwrap();
+    let lock = proxied.lock_file("a").await.unwrap();
+
     proxy.refuse();
     drop(lock);
     for _ in 0..3 {
-        let refused = in_time(far.lock_file("b").into_future()).await;
+        let refused = with_timeout(proxied.lock_file("b").into_future()).await;
         assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
     }
+
     proxy.heal();
-    // Well before the session of the far client would expire.
-    near.lock_file("a")
-        .wait(Duration::from_secs(15))
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    in_time(far.lock_file("b").into_future())
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    in_time(far.close()).await.unwrap();
-    near.close().await.unwrap();
+    // This wait is much shorter than the proxied session's TTL.
+    let lock = direct.lock_file("a").wait(Duration::from_secs(15)).await.unwrap();
+    lock.release().await.unwrap();
+    let lock = with_timeout(proxied.lock_file("b").into_future()).await.unwrap();
+    lock.release().await.unwrap();
+
+    with_timeout(proxied.close()).await.unwrap();
+    direct.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_task_that_comes_while_another_wait_begins_to_listen_is_taken_at_once() {
+async fn task_created_while_subscribing_is_claimed_immediately() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
@@ -178,20 +176,23 @@ async fn a_task_that_comes_while_another_wait_begins_to_listen_is_taken_at_once(
         let agent = Arc::clone(&agent);
         tokio::spawn(async move { agent.claim_task([tag]).wait(TEST_TIMEOUT).await })
     };
+
     proxy.hold_requests(Requests::naming("SUBSCRIBE"));
     let _other = claim("other");
     assert!(proxy.wait_held(1, TEST_TIMEOUT));
     let claimed = claim("t");
     while lead.store().await.unwrap().state().await.unwrap().counts.task_waiters < 2 {}
+
     let task = NewTask {
         tags: vec!["t".to_owned()],
         ..NewTask::titled("t")
     };
     lead.create_task(task).await.unwrap();
     proxy.release_requests();
-    // Without a wake-up it would look only after 5 s.
+
+    // Without a wake-up, it wouldn't check again for five seconds.
     let claimed = tokio::time::timeout(Duration::from_secs(4), claimed)
         .await
-        .expect("it looks again");
+        .expect("should check again after subscribing");
     claimed.unwrap().unwrap().unwrap().complete(()).await.unwrap();
 }

@@ -10,17 +10,18 @@ use agentcoord::{CoordinationClient, Failure, NewTask, Task, WorkerSummary};
 use tokio::sync::mpsc;
 
 use crate::place::Place;
-use crate::worker::{create, show};
+use crate::support::show_task;
+use crate::worker::create_tasks;
 
 on_both_engines!(
-    handler_that_settles_its_own_task_runs_to_its_end_and_is_counted,
-    task_that_its_handler_released_is_counted_once_although_another_slot_completed_it,
-    handler_whose_task_a_person_took_away_is_dropped,
+    handler_that_settles_its_own_task_keeps_running_and_is_counted,
+    released_task_is_counted_once_when_another_slot_completes_it,
+    handler_is_dropped_when_its_task_is_unassigned,
     task_whose_lease_expires_for_the_last_time_counts_as_failed,
     delegated_claim_is_followed_without_a_slot,
 );
 
-async fn handler_that_settles_its_own_task_runs_to_its_end_and_is_counted(place: &Place) {
+async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(place: &Place) {
     let agent = place.session("worker").await.unwrap();
     let lease = Duration::from_secs(1);
     let task = |title| NewTask::titled(title).backoff(Duration::from_secs(3_600));
@@ -62,9 +63,9 @@ async fn handler_that_settles_its_own_task_runs_to_its_end_and_is_counted(place:
     assert_eq!(finished.load(Ordering::Relaxed), 5);
 }
 
-async fn task_that_its_handler_released_is_counted_once_although_another_slot_completed_it(place: &Place) {
+async fn released_task_is_counted_once_when_another_slot_completes_it(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    create(&agent, &["twice"]).await;
+    create_tasks(&agent, &["twice"]).await;
     let (calls, client) = (AtomicUsize::new(0), agent.clone());
 
     let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
@@ -86,20 +87,20 @@ async fn task_that_its_handler_released_is_counted_once_although_another_slot_co
     assert_eq!((worked.released, worked.completed, worked.lost), (1, 1, 0));
 }
 
-async fn handler_whose_task_a_person_took_away_is_dropped(place: &Place) {
+async fn handler_is_dropped_when_its_task_is_unassigned(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    create(&agent, &["taken"]).await;
+    create_tasks(&agent, &["taken"]).await;
     let client = agent.clone();
 
     let worker = agent.worker([]).limit(1).run(move |task| {
         let client = client.clone();
         async move {
-            let take_away = AssignTask {
+            let unassign = AssignTask {
                 key: task.id().to_owned(),
                 to: None,
                 fallback: None,
             };
-            client.connection().run(&Actor::Human("pat".into()), take_away).await?;
+            client.connection().run(&Actor::Human("pat".into()), unassign).await?;
             std::future::pending::<Result<(), Failure>>().await
         }
     });
@@ -109,7 +110,7 @@ async fn handler_whose_task_a_person_took_away_is_dropped(place: &Place) {
 
 async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    let keys = create(&agent, &["hangs"]).await;
+    let keys = create_tasks(&agent, &["hangs"]).await;
 
     let worker = agent.worker([]).lease(Duration::from_millis(50)).until_empty();
     let worked = worker
@@ -118,7 +119,7 @@ async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(place: &Pla
         .unwrap();
 
     assert_eq!((worked.lost, worked.failed), (3, 1));
-    assert_eq!(show(&agent, &keys[0]).await.task.status, TaskStatus::Dead);
+    assert_eq!(show_task(&agent, &keys[0]).await.task.status, TaskStatus::Dead);
 }
 
 async fn delegate(from: &CoordinationClient, task: &Task, to: &CoordinationClient, note: &str) {
@@ -143,10 +144,11 @@ async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
         .await
         .unwrap();
     let (sender, mut seen) = mpsc::unbounded_channel();
-    let clients = (agent.clone(), queue.clone());
+    let handler_agent = agent.clone();
+    let handler_queue = queue.clone();
 
     let worker = agent.worker([]).until_empty().run(move |task| {
-        let ((agent, queue), sender) = (clients.clone(), sender.clone());
+        let (agent, queue, sender) = (handler_agent.clone(), handler_queue.clone(), sender.clone());
         async move {
             if ["lands", "conflicts"].contains(&task.title()) {
                 delegate(&agent, &task, &queue, "queued").await;
@@ -168,31 +170,31 @@ async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
 
     let worked = worked.unwrap();
     assert_eq!((worked.completed, worked.failed, worked.lost), (3, 1, 0));
-    let error = show(&agent, &created[1].key).await.task.record.error;
+    let error = show_task(&agent, &created[1].key).await.task.record.error;
     assert_eq!(error.as_deref(), Some("it conflicts with main"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn handler_that_blocks_its_thread_after_its_claim_is_over_does_not_keep_the_slot() {
+async fn blocking_handler_loses_its_slot_when_its_task_is_cancelled() {
     for place in [Place::files(), Place::redis()] {
         let agent = place.session("worker").await.unwrap();
-        let keys = create(&agent, &["blocks", "next"]).await;
+        let keys = create_tasks(&agent, &["blocks", "next"]).await;
         let (unblock, blocked) = std::sync::mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));
-        let (begin, mut begun) = mpsc::unbounded_channel();
+        let (started_tx, mut started_rx) = mpsc::unbounded_channel();
 
         let worker = agent.worker([]).until_empty().run(move |task| {
-            let (blocked, begin) = (Arc::clone(&blocked), begin.clone());
+            let (blocked, started_tx) = (Arc::clone(&blocked), started_tx.clone());
             async move {
                 if task.title() == "blocks" {
-                    begin.send(()).unwrap();
+                    started_tx.send(()).unwrap();
                     blocked.lock().unwrap().recv().unwrap_err();
                 }
                 Ok(())
             }
         });
         let cancelling = async {
-            begun.recv().await;
+            started_rx.recv().await;
             agent.cancel_task(&keys[0], None).await.unwrap();
         };
         let (worked, ()) = tokio::join!(worker, cancelling);
@@ -204,11 +206,11 @@ async fn handler_that_blocks_its_thread_after_its_claim_is_over_does_not_keep_th
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn handler_that_blocks_its_thread_beyond_its_lease_does_not_keep_the_slot() {
+async fn blocking_handler_loses_its_slot_when_its_lease_expires() {
     for place in [Place::files(), Place::redis()] {
         // It may take a heartbeat to get the runtime's timers going again.
         let agent = place.session("worker").ttl(Duration::from_secs(6)).await.unwrap();
-        create(&agent, &["blocks"]).await;
+        create_tasks(&agent, &["blocks"]).await;
         let (unblock, blocked) = std::sync::mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));
 

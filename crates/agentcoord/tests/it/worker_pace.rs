@@ -10,7 +10,8 @@ use tokio::sync::Barrier;
 
 use crate::log::Log;
 use crate::place::Place;
-use crate::worker::{create, show};
+use crate::support::show_task;
+use crate::worker::create_tasks;
 
 on_both_engines!(
     until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks,
@@ -26,17 +27,17 @@ async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: 
     let agent = place.session("worker").await.unwrap();
 
     for limit in [u64::MAX, 5] {
-        let setup = create(&agent, &["setup"]).await;
+        let setup = create_tasks(&agent, &["setup"]).await;
         let parts = (0..4).map(|_| NewTask::titled("part").depends_on(&setup[0]));
         agent.create_tasks(parts.collect()).await.unwrap();
-        let together = Arc::new(Barrier::new(4));
+        let barrier = Arc::new(Barrier::new(4));
 
         let worker = agent.worker([]).concurrency(4).limit(limit).until_empty();
         let worked = worker.run(move |task| {
-            let together = Arc::clone(&together);
+            let barrier = Arc::clone(&barrier);
             async move {
                 if task.title() == "part" {
-                    together.wait().await;
+                    barrier.wait().await;
                 }
                 Ok(())
             }
@@ -57,12 +58,12 @@ async fn until_empty_leaves_no_link_of_a_chain_behind(place: &Place) {
     let worked = worker.run(|task| async move { Ok(task.attempt()) }).await.unwrap();
 
     assert_eq!(worked.completed, 30);
-    assert_eq!(show(&agent, &last).await.result.as_deref(), Some("1"));
+    assert_eq!(show_task(&agent, &last).await.result.as_deref(), Some("1"));
 }
 
 async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    create(&agent, &["parent"]).await;
+    create_tasks(&agent, &["parent"]).await;
     let client = agent.clone();
 
     let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
@@ -84,7 +85,7 @@ async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(place:
     let builder = place.session("builder").await.unwrap();
     let tester = place.session("tester").await.unwrap();
     let mut builds = Vec::new();
-    for key in create(&builder, &["good", "bad"]).await {
+    for key in create_tasks(&builder, &["good", "bad"]).await {
         let test = NewTask::titled("test").tag("test").depends_on(&key);
         builder.create_task(test).await.unwrap();
         builds.push(builder.claim_task_by_id(&key).await.unwrap());
@@ -111,10 +112,10 @@ async fn worker_backs_off_while_every_task_fails_and_says_so(place: &Place) {
 
     let worker = agent.worker([]).concurrency(3).until_empty().run(move |_| {
         let is_up = provider.load(Ordering::Relaxed);
-        async move { is_up.then_some(()).ok_or(Failure::retry("503")) }
+        async move { if is_up { Ok(()) } else { Err(Failure::retry("503")) } }
     });
     let outage = async {
-        log.line("backing off for 1s").await;
+        log.wait_for_line("backing off for 1s").await;
         is_up.store(true, Ordering::Relaxed);
     };
     let (worked, ()) = tokio::join!(worker, outage);
@@ -127,7 +128,7 @@ async fn worker_backs_off_while_every_task_fails_and_says_so(place: &Place) {
 
 async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
     let lead = place.session("lead").await.unwrap();
-    let keys = create(&lead, &["healthy", "kills", "healthy", "kills", "healthy"]).await;
+    let keys = create_tasks(&lead, &["healthy", "kills", "healthy", "kills", "healthy"]).await;
     // All five are claimed when the first worker dies. To the backend, a session that ends is a worker that died.
     let first = place.session("worker").await.unwrap();
     for key in &keys {
@@ -155,7 +156,7 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
     }
 
     for key in &keys {
-        let task = show(&lead, key).await.task;
+        let task = show_task(&lead, key).await.task;
         let expected = match task.title.as_str() {
             "kills" => (TaskStatus::Dead, 3),
             _ => (TaskStatus::Completed, 1),
@@ -166,14 +167,14 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
 
 async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(place: &Place) {
     let agent = place.session("worker").await.unwrap();
-    let tasks = create(&agent, &["slow"]).await;
+    let tasks = create_tasks(&agent, &["slow"]).await;
     let claim = agent.claim_task([]).lease(Duration::from_millis(1));
     claim.await.unwrap().unwrap().lost().await;
-    let together = Arc::new(Barrier::new(2));
+    let barrier = Arc::new(Barrier::new(2));
     let client = agent.clone();
 
     let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
-        let (client, together) = (client.clone(), Arc::clone(&together));
+        let (client, barrier) = (client.clone(), Arc::clone(&barrier));
         async move {
             match (task.title(), task.detail().task.crashes) {
                 // Another process may have died with it, so the second slot isn't waiting for work.
@@ -185,11 +186,11 @@ async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(pl
                 ("slow", _) => drop(client.create_task("other").await?),
                 _ => {}
             }
-            together.wait().await;
+            barrier.wait().await;
             Ok(())
         }
     });
 
     assert_eq!(worker.await.unwrap().completed, 2);
-    assert_eq!(show(&agent, &tasks[0]).await.task.crashes, 2);
+    assert_eq!(show_task(&agent, &tasks[0]).await.task.crashes, 2);
 }

@@ -16,14 +16,14 @@ use super::{engine, quick, served_by, titles};
 use crate::place::Place;
 
 /// Two agents on a workspace with Redis.
-struct Stage {
+struct Fixture {
     server: RedisServer,
     place: Place,
     one: CoordinationClient,
     two: CoordinationClient,
 }
 
-impl Stage {
+impl Fixture {
     async fn set(args: &[&str]) -> Self {
         let server = RedisServer::start_with("redis-server", args);
         let place = Place::on(&server.url());
@@ -114,7 +114,7 @@ impl Stage {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_killed() {
-    Stage::set(&[])
+    Fixture::set(&[])
         .await
         .survives(RedisServer::kill9, RedisServer::restart)
         .await;
@@ -122,7 +122,7 @@ async fn agents_go_on_when_redis_is_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_stops_to_answer() {
-    Stage::set(&[])
+    Fixture::set(&[])
         .await
         .survives(|server| server.pause(), |server| server.resume())
         .await;
@@ -130,7 +130,7 @@ async fn agents_go_on_when_redis_stops_to_answer() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_flushed() {
-    Stage::set(&[])
+    Fixture::set(&[])
         .await
         .survives(|server| drop(server.command(&["FLUSHALL"])), |_| {})
         .await;
@@ -138,22 +138,25 @@ async fn agents_go_on_when_redis_is_flushed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_another_server_is_on_the_port() {
-    Stage::set(&[]).await.survives(RedisServer::restart_empty, |_| {}).await;
+    Fixture::set(&[])
+        .await
+        .survives(RedisServer::restart_empty, |_| {})
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_restarted_at_once() {
-    Stage::set(&[]).await.survives(RedisServer::restart, |_| {}).await;
+    Fixture::set(&[]).await.survives(RedisServer::restart, |_| {}).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
-    let stage = Stage::set(&[]).await;
-    stage.one.create_task(NewTask::titled("after")).await.unwrap();
-    stage.server.back_up();
-    let task = stage.one.claim_task(["none"]).await.unwrap();
+    let fixture = Fixture::set(&[]).await;
+    fixture.one.create_task(NewTask::titled("after")).await.unwrap();
+    fixture.server.back_up();
+    let task = fixture.one.claim_task(["none"]).await.unwrap();
     assert!(task.is_none());
-    stage
+    fixture
         .one
         .claim_task([])
         .await
@@ -162,12 +165,12 @@ async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
         .complete(())
         .await
         .unwrap();
-    let Stage {
+    let Fixture {
         mut server,
         place,
         one,
         two,
-    } = stage;
+    } = fixture;
     server.restart_from_backup();
     two.create_task(NewTask::titled("more")).await.unwrap();
     assert!(
@@ -184,7 +187,7 @@ async fn agents_go_on_when_redis_comes_back_from_an_old_dump() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_is_full() {
     let set = |server: &mut RedisServer, bytes: &str| drop(server.command(&["CONFIG", "SET", "maxmemory", bytes]));
-    Stage::set(&[])
+    Fixture::set(&[])
         .await
         .survives(|server| set(server, "1"), |server| set(server, "0"))
         .await;
@@ -193,8 +196,8 @@ async fn agents_go_on_when_redis_is_full() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_go_on_when_redis_has_become_a_replica() {
     let follow = |server: &mut RedisServer, host: &str, port: &str| drop(server.command(&["REPLICAOF", host, port]));
-    let stage = Stage::set(&[]).await;
-    stage
+    let fixture = Fixture::set(&[]).await;
+    fixture
         .survives(
             |server| follow(server, "127.0.0.1", "1"),
             |server| follow(server, "NO", "ONE"),
@@ -218,18 +221,18 @@ async fn agents_go_on_when_redis_cannot_save() {
         }
     };
     // The path of the dump is a directory.
-    let stage = Stage::set(&["--dbfilename", "appendonlydir"]).await;
-    stage.survives(lose, |server| save(server, "")).await;
+    let fixture = Fixture::set(&["--dbfilename", "appendonlydir"]).await;
+    fixture.survives(lose, |server| save(server, "")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiters_go_along_in_both_directions() {
-    let Stage {
+    let Fixture {
         mut server,
         place: _place,
         one,
         two,
-    } = Stage::set(&[]).await;
+    } = Fixture::set(&[]).await;
     let lock = one.lock_file("a").await.unwrap();
     let asked = lock.token();
     let waiter = two.lock_file("a").wait(TEST_TIMEOUT).into_future();

@@ -148,7 +148,7 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
         };
         let end = async {
             for _ in 0..5 {
-                log.line("still waiting").await;
+                log.wait_for_line("still waiting").await;
             }
             proxy.heal();
             held.release().await.unwrap();
@@ -244,7 +244,7 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
             async { Ok(()) }
         });
     let stopping = async {
-        log.line("still waiting").await;
+        log.wait_for_line("still waiting").await;
         stop.send(()).unwrap();
     };
     let (worked, ()) = tokio::join!(worker, stopping);

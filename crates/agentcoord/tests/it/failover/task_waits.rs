@@ -9,7 +9,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{quick, served_by};
 use crate::place::Place;
-use crate::task_waits::{add, catch_up, chain, complete, prune, start_waiting, words};
+use crate::task_waits::{add_task, catch_up, complete, create_chain, outcome_names, prune, start_waiting};
 
 fn shared(server: &RedisServer) -> Place {
     let mut place = Place::on(&server.url());
@@ -32,7 +32,7 @@ async fn a_wait_follows_its_tasks_to_sqlite_and_back() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
     let coord = quick(place.session("planner")).await.unwrap();
-    let [first, second, third] = chain(&coord).await;
+    let [first, second, third] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&first, &second, &third]).await;
     let during_outage = start_waiting(&coord, &[&second]).await;
 
@@ -40,7 +40,7 @@ async fn a_wait_follows_its_tasks_to_sqlite_and_back() {
     server.kill9();
     served_by(&coord, EngineKind::Files).await;
     complete(&coord, &second, 2).await;
-    assert_eq!(words(&during_outage.await.unwrap()), ["completed"]);
+    assert_eq!(outcome_names(&during_outage.await.unwrap()), ["completed"]);
 
     server.restart_empty();
     served_by(&coord, EngineKind::Redis).await;
@@ -56,9 +56,9 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
     let server = RedisServer::start();
     let place = shared(&server);
     let coord = place.session("planner").await.unwrap();
-    let (pruned, kept) = (add(&coord, "pruned").await, add(&coord, "kept").await);
-    let [lost, _, unreachable] = chain(&coord).await;
-    let [done, reachable] = chain(&coord).await;
+    let (pruned, kept) = (add_task(&coord, "pruned").await, add_task(&coord, "kept").await);
+    let [lost, _, unreachable] = create_chain(&coord).await;
+    let [done, reachable] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&pruned, &kept, &unreachable, &reachable]).await;
 
     let mut redis = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
@@ -68,7 +68,7 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
         other.cancel_task(&lost, None).await.unwrap();
         prune(other).await;
         complete(other, &kept, 3).await;
-        add(other, "the only event that stays").await;
+        add_task(other, "the only event that stays").await;
 
         let log: Vec<String> = redis::cmd("KEYS").arg("*:events").query(&mut redis).unwrap();
         let trim = [&log[0], "MAXLEN", "1"];
@@ -78,7 +78,10 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
     complete(&coord, &reachable, 4).await;
 
     let outcomes = wait.await.unwrap();
-    assert_eq!(words(&outcomes), ["pruned", "completed", "unreachable", "completed"]);
+    assert_eq!(
+        outcome_names(&outcomes),
+        ["pruned", "completed", "unreachable", "completed"]
+    );
     assert_eq!(outcomes[2].kind, OutcomeKind::Unreachable { dependency: lost });
 }
 
@@ -86,7 +89,7 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
 async fn a_result_that_is_pruned_before_it_is_read_is_reported_as_pruned() {
     let place = Place::files();
     let coord = place.session("planner").await.unwrap();
-    let id = add(&coord, "short-lived").await;
+    let id = add_task(&coord, "short-lived").await;
     let wait = start_waiting(&coord, &[&id]).await;
 
     behind_their_back(&place, async |other| {
@@ -94,7 +97,7 @@ async fn a_result_that_is_pruned_before_it_is_read_is_reported_as_pruned() {
         prune(other).await;
     });
 
-    assert_eq!(words(&wait.await.unwrap()), ["pruned"]);
+    assert_eq!(outcome_names(&wait.await.unwrap()), ["pruned"]);
 }
 
 #[tokio::test]
@@ -103,7 +106,7 @@ async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
     let place = shared(&server);
     let impatient = place.session("planner").patience(Duration::from_millis(50));
     let (coord, worker) = (impatient.await.unwrap(), place.session("worker").await.unwrap());
-    let id = add(&coord, "slow").await;
+    let id = add_task(&coord, "slow").await;
     let endless = start_waiting(&coord, &[&id]).await;
     let limited = tokio::spawn(coord.wait_task(&id).timeout(Duration::from_millis(300)).into_future());
 
@@ -113,5 +116,5 @@ async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
 
     server.restart();
     complete(&worker, &id, ()).await;
-    assert_eq!(words(&endless.await.unwrap()), ["completed"]);
+    assert_eq!(outcome_names(&endless.await.unwrap()), ["completed"]);
 }
