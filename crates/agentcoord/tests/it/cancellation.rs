@@ -5,9 +5,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use agentcoord::{
-    Backend, BackendChoice, Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus,
-};
+use agentcoord::{Backend, Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -236,8 +234,7 @@ async fn read_only_waits_can_be_repeated(place: &Place) {
 #[tokio::test]
 async fn wait_cancelled_during_an_outage_does_not_consume_the_approval() {
     let mut server = RedisServer::start();
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let client = place
         .session("agent")
         .patience(Duration::from_millis(500))

@@ -61,8 +61,7 @@ async fn workspace_created_without_redis_stays_on_sqlite() {
 #[tokio::test]
 async fn redis_only_workspace_never_falls_back() {
     let mut server = RedisServer::start();
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let one = place.session("one").patience(Duration::from_millis(200)).await.unwrap();
 
     server.kill9();
@@ -82,8 +81,7 @@ async fn redis_only_workspace_never_falls_back() {
 #[tokio::test]
 async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let one = place.session("one").patience(Duration::from_secs(10)).await.unwrap();
     let before = one.lock_file("a").await.unwrap();
     let epoch = one.connection().opened().await.unwrap().serving.epoch;
@@ -104,8 +102,7 @@ async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
 #[tokio::test]
 async fn tokens_keep_increasing_when_redis_only_workspace_loses_its_data() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "no"]);
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let one = place.session("one").await.unwrap();
     let before = one.lock_file("a").await.unwrap().token();
 

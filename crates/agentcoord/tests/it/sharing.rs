@@ -107,8 +107,7 @@ async fn subscriptions_of_closed_sessions_do_not_pile_up() {
 async fn callers_share_one_connection_attempt_to_a_hung_server() {
     const CALLERS: usize = 20;
     let server = RedisServer::start();
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let connection = Connection::open(place.config(), ProcessLifetime::OneShot)
         .await
         .unwrap();

@@ -136,8 +136,7 @@ async fn wait_dropped_after_many_requests_is_withdrawn(place: &Place) {
 async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
+    let place = Place::shared_at(&server.url());
     let direct = place.session("near").await.unwrap();
     let proxied = place
         .session("far")

@@ -7,8 +7,8 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::process::{Orders, Process, histories, let_all_go, quick};
-use crate::failover::settled;
+use super::process::{Orders, Process, histories, let_all_go, with_short_timeouts};
+use crate::failover::wait_until_voided;
 use crate::place::Place;
 
 /// A title that occurs only in the request.
@@ -63,7 +63,7 @@ impl Network {
 
     /// Opens a session with a direct connection to Redis. It is the leader if there is no other.
     async fn session(&self, name: &str) -> CoordinationClient {
-        quick(self.place.session(name)).await.unwrap()
+        with_short_timeouts(self.place.session(name)).await.unwrap()
     }
 }
 
@@ -86,7 +86,7 @@ async fn a_packet_of_a_dead_process_that_arrives_late_does_nothing() {
     let session = network.session("leader").await;
     let since = session.store().await.unwrap().state().await.unwrap().csn;
     network.process_dies().await;
-    settled(&session, since, &network.dies.client()).await;
+    wait_until_voided(&session, since, &network.dies.client()).await;
     network.arrives();
     assert_eq!(tasks(&session).await, 0);
     session.close().await.unwrap();

@@ -27,7 +27,7 @@ const ERRORS: &str = "errors";
 
 /// Sets the times of a session. Files take over only from a Redis that is gone, never from one that a busy machine makes
 /// slow.
-pub(super) fn quick(session: SessionBuilder) -> SessionBuilder {
+pub(super) fn with_short_timeouts(session: SessionBuilder) -> SessionBuilder {
     session
         .detection(TEST_TIMEOUT)
         .return_after(Duration::from_millis(100))

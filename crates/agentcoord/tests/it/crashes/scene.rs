@@ -14,7 +14,7 @@ use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::process::{End, Orders, Process, histories, kept_by, let_all_go, name_redis, quick, stop_all};
+use super::process::{End, Orders, Process, histories, kept_by, let_all_go, name_redis, stop_all, with_short_timeouts};
 use super::worker::{lock, release};
 use crate::place::Place;
 
@@ -179,7 +179,7 @@ impl Scene {
     pub(super) async fn all_is_well(&mut self, is_dead: bool) {
         self.other().gets_on().await;
         if self.session.is_none() {
-            self.session = Some(quick(self.place.session("the test")).await.unwrap());
+            self.session = Some(with_short_timeouts(self.place.session("the test")).await.unwrap());
         }
         if is_dead {
             let session = self.session.as_ref().unwrap();

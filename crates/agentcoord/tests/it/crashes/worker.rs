@@ -16,7 +16,9 @@ use agentcoord_testkit::history::locks::{Call, Outcome};
 use agentcoord_testkit::{TEST_TIMEOUT, disturbance};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
-use super::process::{End, Fall, GOES_ON, ORDERS, Orders, READY, REST, RESTS, file, histories, kept_by, quick};
+use super::process::{
+    End, Fall, GOES_ON, ORDERS, Orders, READY, REST, RESTS, file, histories, kept_by, with_short_timeouts,
+};
 
 /// The pause between two rounds of work, like that of an agent between its requests.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -105,7 +107,7 @@ async fn works_as_it_is_told() {
         .dir(&orders.dir)
         .state_dir(orders.dir.join("state"))
         .redis_url(&orders.redis_url);
-    let session = quick(session).await.unwrap();
+    let session = with_short_timeouts(session).await.unwrap();
     fs::write(file(&orders, "client"), session.connection().client().as_str()).unwrap();
     Worker {
         orders,

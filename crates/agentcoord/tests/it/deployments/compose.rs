@@ -1,17 +1,20 @@
-//! The server of docker-compose.yml, for this machine alone and for others.
+//! The server in docker-compose.yml, with and without a password.
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::refused;
-use crate::failover::hosts::{host_at, session};
+use super::mistakes::assert_refused;
+use crate::failover::hosts::open_session;
+use crate::place::Place;
+use crate::support::lock_and_release;
 
-/// Starts the server with the command line of the file. `password` stands for the variable of that name.
-fn start(password: &str) -> RedisServer {
+/// Starts a server with the file's command line, using `password` for `REDIS_PASSWORD`.
+fn start_server(password: &str) -> RedisServer {
     let file = include_str!("../../../../../docker-compose.yml");
     let command = file
         .lines()
         .find_map(|line| line.trim().strip_prefix("command: "))
         .expect("a command");
+
     for option in [
         "--appendonly yes",
         "--appendfsync everysec",
@@ -19,6 +22,7 @@ fn start(password: &str) -> RedisServer {
     ] {
         assert!(command.contains(option), "the server is started without {option}");
     }
+
     let variable = "\"${REDIS_PASSWORD:-}\"";
     let words: Vec<&str> = command
         .split(' ')
@@ -28,25 +32,13 @@ fn start(password: &str) -> RedisServer {
 }
 
 #[tokio::test]
-async fn server_of_the_compose_file_keeps_all_data_and_asks_for_its_password() {
-    let local = start("");
-    session(&host_at(&local.url()), "one")
-        .await
-        .lock_file("a.rs")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    let shared = start("secret");
-    refused(&shared.url(), "needs a password").await;
-    let place = host_at(&shared.url().replace("://", "://:secret@"));
-    session(&place, "one")
-        .await
-        .lock_file("a.rs")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
+async fn compose_server_is_durable_and_requires_its_password() {
+    let local = start_server("");
+    lock_and_release(&open_session(&Place::shared_at(&local.url()), "one").await, "a.rs").await;
+
+    let shared = start_server("secret");
+    assert_refused(&shared.url(), "needs a password").await;
+
+    let place = Place::shared_at(&shared.url().replace("://", "://:secret@"));
+    lock_and_release(&open_session(&place, "one").await, "a.rs").await;
 }

@@ -1,5 +1,5 @@
-//! Mistakes in the settings of Redis. Waiting does not cure them, so they are errors at once, and no outage in which
-//! files take over.
+//! Misconfigured Redis servers and URLs. Waiting wouldn't help, so these fail immediately instead of causing a
+//! failover.
 
 use std::io::Write;
 use std::net::TcpListener;
@@ -11,34 +11,35 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::place::Place;
 
-/// Checks that new workspaces, with and without fallback, get an error with this text before their patience is over.
-pub(super) async fn refused(url: &str, reason: &str) {
+/// Checks that a new workspace is refused with `reason` instead of waiting, whether or not it can fall back.
+pub(super) async fn assert_refused(url: &str, reason: &str) {
     for backend in [BackendChoice::Fallback, BackendChoice::Redis] {
         let mut place = Place::on(url);
         place.backend = backend;
-        let refused = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
+        let result = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
-            matches!(&refused, Err(Error::Refused { reason: why, .. }) if why.contains(reason)),
-            "{url}: {refused:?}"
+            matches!(&result, Err(Error::Refused { reason: actual, .. }) if actual.contains(reason)),
+            "{url}: {result:?}"
         );
     }
 }
 
 #[tokio::test]
-async fn wrong_password_is_no_outage() {
+async fn wrong_password_is_refused() {
     let server = RedisServer::start();
     drop(server.command(&["ACL", "SETUSER", "bob", "on", ">right", "~*", "&*", "+@all"]));
-    refused(
+    assert_refused(
         &format!("redis://bob:wrong@127.0.0.1:{}", server.port()),
         "rejected the user name or password",
     )
     .await;
+
     drop(server.command(&["CONFIG", "SET", "requirepass", "secret"]));
-    refused(&server.url(), "needs a password").await;
+    assert_refused(&server.url(), "needs a password").await;
 }
 
 #[tokio::test]
-async fn password_that_has_changed_is_no_outage() {
+async fn changed_password_is_refused() {
     let server = RedisServer::start();
     let url = format!("redis://bob:right@127.0.0.1:{}", server.port());
     for backend in [BackendChoice::Fallback, BackendChoice::Redis] {
@@ -53,9 +54,11 @@ async fn password_that_has_changed_is_no_outage() {
             "&*",
             "+@all",
         ]));
+
         let mut place = Place::on(&url);
         place.backend = backend;
         place.session("one").await.unwrap().close().await.unwrap();
+
         drop(server.command(&["ACL", "SETUSER", "bob", "resetpass", ">new"]));
         let refused = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
@@ -72,10 +75,10 @@ async fn password_that_has_changed_is_no_outage() {
 }
 
 #[tokio::test]
-async fn user_that_may_not_write_is_no_outage() {
+async fn read_only_user_is_refused() {
     let server = RedisServer::start();
     drop(server.command(&["ACL", "SETUSER", "bob", "on", ">right", "~*", "&*", "+@all", "-@write"]));
-    refused(
+    assert_refused(
         &format!("redis://bob:right@127.0.0.1:{}", server.port()),
         "needs the permissions",
     )
@@ -83,27 +86,28 @@ async fn user_that_may_not_write_is_no_outage() {
 }
 
 #[tokio::test]
-async fn replica_is_a_wrong_address_at_the_first_contact() {
+async fn replica_is_refused_on_first_contact() {
     let server = RedisServer::start();
     drop(server.command(&["REPLICAOF", "127.0.0.1", "1"]));
-    refused(&server.url(), "is a replica: use the primary's address").await;
+    assert_refused(&server.url(), "is a replica: use the primary's address").await;
 }
 
 #[tokio::test]
-async fn old_server_is_named_with_its_version() {
+async fn old_server_is_refused_with_its_version() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     for (length, major) in [(5, 7), (5, 8), (5, 9), (6, 7), (6, 8), (6, 9)] {
         let version = |major| format!("version\r\n${length}\r\n{major}.");
         proxy.edit_replies(&version(major), &version(6));
     }
-    refused(&proxy.url(), " 6.").await;
+
+    assert_refused(&proxy.url(), " 6.").await;
 }
 
 #[tokio::test]
-async fn server_without_functions_is_named_with_its_version() {
+async fn server_without_functions_is_refused_with_its_version() {
     let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--rename-command", "FCALL", ""]);
-    refused(
+    assert_refused(
         &server.url(),
         " without functions; agentcoord requires Redis 7.0 or newer, or Valkey",
     )
@@ -111,12 +115,13 @@ async fn server_without_functions_is_named_with_its_version() {
 }
 
 #[tokio::test]
-async fn database_that_speaks_only_resp2_is_named_with_the_setting_to_change() {
+async fn resp2_only_server_is_refused_with_the_setting_to_change() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    // A protocol that the server does not speak either.
+    // Request a protocol version that this server doesn't support either.
     proxy.edit_requests("HELLO\r\n$1\r\n3", "HELLO\r\n$1\r\n9");
-    refused(
+
+    assert_refused(
         &proxy.url(),
         "only supports RESP2, but agentcoord needs RESP3: enable RESP3 in the database's settings",
     )
@@ -124,9 +129,9 @@ async fn database_that_speaks_only_resp2_is_named_with_the_setting_to_change() {
 }
 
 #[tokio::test]
-async fn url_with_tls_for_a_server_without_it_is_no_outage() {
+async fn tls_url_for_a_plaintext_server_is_refused() {
     let server = RedisServer::start();
-    refused(
+    assert_refused(
         &format!("rediss://127.0.0.1:{}", server.port()),
         "start the URL with `redis`, not `rediss`",
     )
@@ -134,7 +139,7 @@ async fn url_with_tls_for_a_server_without_it_is_no_outage() {
 }
 
 #[tokio::test]
-async fn server_of_another_kind_is_no_outage() {
+async fn non_redis_server_is_refused() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
@@ -142,5 +147,6 @@ async fn server_of_another_kind_is_no_outage() {
             drop((&socket).write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n"));
         }
     });
-    refused(&format!("redis://127.0.0.1:{port}"), "check the host and port").await;
+
+    assert_refused(&format!("redis://127.0.0.1:{port}"), "check the host and port").await;
 }

@@ -1,4 +1,4 @@
-//! Redis as it is found in practice: its ways to connect, and what is wrong with some of them.
+//! Real-world Redis deployments: the ways to connect to them, and the ways they can be misconfigured.
 
 mod cluster;
 mod compose;

@@ -1,4 +1,4 @@
-//! Sentinels name the primary, and promote its replica when it is lost.
+//! Redis Sentinel, which locates the primary and promotes a replica when the primary is lost.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,11 +11,13 @@ use agentcoord::core::table::Table;
 use agentcoord::core::task::TaskStatus;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::refused;
-use crate::failover::hosts::{host_at, restarts, session, survive};
+use super::mistakes::assert_refused;
+use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
+use crate::place::Place;
+use crate::support::lock_and_release;
 
-/// Waits until the replica has everything that the primary has now.
-async fn has_received_all(primary: &RedisServer, replica: &RedisServer) {
+/// Waits until the replica has caught up with the primary.
+async fn wait_for_replica(primary: &RedisServer, replica: &RedisServer) {
     drop(primary.command(&["SET", "last", "1"]));
     while replica.command(&["GET", "last"]) != "$1" {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -33,107 +35,110 @@ async fn promote(primary: &mut RedisServer, sentinel: &RedisServer) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
     const TASKS: i64 = 300;
+
     let (mut primary, replica) = (RedisServer::start(), RedisServer::start());
     drop(replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]));
     let sentinel = RedisServer::start_sentinel("main", &primary);
     let url = format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port());
-    let hosts: Vec<_> = (0..10).map(|_| host_at(&url)).collect();
-    let lead = session(&hosts[0], "lead").await;
+
+    let hosts: Vec<_> = (0..10).map(|_| Place::shared_at(&url)).collect();
+    let lead = open_session(&hosts[0], "lead").await;
     lead.create_tasks((0..TASKS).map(|n| NewTask::titled(format!("task {n}"))).collect())
         .await
         .unwrap();
-    let (over, ends) = tokio::sync::watch::channel(false);
+
+    let (stop_tx, stop_rx) = tokio::sync::watch::channel(false);
     let mut workers = tokio::task::JoinSet::new();
     for (number, host) in hosts.iter().enumerate() {
-        let (client, mut ends) = (session(host, &format!("worker-{number}")).await, ends.clone());
-        let end = async move { drop(ends.wait_for(|over| *over).await) };
-        workers.spawn(async move { client.worker([]).until(end).run(|_| async { Ok(()) }).await });
+        let (client, mut stop_rx) = (open_session(host, &format!("worker-{number}")).await, stop_rx.clone());
+        let stopped = async move { drop(stop_rx.wait_for(|stop| *stop).await) };
+        workers.spawn(async move { client.worker([]).until(stopped).run(|_| async { Ok(()) }).await });
     }
+
     let completed = async || lead.store().await.unwrap().now().await.unwrap().0.completed;
-    has_received_all(&primary, &replica).await;
+    wait_for_replica(&primary, &replica).await;
     while completed().await < TASKS / 3 {
         tokio::task::yield_now().await;
     }
     promote(&mut primary, &sentinel).await;
+
     while completed().await < TASKS {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    over.send_replace(true);
+    stop_tx.send_replace(true);
     while let Some(worked) = workers.join_next().await {
         worked.unwrap().unwrap();
     }
-    let (mut ends, mut read) = (BTreeMap::<String, u32>::new(), Csn(0));
+
+    let (mut completions, mut cursor) = (BTreeMap::<String, u32>::new(), Csn(0));
     let store = lead.store().await.unwrap();
-    while let Some(last) = note_ends(&store.events(read, 100).await.unwrap(), &mut ends) {
-        read = last;
+    while let Some(last) = count_completions(&store.events(cursor, 100).await.unwrap(), &mut completions) {
+        cursor = last;
     }
-    assert_eq!((ends.len() as i64, ends.values().max()), (TASKS, Some(&1)), "{ends:?}");
-    assert_eq!(restarts(&lead).await.len(), 1);
+    assert_eq!(
+        (completions.len() as i64, completions.values().max()),
+        (TASKS, Some(&1)),
+        "{completions:?}"
+    );
+    assert_eq!(restart_entries(&lead).await.len(), 1);
 }
 
-/// Counts how often each task was completed. Returns the number of the last event.
-fn note_ends(events: &[Event], ends: &mut BTreeMap<String, u32>) -> Option<Csn> {
-    for image in events
-        .iter()
-        .flat_map(|event| &event.images)
-        .filter(|image| image.table == Table::Task)
-    {
+/// Counts how often each task was completed. Returns the last event's sequence number.
+fn count_completions(events: &[Event], completions: &mut BTreeMap<String, u32>) -> Option<Csn> {
+    let images = events.iter().flat_map(|event| &event.images);
+    for image in images.filter(|image| image.table == Table::Task) {
         let task: TaskRecord = decode(&image.record, "task").unwrap();
-        *ends.entry(image.key.clone()).or_default() += u32::from(task.status == TaskStatus::Completed);
+        *completions.entry(image.key.clone()).or_default() += u32::from(task.status == TaskStatus::Completed);
     }
     events.last().map(|event| event.csn)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn locks_and_waits_go_on_when_a_replica_is_promoted() {
+async fn locks_and_waits_survive_a_replica_promotion() {
     let (mut primary, replica) = (RedisServer::start(), RedisServer::start());
     drop(replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]));
     let sentinel = RedisServer::start_sentinel("main", &primary);
-    // One of the sentinels is away.
+
+    // The first sentinel is down.
     let url = format!("redis+sentinel://127.0.0.1:1,127.0.0.1:{}/main", sentinel.port());
     let change = async || {
-        has_received_all(&primary, &replica).await;
+        wait_for_replica(&primary, &replica).await;
         promote(&mut primary, &sentinel).await;
     };
-    survive([&url; 3], true, change).await;
+    assert_locks_survive([&url; 3], true, change).await;
 }
 
 #[tokio::test]
-async fn wrong_addresses_of_sentinels_are_no_outage() {
+async fn wrong_sentinel_address_is_refused() {
     let primary = RedisServer::start();
     let sentinel = RedisServer::start_sentinel("main", &primary);
     let (server, port) = (primary.port(), sentinel.port());
-    refused(
+
+    assert_refused(
         &format!("redis+sentinel://127.0.0.1:{port}/other"),
         "has no primary named other",
     )
     .await;
-    refused(
+    assert_refused(
         &format!("redis+sentinel://127.0.0.1:{server}/main"),
         "is not a sentinel",
     )
     .await;
-    refused(&sentinel.url(), "is a sentinel: use redis+sentinel://").await;
+    assert_refused(&sentinel.url(), "is a sentinel: use redis+sentinel://").await;
 }
 
 #[tokio::test]
-async fn sentinels_may_ask_for_the_password_of_the_servers() {
+async fn sentinel_can_require_the_servers_password() {
     let primary = RedisServer::start();
     let sentinel = RedisServer::start_sentinel("main", &primary);
     for server in [&primary, &sentinel] {
         drop(server.command(&["ACL", "SETUSER", "bob", "on", ">secret", "~*", "&*", "+@all"]));
         drop(server.command(&["ACL", "SETUSER", "default", "off"]));
     }
-    let place = host_at(&format!(
+
+    let place = Place::shared_at(&format!(
         "redis+sentinel://bob:secret@127.0.0.1:{}/main",
         sentinel.port()
     ));
-    session(&place, "one")
-        .await
-        .lock_file("a.rs")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
+    lock_and_release(&open_session(&place, "one").await, "a.rs").await;
 }

@@ -1,15 +1,15 @@
-//! Redis behind TLS, with an authority that the system does not know.
+//! Redis behind TLS, with a certificate authority that the system doesn't trust.
 
-use agentcoord::BackendChoice;
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::refused;
+use super::mistakes::assert_refused;
 use crate::place::Place;
+use crate::support::lock_and_release;
 
-/// Returns the URL of a server, with the files that a client needs there.
-fn url(server: &RedisServer, authority: &Authority) -> String {
+/// Returns a server's URL, including the certificates that a client needs.
+fn tls_url(server: &RedisServer, authority: &Authority) -> String {
     let (cert, key) = authority.issue("client");
     format!(
         "rediss://localhost:{}/?cacert={}&cert={cert}&key={key}",
@@ -19,61 +19,59 @@ fn url(server: &RedisServer, authority: &Authority) -> String {
 }
 
 #[tokio::test]
-async fn locks_and_wake_ups_work_with_certificates_of_a_private_authority() {
+async fn locks_and_wake_ups_work_with_a_private_authority() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
-    let mut place = Place::on(&url(&server, &authority));
-    place.backend = BackendChoice::Redis;
+    let mut place = Place::shared_at(&tls_url(&server, &authority));
     let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+
     let held = one.lock_file("a.rs").await.unwrap();
     let wait = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
-    // The array of channels is empty until the wait has subscribed to its wake-up.
+    // There are no channels until the waiter has subscribed.
     while server.command(&["PUBSUB", "CHANNELS", "ac:*"]) == "*0" {
         tokio::task::yield_now().await;
     }
     held.release().await.unwrap();
     wait.await.unwrap().unwrap().release().await.unwrap();
-    // The remembered URL names the files too.
+
+    // The saved URL includes the certificate paths.
     place.redis_url = None;
-    place
-        .session("three")
-        .await
-        .unwrap()
-        .lock_file("b.rs")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
+    lock_and_release(&place.session("three").await.unwrap(), "b.rs").await;
 }
 
 #[tokio::test]
-async fn certificates_that_do_not_fit_are_no_outage() {
+async fn mismatched_certificates_are_refused() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
     let (port, trusted) = (server.port(), authority.certificate());
-    refused(
+
+    assert_refused(
         &format!("rediss://localhost:{port}"),
         "unknown issuer: specify the CA certificate",
     )
     .await;
-    let stranger = Authority::generate();
-    let url = format!("rediss://localhost:{port}/?cacert={}", stranger.certificate());
-    refused(&url, "has an invalid certificate").await;
-    drop(stranger);
-    refused(&url, "from the Redis URL: No such file").await;
-    refused(
+
+    let other_authority = Authority::generate();
+    let url = format!("rediss://localhost:{port}/?cacert={}", other_authority.certificate());
+    assert_refused(&url, "has an invalid certificate").await;
+
+    drop(other_authority);
+    assert_refused(&url, "from the Redis URL: No such file").await;
+
+    assert_refused(
         &format!("rediss://127.0.0.1:{port}/?cacert={trusted}"),
         "not valid for name",
     )
     .await;
-    refused(
+
+    assert_refused(
         &format!("rediss://localhost:{port}/?cacert={trusted}"),
         "specify a client certificate",
     )
     .await;
+
     let (cert, _) = authority.issue("client");
-    refused(
+    assert_refused(
         &format!("rediss://localhost:{port}/?cacert={trusted}&cert={cert}&key={cert}"),
         "no certificate or key in PEM",
     )
@@ -81,34 +79,27 @@ async fn certificates_that_do_not_fit_are_no_outage() {
 }
 
 #[tokio::test]
-async fn self_signed_certificate_is_accepted_where_the_url_names_it() {
+async fn self_signed_certificate_is_accepted_if_the_url_names_it() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_own_certificate(&authority.self_signed_files());
     let (port, own) = (server.port(), authority.certificate());
-    let mut place = Place::on(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
-    place.backend = BackendChoice::Redis;
-    place
-        .session("one")
-        .await
-        .unwrap()
-        .lock_file("a.rs")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    refused(
+
+    let place = Place::shared_at(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
+    lock_and_release(&place.session("one").await.unwrap(), "a.rs").await;
+
+    assert_refused(
         &format!("rediss://127.0.0.1:{port}"),
         "self-signed certificate: trust it by passing its file",
     )
     .await;
-    let stranger = Authority::generate();
-    let url = format!("rediss://127.0.0.1:{port}/?cacert={}", stranger.certificate());
-    refused(&url, "trust it by passing its file").await;
+
+    let other_authority = Authority::generate();
+    let url = format!("rediss://127.0.0.1:{port}/?cacert={}", other_authority.certificate());
+    assert_refused(&url, "trust it by passing its file").await;
 }
 
 #[tokio::test]
-async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
+async fn version_1_certificate_is_refused_with_an_explanation() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_own_certificate(&authority.issue_version_1());
     let url = format!(
@@ -116,17 +107,17 @@ async fn certificate_without_names_is_refused_with_the_way_to_a_better_one() {
         server.port(),
         authority.certificate()
     );
-    refused(&url, "X.509 version 1 certificate, which can't name a server").await;
+    assert_refused(&url, "X.509 version 1 certificate, which can't name a server").await;
 }
 
 #[tokio::test]
-async fn url_without_tls_for_a_server_that_expects_it_is_no_outage() {
+async fn plaintext_url_for_a_tls_server_is_refused() {
     let authority = Authority::generate();
     for server in [
         RedisServer::start_with_own_certificate(&authority.self_signed_files()),
         RedisServer::start_with_tls(&authority, "localhost"),
     ] {
-        refused(
+        assert_refused(
             &format!("redis://localhost:{}", server.port()),
             "start the URL with `rediss`, not `redis`",
         )

@@ -1,4 +1,4 @@
-//! Both engines have the same content: the replica that of Redis, and Redis that of the files after a failback.
+//! Both backends hold the same data: SQLite replicates Redis, and a failback copies SQLite to Redis.
 
 use std::time::{Duration, Instant};
 
@@ -8,18 +8,18 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::snapshot::Snapshot;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Config, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use super::{quick, served_by};
+use super::{wait_for_backend, with_short_timeouts};
 use crate::place::Place;
 
 /// Creates some records of every kind.
-async fn work(client: &CoordinationClient, round: u64) {
+async fn create_records(client: &CoordinationClient, round: u64) {
     let mut first = NewTask::titled(format!("first {round}"));
     first.description = Some("a long text".into());
     first.tags = vec![format!("t{round}")];
@@ -27,6 +27,7 @@ async fn work(client: &CoordinationClient, round: u64) {
     let mut second = NewTask::titled(format!("second {round}"));
     second.depends_on = vec![first];
     client.create_task(second).await.unwrap();
+
     let task = client.claim_task(format!("t{round}")).await.unwrap().unwrap();
     let lock = client.lock_files(["src/", "b"]).intent("because").await.unwrap();
     task.progress("half way", Some(50)).await.unwrap();
@@ -34,20 +35,18 @@ async fn work(client: &CoordinationClient, round: u64) {
     let kept = client.lock_file(format!("kept {round}")).await.unwrap();
     std::mem::forget(kept);
     lock.release().await.unwrap();
+
     let thread = client
         .post_thread(format!("hello {round}"), "first")
         .await
         .unwrap()
         .thread;
     client.reply(thread.as_str(), "second").await.unwrap();
+
     client.log_decision("design", "engines", "because").await.unwrap();
-    std::mem::forget(
-        client
-            .request_approval("deploy", format!("it {round}"))
-            .diff("+ a")
-            .await
-            .unwrap(),
-    );
+    let request = client.request_approval("deploy", format!("it {round}")).diff("+ a");
+    std::mem::forget(request.await.unwrap());
+
     let eve = Actor::Human("eve".into());
     client
         .connection()
@@ -56,8 +55,8 @@ async fn work(client: &CoordinationClient, round: u64) {
         .unwrap();
 }
 
-/// Removes heartbeats, which are in no log, and sorts the rest.
-fn comparable(mut snapshot: Snapshot) -> Snapshot {
+/// Sorts a snapshot and removes its heartbeats, which aren't logged.
+fn normalize(mut snapshot: Snapshot) -> Snapshot {
     snapshot.records.retain(|(table, ..)| *table != Table::Pulse);
     snapshot.records.sort();
     snapshot.blobs.sort();
@@ -68,47 +67,53 @@ fn comparable(mut snapshot: Snapshot) -> Snapshot {
 async fn sqlite_and_redis_hold_the_same_state() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).await.unwrap();
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
     let state_dir = StateDir::open(place.dir.path().join("state")).unwrap();
     let namespace = Namespace::open(&state_dir, one.connection().namespace()).unwrap();
+
     for round in 0..3 {
-        work(&one, 3 * round).await;
-        same(&server, &namespace).await;
+        create_records(&one, 3 * round).await;
+        assert_backends_match(&server, &namespace).await;
+
         server.kill9();
-        work(&one, 3 * round + 1).await;
-        served_by(&one, EngineKind::Files).await;
-        work(&one, 3 * round + 2).await;
+        create_records(&one, 3 * round + 1).await;
+        wait_for_backend(&one, EngineKind::Files).await;
+        create_records(&one, 3 * round + 2).await;
+
         server.restart();
-        served_by(&one, EngineKind::Redis).await;
-        same(&server, &namespace).await;
+        wait_for_backend(&one, EngineKind::Redis).await;
+        assert_backends_match(&server, &namespace).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_stays_without_a_session_lets_its_journal_not_grow_for_ever() {
-    const TEXT: usize = 64 << 10;
-    const MUCH: u64 = 8 << 20;
+async fn journal_is_truncated_without_a_session() {
+    const DESCRIPTION_BYTES: usize = 64 << 10;
+    const MAX_JOURNAL_BYTES: u64 = 8 << 20;
+
     let server = RedisServer::start();
     let place = Place::on(&server.url());
-    let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
-    config.redis_url = Some(server.url());
-    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
+    let connection = Connection::open(place.config(), ProcessLifetime::LongRunning)
+        .await
+        .unwrap();
+
     let eve = Actor::Human("eve".into());
     let create = async || {
         let mut task = NewTask::titled("more");
-        task.description = Some("x".repeat(TEXT));
+        task.description = Some("x".repeat(DESCRIPTION_BYTES));
         connection.run(&eve, CreateTasks::new(vec![task])).await.unwrap();
         connection.condition().await.unwrap().unwrap().journal_bytes
     };
-    while create().await <= MUCH {}
+
+    while create().await <= MAX_JOURNAL_BYTES {}
     let give_up = Instant::now() + TEST_TIMEOUT;
-    while create().await > MUCH {
+    while create().await > MAX_JOURNAL_BYTES {
         assert!(Instant::now() < give_up, "{:?}", connection.condition().await);
     }
 }
 
-/// Waits until the replica has caught up with Redis, and compares both.
-async fn same(server: &RedisServer, namespace: &Namespace) {
+/// Waits until the replica has caught up with Redis, and compares the two.
+async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
     let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let row = namespace.mode_row().unwrap().unwrap();
@@ -121,21 +126,23 @@ async fn same(server: &RedisServer, namespace: &Namespace) {
         )
         .await
         .unwrap();
-        let files = namespace.read_snapshot().unwrap();
-        let is_now = redis.state.csn == files.state.csn;
-        let (mut redis, mut files) = (comparable(redis), comparable(files));
-        if is_now && redis.records == files.records {
-            assert_eq!(redis.blobs, files.blobs);
-            assert_eq!(redis.derive().unwrap().counts, files.derive().unwrap().counts);
-            // Heartbeats move it on in Redis, and are no events.
-            assert!(redis.state.token >= files.state.token);
+        let sqlite = namespace.read_snapshot().unwrap();
+
+        let is_caught_up = redis.state.csn == sqlite.state.csn;
+        let (mut redis, mut sqlite) = (normalize(redis), normalize(sqlite));
+        if is_caught_up && redis.records == sqlite.records {
+            assert_eq!(redis.blobs, sqlite.blobs);
+            assert_eq!(redis.derive().unwrap().counts, sqlite.derive().unwrap().counts);
+            // Heartbeats advance the token in Redis without logging an event.
+            assert!(redis.state.token >= sqlite.state.token);
             return;
         }
+
         assert!(
             Instant::now() < give_up,
             "{:?} and {:?}",
             redis.state.csn,
-            files.state.csn
+            sqlite.state.csn
         );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

@@ -1,4 +1,4 @@
-//! The guards of the failover protocol. Each test fails without its guard.
+//! The failover protocol's safeguards. Each test fails if its safeguard is removed.
 
 use std::time::{Duration, Instant};
 
@@ -12,91 +12,91 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::{RETURN_AFTER, engine, leader_has_ended, namespace, quick, served_by, titles};
+use super::{
+    RETURN_AFTER, active_backend, mark_replica_incomplete, open_namespace, task_titles, wait_for_backend,
+    wait_for_leader_exit, with_short_timeouts,
+};
 use crate::place::Place;
 
-/// Returns a workspace that Redis serves and that has no live session.
-async fn left_on_redis(place: &Place) -> Namespace {
-    let one = quick(place.session("one")).await.unwrap();
-    let namespace = namespace(place, one.connection());
+/// Creates a workspace on Redis, and closes its only session.
+async fn create_idle_workspace(place: &Place) -> Namespace {
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let namespace = open_namespace(place, one.connection());
     one.close().await.unwrap();
     namespace
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_that_lack_something_do_not_take_over_and_are_filled() {
+async fn incomplete_replica_cannot_take_over_until_it_is_resynced() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).await.unwrap();
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
     let mut task = NewTask::titled("first");
     task.description = Some("a text".into());
     one.create_task(task).await.unwrap();
-    let namespace = namespace(&place, one.connection());
-    // As if the state directory had been restored from a backup: its content is not reliable.
+    let namespace = open_namespace(&place, one.connection());
+
+    // Simulate a state directory that was restored from a backup, and so can't be trusted.
     namespace
         .write_snapshot(agentcoord::core::snapshot::Snapshot::default())
         .unwrap();
-    let row = namespace.mode_row().unwrap().unwrap();
-    let lock = ModeLock::take(&namespace).unwrap();
-    lock.write(&ModeRow {
-        replica_complete: false,
-        epoch: agentcoord::core::ids::Epoch(row.epoch.0),
-        ..row.clone()
-    })
-    .unwrap();
-    drop(lock);
+    mark_replica_incomplete(&namespace);
     one.close().await.unwrap();
+
     server.pause();
-    let refused = quick(place.session("two")).patience(Duration::from_millis(800)).await;
+    let refused = with_short_timeouts(place.session("two"))
+        .patience(Duration::from_millis(800))
+        .await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
+
     server.resume();
-    let two = quick(place.session("two")).await.unwrap();
-    is_protected(&two).await;
+    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    wait_until_protected(&two).await;
+
     two.create_task(NewTask::titled("second")).await.unwrap();
     server.kill9();
-    served_by(&two, EngineKind::Files).await;
-    assert_eq!(titles(&two).await, ["first", "second"]);
+    wait_for_backend(&two, EngineKind::Files).await;
+    assert_eq!(task_titles(&two).await, ["first", "second"]);
+
     two.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_that_cannot_be_filled_leave_redis_in_its_epoch() {
+async fn failed_resync_does_not_start_a_new_epoch() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
-    let namespace = left_on_redis(&place).await;
+    let namespace = create_idle_workspace(&place).await;
     let row = namespace.mode_row().unwrap().unwrap();
-    ModeLock::take(&namespace)
-        .unwrap()
-        .write(&ModeRow {
-            replica_complete: false,
-            ..row.clone()
-        })
-        .unwrap();
+    mark_replica_incomplete(&namespace);
+
     let unreadable = format!("ac:{{{}}}:{}:task:unreadable", namespace.name(), row.generation);
     drop(server.command(&["SET", &unreadable, "?"]));
-    let two = quick(place.session("two")).await.unwrap();
-    // The leader tries at once.
+    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    // The leader attempts a resync immediately.
     tokio::time::sleep(Duration::from_millis(500)).await;
+
     drop(server.command(&["DEL", &unreadable]));
-    is_protected(&two).await;
+    wait_until_protected(&two).await;
+
     assert_eq!(
         namespace.mode_row().unwrap().unwrap().epoch.0,
         row.epoch.0 + 1,
-        "one for the files that hold everything"
+        "only the successful resync starts an epoch"
     );
     two.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_that_cannot_be_continued_are_filled_anew() {
+async fn replica_older_than_the_log_is_resynced() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).await.unwrap();
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
     one.create_task(NewTask::titled("first")).await.unwrap();
-    let namespace = namespace(&place, one.connection());
+    let namespace = open_namespace(&place, one.connection());
     one.close().await.unwrap();
-    leader_has_ended(&namespace).await;
-    // As if all but the row had been restored from a backup that is older than the first event in the log of Redis.
+    wait_for_leader_exit(&namespace).await;
+
+    // Simulate restoring everything but the mode row from a backup that predates the first event in Redis's log.
     namespace
         .write_snapshot(agentcoord::core::snapshot::Snapshot::default())
         .unwrap();
@@ -108,20 +108,22 @@ async fn files_that_cannot_be_continued_are_filled_anew() {
         namespace.mode_row().unwrap().unwrap().generation
     );
     drop(server.command(&["XTRIM", &events, "MAXLEN", "1"]));
-    let two = quick(place.session("two")).await.unwrap();
+
+    let two = with_short_timeouts(place.session("two")).await.unwrap();
     two.create_task(NewTask::titled("second")).await.unwrap();
-    is_protected(&two).await;
+    wait_until_protected(&two).await;
+
     server.kill9();
-    served_by(&two, EngineKind::Files).await;
-    assert_eq!(titles(&two).await, ["first", "second"]);
+    wait_for_backend(&two, EngineKind::Files).await;
+    assert_eq!(task_titles(&two).await, ["first", "second"]);
     two.close().await.unwrap();
 }
 
-/// Waits until the loss of Redis would lose no data.
-async fn is_protected(client: &CoordinationClient) {
+/// Waits until losing Redis wouldn't lose any data.
+async fn wait_until_protected(client: &CoordinationClient) {
     let give_up = Instant::now() + TEST_TIMEOUT;
     while !client.connection().condition().await.unwrap().unwrap().protected {
-        assert!(Instant::now() < give_up, "the files were not filled");
+        assert!(Instant::now() < give_up, "SQLite was never resynced");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -130,45 +132,54 @@ async fn is_protected(client: &CoordinationClient) {
 async fn another_hosts_namespace_is_never_overwritten() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).namespace("shop").await.unwrap();
+    let one = with_short_timeouts(place.session("one"))
+        .namespace("shop")
+        .await
+        .unwrap();
     one.create_task(NewTask::titled("ours")).await.unwrap();
+
     server.kill9();
-    served_by(&one, EngineKind::Files).await;
+    wait_for_backend(&one, EngineKind::Files).await;
     server.restart_empty();
-    // Another state directory creates the namespace before this one is back.
+
+    // Another state directory creates the namespace before this one fails back.
     let elsewhere = Place::on(&server.url());
     let other = elsewhere.session("other").namespace("shop").await.unwrap();
     other.create_task(NewTask::titled("theirs")).await.unwrap();
-    assert_eq!(generations(&server, "shop"), 1);
+    assert_eq!(count_generations(&server, "shop"), 1);
+
     tokio::time::sleep(3 * RETURN_AFTER).await;
-    assert_eq!(engine(&one).await, EngineKind::Files);
-    assert_eq!(titles(&one).await, ["ours"]);
-    assert_eq!(titles(&other).await, ["theirs"]);
+    assert_eq!(active_backend(&one).await, EngineKind::Files);
+    assert_eq!(task_titles(&one).await, ["ours"]);
+    assert_eq!(task_titles(&other).await, ["theirs"]);
+
     let refused = one.connection().switch(EngineKind::Redis, "human:eve").await;
     assert!(matches!(refused, Err(Error::Refused { .. })), "{refused:?}");
-    assert_eq!(generations(&server, "shop"), 1, "a copy of ours is left there");
-    assert_eq!(titles(&other).await, ["theirs"]);
+    assert_eq!(count_generations(&server, "shop"), 1, "our copy was left behind");
+    assert_eq!(task_titles(&other).await, ["theirs"]);
+
     other.close().await.unwrap();
     one.close().await.unwrap();
 }
 
 /// Returns how many generations of a namespace have keys in Redis.
-fn generations(server: &RedisServer, namespace: &str) -> usize {
+fn count_generations(server: &RedisServer, namespace: &str) -> usize {
     let count = "local n, seen = 0, {}
         for _, key in ipairs(redis.call('KEYS', 'ac:{' .. ARGV[1] .. '}:*:*')) do
             local generation = string.match(key, '}:(%d+):')
             if generation and not seen[generation] then n, seen[generation] = n + 1, true end
         end
         return n";
-    let answer = server.command(&["EVAL", count, "0", namespace]);
-    answer.trim().trim_start_matches(':').parse().expect("a number")
+    let reply = server.command(&["EVAL", count, "0", namespace]);
+    reply.trim().trim_start_matches(':').parse().expect("a number")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failback_for_which_redis_is_too_small_leaves_nothing_behind() {
+async fn failback_to_a_full_redis_leaves_nothing_behind() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).await.unwrap();
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
+
     server.kill9();
     for _ in 0..9 {
         let large = NewTask {
@@ -178,21 +189,24 @@ async fn a_failback_for_which_redis_is_too_small_leaves_nothing_behind() {
         one.create_task(large).await.unwrap();
     }
     one.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
+
     server.restart_empty();
     drop(server.command(&["CONFIG", "SET", "maxmemory", "4mb"]));
+
     let refused = one.connection().switch(EngineKind::Redis, "human:eve").await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
-    assert_eq!(generations(&server, one.connection().namespace()), 0);
-    assert_eq!(engine(&one).await, EngineKind::Files);
+    assert_eq!(count_generations(&server, one.connection().namespace()), 0);
+    assert_eq!(active_backend(&one).await, EngineKind::Files);
     one.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_workspace_whose_purge_was_cut_off_says_so() {
+async fn interrupted_purge_is_reported() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
-    let namespace = left_on_redis(&place).await;
+    let namespace = create_idle_workspace(&place).await;
     let row = namespace.mode_row().unwrap().unwrap();
+
     // The state after the first steps of a purge.
     ModeLock::take(&namespace)
         .unwrap()
@@ -203,7 +217,10 @@ async fn a_workspace_whose_purge_was_cut_off_says_so() {
         .unwrap();
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "closed", "1", "leaving", "1"]));
-    let refused = quick(place.session("two")).patience(Duration::from_millis(100)).await;
+
+    let refused = with_short_timeouts(place.session("two"))
+        .patience(Duration::from_millis(100))
+        .await;
     assert!(
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("store purge")),
         "{refused:?}"
@@ -211,61 +228,65 @@ async fn a_workspace_whose_purge_was_cut_off_says_so() {
     assert_eq!(namespace.mode_row().unwrap().unwrap().epoch, row.epoch);
 }
 
-/// Returns how long it takes until commands alone bring a workspace back to Redis, after a failover with the given
-/// reporter.
-async fn commands_go_back(because_of: &str) -> Duration {
+/// Returns how long commands take to fail back without a leader, after an outage that `reporter` reported.
+async fn time_failback_by_commands(reporter: &str) -> Duration {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
-    let namespace = left_on_redis(&place).await;
-    let taken = namespace
+    let namespace = create_idle_workspace(&place).await;
+    let failed_over = namespace
         .mode_row()
         .unwrap()
         .unwrap()
-        .begin_failover(because_of, "gone")
+        .begin_failover(reporter, "gone")
         .and_then(|row| row.finish_failover());
-    ModeLock::take(&namespace).unwrap().write(&taken.unwrap()).unwrap();
-    let begun = Instant::now();
+    ModeLock::take(&namespace)
+        .unwrap()
+        .write(&failed_over.unwrap())
+        .unwrap();
+
+    let start = Instant::now();
     while namespace.mode_row().unwrap().unwrap().engine != ModeEngine::Redis {
-        assert!(begun.elapsed() < TEST_TIMEOUT, "no command goes back");
-        let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
-        config.redis_url.clone_from(&place.redis_url);
+        assert!(start.elapsed() < TEST_TIMEOUT, "no command failed back");
+        let mut config = place.config();
         config.return_after = RETURN_AFTER;
         Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
         tokio::time::sleep(RETURN_AFTER / 10).await;
     }
-    begun.elapsed()
+    start.elapsed()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn outage_report_from_before_the_last_boot_is_not_waited_for() {
-    commands_go_back("process 1 1 another-boot 1 x").await;
+async fn failback_does_not_wait_for_a_reporter_from_an_earlier_boot() {
+    time_failback_by_commands("process 1 1 another-boot 1 x").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn commands_wait_for_a_living_reporter_but_not_for_ever() {
+async fn failback_waits_a_limited_time_for_a_live_reporter() {
     let ProcessIdentity {
         pid,
         started,
         boot_id,
         pid_namespace,
     } = process::own_identity();
-    let waited = commands_go_back(&format!("process {pid} {started} {boot_id} {pid_namespace} x")).await;
+    let waited = time_failback_by_commands(&format!("process {pid} {started} {boot_id} {pid_namespace} x")).await;
     assert!(waited >= 6 * RETURN_AFTER, "{waited:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_later_state_in_redis_is_not_written_over_by_an_old_copy() {
+async fn newer_state_in_redis_is_not_overwritten() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
-    let one = quick(place.session("one")).await.unwrap();
+    let one = with_short_timeouts(place.session("one")).await.unwrap();
     one.create_task(NewTask::titled("kept")).await.unwrap();
-    let namespace = namespace(&place, one.connection());
+    let namespace = open_namespace(&place, one.connection());
     let row = namespace.mode_row().unwrap().unwrap();
     one.close().await.unwrap();
-    // Redis has a later epoch than the state directory, as if that were an old copy.
+
+    // Give Redis a later epoch, as if the state directory were an old copy.
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "epoch", &(row.epoch.0 + 9).to_string()]));
-    let refused = quick(place.session("two")).await;
+
+    let refused = with_short_timeouts(place.session("two")).await;
     assert!(
         matches!(
             refused,
@@ -279,40 +300,45 @@ async fn a_later_state_in_redis_is_not_written_over_by_an_old_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_lacks_what_redis_has_counted_is_a_loss() {
+async fn events_missing_from_the_log_cause_a_failover() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
-    // One-shot commands, because they do not read the log in the background.
+    // Use one-shot connections, which don't read the log in the background.
     let open = |url: String| {
         let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
         config.redis_url = Some(url);
         Connection::open(config, ProcessLifetime::OneShot)
     };
-    let near = open(server.url()).await.unwrap();
-    let far = open(proxy.url()).await.unwrap();
+    let direct = open(server.url()).await.unwrap();
+    let proxied = open(proxy.url()).await.unwrap();
+
     let eve = Actor::Human("eve".into());
     let create = |title: &str| CreateTasks::new(vec![NewTask::titled(title)]);
-    near.run(&eve, create("first")).await.unwrap();
+    direct.run(&eve, create("first")).await.unwrap();
+
     proxy.cut_replies(Requests::containing("unheard"));
-    let (who, unheard) = (eve.clone(), create("unheard"));
-    let asked = tokio::spawn(async move { far.run(&who, unheard).await });
+    let (actor, unheard) = (eve.clone(), create("unheard"));
+    let request = tokio::spawn(async move { proxied.run(&actor, unheard).await });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
-    asked.abort();
-    let generation = namespace(&place, &near).mode_row().unwrap().unwrap().generation;
+    request.abort();
+
+    let generation = open_namespace(&place, &direct).mode_row().unwrap().unwrap().generation;
     assert_eq!(
-        server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", near.namespace())]),
+        server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", direct.namespace())]),
         ":1"
     );
-    let created = tokio::time::timeout(TEST_TIMEOUT, near.run(&eve, create("second"))).await;
-    created.expect("it does not read the log for ever").unwrap();
-    assert_eq!(near.opened().await.unwrap().serving.engine, EngineKind::Files);
+
+    let created = tokio::time::timeout(TEST_TIMEOUT, direct.run(&eve, create("second"))).await;
+    created.expect("shouldn't keep reading the log forever").unwrap();
+    assert_eq!(direct.opened().await.unwrap().serving.engine, EngineKind::Files);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn workspace_does_not_begin_on_files_because_redis_is_slow() {
+async fn slow_redis_does_not_start_a_new_workspace_on_sqlite() {
     let server = RedisServer::start();
     let place = Place::on(&server.url());
+
     server.pause();
     let refused = place
         .session("one")
@@ -320,8 +346,9 @@ async fn workspace_does_not_begin_on_files_because_redis_is_slow() {
         .patience(Duration::from_millis(100))
         .await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
+
     server.resume();
     let one = place.session("one").detection(TEST_TIMEOUT).await.unwrap();
-    assert_eq!(engine(&one).await, EngineKind::Redis);
+    assert_eq!(active_backend(&one).await, EngineKind::Redis);
     one.close().await.unwrap();
 }

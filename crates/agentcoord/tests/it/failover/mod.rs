@@ -1,4 +1,4 @@
-//! Redis is lost and comes back while agents work.
+//! Redis fails and recovers while agents are working.
 
 mod by_hand;
 mod copies;
@@ -19,7 +19,7 @@ use agentcoord::core::table::Table;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
 use agentcoord::{Connection, CoordinationClient, SessionBuilder};
 use agentcoord_fs::sessions::LeaderLock;
-use agentcoord_fs::{Namespace, StateDir};
+use agentcoord_fs::{ModeLock, ModeRow, Namespace, StateDir};
 use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::place::Place;
@@ -27,13 +27,13 @@ use crate::place::Place;
 /// How long Redis must be healthy before the failback.
 const RETURN_AFTER: Duration = Duration::from_millis(300);
 
-/// Sets short times, so that tests do not wait long.
-fn quick(builder: SessionBuilder) -> SessionBuilder {
+/// Shortens the timeouts, so that tests don't wait long.
+fn with_short_timeouts(builder: SessionBuilder) -> SessionBuilder {
     builder.detection(Duration::from_millis(400)).return_after(RETURN_AFTER)
 }
 
-/// Returns the engine that answers a heartbeat.
-async fn engine(client: &CoordinationClient) -> EngineKind {
+/// Sends a heartbeat, and returns the backend that served it.
+async fn active_backend(client: &CoordinationClient) -> EngineKind {
     client
         .run(agentcoord::core::agent::Heartbeat { progress: false })
         .await
@@ -41,21 +41,20 @@ async fn engine(client: &CoordinationClient) -> EngineKind {
     client.connection().opened().await.unwrap().serving.engine
 }
 
-/// Waits until an engine serves.
-async fn served_by(client: &CoordinationClient, wanted: EngineKind) {
+async fn wait_for_backend(client: &CoordinationClient, wanted: EngineKind) {
     let give_up = Instant::now() + TEST_TIMEOUT;
-    while engine(client).await != wanted {
+    while active_backend(client).await != wanted {
         assert!(
             Instant::now() < give_up,
-            "{wanted:?} did not come to serve: {:?}",
+            "{wanted:?} never became active: {:?}",
             client.connection().condition().await
         );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
-/// Waits until the log after `since` shows that a request of this client was settled.
-pub(crate) async fn settled(session: &CoordinationClient, since: Csn, client: &str) {
+/// Waits until the log after `since` shows that one of `client`'s in-doubt requests was voided.
+pub(crate) async fn wait_until_voided(session: &CoordinationClient, since: Csn, client: &str) {
     let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
         let store = session.store().await.unwrap();
@@ -67,37 +66,45 @@ pub(crate) async fn settled(session: &CoordinationClient, since: Csn, client: &s
         if slots.any(|slot| slot.key.starts_with(client)) {
             return;
         }
+
         assert!(Instant::now() < give_up, "the request was not settled");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
-/// Opens the files of a workspace directly.
-fn namespace(place: &Place, connection: &Connection) -> Namespace {
+/// Opens a workspace's local state directly.
+fn open_namespace(place: &Place, connection: &Connection) -> Namespace {
     let state_dir = StateDir::open(place.dir.path().join("state")).unwrap();
     Namespace::open(&state_dir, connection.namespace()).unwrap()
 }
 
-/// Waits until no leader is left that might still write.
-async fn leader_has_ended(namespace: &Namespace) {
+/// Records in the mode row that SQLite doesn't have all of Redis's data.
+fn mark_replica_incomplete(namespace: &Namespace) {
+    let row = ModeRow {
+        replica_complete: false,
+        ..namespace.mode_row().unwrap().unwrap()
+    };
+    ModeLock::take(namespace).unwrap().write(&row).unwrap();
+}
+
+/// Waits until there's no leader that could still write.
+async fn wait_for_leader_exit(namespace: &Namespace) {
     let give_up = Instant::now() + TEST_TIMEOUT;
     while LeaderLock::try_take(namespace).is_none() {
-        assert!(Instant::now() < give_up, "the leader does not end");
+        assert!(Instant::now() < give_up, "the leader never exited");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
 /// Returns the titles of all tasks, sorted.
-async fn titles(client: &CoordinationClient) -> Vec<String> {
-    let page = TaskQueue::list(
-        &client.store().await.unwrap(),
-        &TaskFilter {
-            limit: 100,
-            ..TaskFilter::default()
-        },
-    )
-    .await;
-    let mut titles: Vec<String> = page.unwrap().items.into_iter().map(|task| task.record.title).collect();
+async fn task_titles(client: &CoordinationClient) -> Vec<String> {
+    let filter = TaskFilter {
+        limit: 100,
+        ..TaskFilter::default()
+    };
+    let page = TaskQueue::list(&client.store().await.unwrap(), &filter).await.unwrap();
+
+    let mut titles: Vec<String> = page.items.into_iter().map(|task| task.record.title).collect();
     titles.sort();
     titles
 }

@@ -1,115 +1,134 @@
-//! Outages that only some processes see: all of them end on one engine, which does not flap.
+//! Outages that only some processes see. They all end up on the same backend, without flapping.
 
 use std::time::{Duration, Instant};
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
-use agentcoord::core::task::{NewTask, Task, TaskStatus};
+use agentcoord::core::task::{NewTask, TaskStatus};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::{RETURN_AFTER, engine, quick, served_by, settled, titles};
+use super::{RETURN_AFTER, active_backend, task_titles, wait_for_backend, wait_until_voided, with_short_timeouts};
 use crate::place::Place;
+use crate::support::find_task;
 
 /// Starts a client that reaches Redis directly, and one that reaches it through a proxy.
-async fn stage() -> (RedisServer, FaultProxy, Place, CoordinationClient, CoordinationClient) {
-    stage_with(|far| far).await
+async fn setup() -> (RedisServer, FaultProxy, Place, CoordinationClient, CoordinationClient) {
+    setup_with(|builder| builder).await
 }
 
-async fn stage_with(
-    far: impl FnOnce(SessionBuilder) -> SessionBuilder,
+async fn setup_with(
+    configure: impl FnOnce(SessionBuilder) -> SessionBuilder,
 ) -> (RedisServer, FaultProxy, Place, CoordinationClient, CoordinationClient) {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let place = Place::on(&server.url());
+
     // The first client is the leader, which would start the failback.
-    let direct = quick(place.session("direct")).await.unwrap();
-    let far = far(quick(place.session("far")).redis_url(proxy.url())).await.unwrap();
-    (server, proxy, place, direct, far)
+    let direct = with_short_timeouts(place.session("direct")).await.unwrap();
+    let proxied = configure(with_short_timeouts(place.session("far")).redis_url(proxy.url()))
+        .await
+        .unwrap();
+    (server, proxy, place, direct, proxied)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn process_that_cannot_reach_redis_moves_the_whole_host_to_files() {
-    let (_server, proxy, _place, direct, far) = stage().await;
+async fn process_that_cannot_reach_redis_fails_the_whole_host_over() {
+    let (_server, proxy, _place, direct, proxied) = setup().await;
     let lock = direct.lock_file("a").await.unwrap();
+
     proxy.refuse();
-    let refused = far.lock_file("a").await;
+    let refused = proxied.lock_file("a").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
-    assert_eq!(engine(&direct).await, EngineKind::Files);
-    // Redis is healthy for all other processes, but the one that reported the outage has not confirmed the recovery.
+    assert_eq!(active_backend(&direct).await, EngineKind::Files);
+
+    // Every other process can reach Redis, but the one that reported the outage hasn't confirmed a recovery.
     tokio::time::sleep(2 * RETURN_AFTER).await;
     let condition = direct.connection().condition().await.unwrap().unwrap();
     assert_eq!((condition.engine, condition.degraded), ("files", true));
     assert_eq!(condition.reported_by, Some(format!("process {}", std::process::id())));
+
     lock.release().await.unwrap();
-    far.close().await.unwrap();
+    proxied.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_that_are_lost_are_asked_for_again_and_counted_once() {
-    let (_server, proxy, _place, direct, far) = stage().await;
+async fn request_whose_response_is_lost_is_retried_and_applied_once() {
+    let (_server, proxy, _place, direct, proxied) = setup().await;
+
     for number in 0..5 {
         proxy.cut_replies(Requests::containing("task_create").times(1));
-        far.create_task(NewTask::titled(format!("{number}"))).await.unwrap();
+        proxied.create_task(NewTask::titled(format!("{number}"))).await.unwrap();
     }
-    assert!(proxy.cuts() >= 5, "answers were lost");
-    assert_eq!(titles(&direct).await, ["0", "1", "2", "3", "4"]);
-    assert_eq!(engine(&far).await, EngineKind::Redis, "a lost answer is no outage");
+
+    assert!(proxy.cuts() >= 5, "responses were lost");
+    assert_eq!(task_titles(&direct).await, ["0", "1", "2", "3", "4"]);
+    assert_eq!(
+        active_backend(&proxied).await,
+        EngineKind::Redis,
+        "a lost response isn't an outage"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn connections_that_break_before_a_request_are_no_outage() {
-    let (_server, proxy, _place, direct, far) = stage().await;
+async fn broken_connection_does_not_cause_a_failover() {
+    let (_server, proxy, _place, direct, proxied) = setup().await;
+
     for number in 0..5 {
         proxy.cut_requests(Requests::containing("task_create").times(1));
-        far.create_task(NewTask::titled(format!("{number}"))).await.unwrap();
+        proxied.create_task(NewTask::titled(format!("{number}"))).await.unwrap();
         proxy.reset();
     }
+
     proxy.slice_bytes(500);
-    far.create_task(NewTask::titled("5")).await.unwrap();
-    assert_eq!(titles(&direct).await, ["0", "1", "2", "3", "4", "5"]);
-    let condition = far.connection().condition().await.unwrap().unwrap();
+    proxied.create_task(NewTask::titled("5")).await.unwrap();
+
+    assert_eq!(task_titles(&direct).await, ["0", "1", "2", "3", "4", "5"]);
+    let condition = proxied.connection().condition().await.unwrap().unwrap();
     assert_eq!(condition.engine, "redis", "{condition:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_that_was_lost_with_redis_is_found_on_files() {
-    let (mut server, proxy, _place, direct, far) = stage().await;
-    // Redis executes the request, its answer is lost, and then the server is killed. The journals have the request
-    // because the other client has read its effect.
+async fn response_lost_with_redis_is_recovered_from_sqlite() {
+    let (mut server, proxy, _place, direct, proxied) = setup().await;
+
+    // Redis executes the request, the response is lost, and then the server is killed. The request is journaled because
+    // the other client has read its effect.
     proxy.cut_replies(Requests::containing("task_create").times(1));
-    let asked = tokio::spawn(async move {
-        let created = far.create_task(NewTask::titled("once")).await;
-        (far, created)
+    let request = tokio::spawn(async move {
+        let created = proxied.create_task(NewTask::titled("once")).await;
+        (proxied, created)
     });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
-    while titles(&direct).await.is_empty() {}
+    while task_titles(&direct).await.is_empty() {}
     server.kill9();
-    let (far, created) = asked.await.unwrap();
+
+    let (proxied, created) = request.await.unwrap();
     created.unwrap();
-    served_by(&far, EngineKind::Files).await;
-    assert_eq!(titles(&far).await, ["once"]);
+    wait_for_backend(&proxied, EngineKind::Files).await;
+    assert_eq!(task_titles(&proxied).await, ["once"]);
+
     server.restart_empty();
-    served_by(&direct, EngineKind::Redis).await;
-    assert_eq!(titles(&direct).await, ["once"]);
+    wait_for_backend(&direct, EngineKind::Redis).await;
+    assert_eq!(task_titles(&direct).await, ["once"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_black_hole_is_an_outage_after_the_detection_window() {
-    let (_server, proxy, _place, direct, far) = stage().await;
+async fn black_hole_causes_a_failover_after_the_detection_window() {
+    let (_server, proxy, _place, direct, proxied) = setup().await;
+
     proxy.half_open();
-    far.create_task(NewTask::titled("x")).await.unwrap();
-    assert_eq!(engine(&direct).await, EngineKind::Files);
+    proxied.create_task(NewTask::titled("x")).await.unwrap();
+    assert_eq!(active_backend(&direct).await, EngineKind::Files);
+
     proxy.heal();
-    served_by(&direct, EngineKind::Redis).await;
-    assert_eq!(titles(&direct).await, ["x"]);
+    wait_for_backend(&direct, EngineKind::Redis).await;
+    assert_eq!(task_titles(&direct).await, ["x"]);
 }
 
 /// Waits until the replica is complete.
-async fn replicated(client: &CoordinationClient) {
+async fn wait_for_replica(client: &CoordinationClient) {
     let replica = async || client.connection().condition().await.unwrap().unwrap().replica.unwrap();
     let give_up = Instant::now() + TEST_TIMEOUT;
     while let (known, replica) = replica().await
@@ -121,106 +140,112 @@ async fn replicated(client: &CoordinationClient) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_whose_caller_has_gone_is_settled_and_no_journal_waits_for_it() {
-    let (_server, proxy, _place, direct, far) = stage().await;
+async fn abandoned_request_is_voided_and_does_not_pin_the_journal() {
+    const DESCRIPTION_BYTES: usize = 64 << 10;
+    const TASKS: usize = 60;
+
+    let (_server, proxy, _place, direct, proxied) = setup().await;
     let since = direct.store().await.unwrap().state().await.unwrap().csn;
+
     proxy.hold_requests(Requests::containing("given up"));
     tokio::select! {
-        created = far.create_task(NewTask::titled("given up")) => panic!("{created:?}"),
+        created = proxied.create_task(NewTask::titled("given up")) => panic!("{created:?}"),
         () = async { while proxy.held() == 0 { tokio::task::yield_now().await } } => {}
     }
-    settled(&direct, since, far.connection().client().as_str()).await;
+    wait_until_voided(&direct, since, proxied.connection().client().as_str()).await;
+
     let held = proxy.held();
     proxy.release_requests();
     assert!(proxy.wait_delivered(held, TEST_TIMEOUT));
-    const TEXT: usize = 64 << 10;
-    const TASKS: usize = 60;
+
     for number in 0..TASKS {
         let mut task = NewTask::titled(format!("{number}"));
-        task.description = Some("x".repeat(TEXT));
-        far.create_task(task).await.unwrap();
+        task.description = Some("x".repeat(DESCRIPTION_BYTES));
+        proxied.create_task(task).await.unwrap();
         if number % 10 == 0 {
-            replicated(&far).await;
+            wait_for_replica(&proxied).await;
         }
     }
-    assert_eq!(titles(&direct).await.len(), TASKS, "it did nothing when it arrived");
-    let condition = far.connection().condition().await.unwrap().unwrap();
+
+    assert_eq!(
+        task_titles(&direct).await.len(),
+        TASKS,
+        "the voided request had no effect"
+    );
+    let condition = proxied.connection().condition().await.unwrap().unwrap();
     assert_eq!(condition.engine, "redis");
-    let all = (TASKS * TEXT) as u64;
+    let total_bytes = (TASKS * DESCRIPTION_BYTES) as u64;
     assert!(
-        condition.journal_bytes < all / 2,
-        "{} of {all} bytes",
+        condition.journal_bytes < total_bytes / 2,
+        "{} of {total_bytes} bytes",
         condition.journal_bytes
     );
 }
 
-/// Restricts a client to Redis, and lets it wait for Redis during the whole test.
-fn only_redis(far: SessionBuilder) -> SessionBuilder {
-    far.backend(BackendChoice::Redis)
+/// Restricts a client to Redis, and makes it wait for Redis as long as the test lasts.
+fn only_redis(builder: SessionBuilder) -> SessionBuilder {
+    builder
+        .backend(BackendChoice::Redis)
         .detection(Duration::from_secs(60))
         .patience(Duration::from_secs(60))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn request_without_an_answer_stays_unknown_after_later_failures() {
-    let (_server, proxy, _place, direct, far) = stage_with(only_redis).await;
+async fn in_doubt_request_stays_unknown_after_later_failures() {
+    let (_server, proxy, _place, direct, proxied) = setup_with(only_redis).await;
+
     proxy.cut_replies(Requests::containing("lock_acquire"));
-    let asked = tokio::spawn(async move {
-        let lock = far.lock_file("a").await;
-        (far, lock)
+    let request = tokio::spawn(async move {
+        let lock = proxied.lock_file("a").await;
+        (proxied, lock)
     });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
+
     direct
         .connection()
         .switch(EngineKind::Files, "human:eve")
         .await
         .unwrap();
-    let (_far, lock) = asked.await.unwrap();
+
+    let (_far, lock) = request.await.unwrap();
     assert!(matches!(lock, Err(Error::OutcomeUnknown { .. })), "{lock:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_claim_whose_answer_was_lost_goes_back_once_its_engine_is_back() {
-    let (_server, proxy, _place, direct, far) = stage_with(only_redis).await;
-    far.create_task(NewTask::titled("first")).await.unwrap();
-    let second = far.create_task(NewTask::titled("second")).await.unwrap().key;
-    let first = far.claim_task([]).await.unwrap().unwrap();
+async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
+    let (_server, proxy, _place, direct, proxied) = setup_with(only_redis).await;
+    proxied.create_task(NewTask::titled("first")).await.unwrap();
+    let second = proxied.create_task(NewTask::titled("second")).await.unwrap().key;
+    let first = proxied.claim_task([]).await.unwrap().unwrap();
+
     proxy.cut_replies(Requests::containing("task_turn"));
-    let asked = tokio::spawn(async move { first.complete_and_claim((), []).await.map(drop) });
+    let request = tokio::spawn(async move { first.complete_and_claim((), []).await.map(drop) });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
+
     direct
         .connection()
         .switch(EngineKind::Files, "human:eve")
         .await
         .unwrap();
-    let claimed = asked.await.unwrap();
+    let claimed = request.await.unwrap();
     assert!(matches!(claimed, Err(Error::OutcomeUnknown { .. })), "{claimed:?}");
+
     proxy.heal();
     direct
         .connection()
         .switch(EngineKind::Redis, "human:eve")
         .await
         .unwrap();
+
     let give_up = Instant::now() + TEST_TIMEOUT;
-    let mut task = find(&direct, &second).await;
+    let mut task = find_task(&direct, &second).await;
     while task.status != TaskStatus::Pending {
         assert!(Instant::now() < give_up, "it stays claimed: {task:?}");
-        task = find(&direct, &second).await;
+        task = find_task(&direct, &second).await;
     }
     assert_eq!(
         (task.attempt, task.crashes),
         (0, 0),
         "withdrawn, and not lost with its session"
     );
-}
-
-async fn find(client: &CoordinationClient, key: &str) -> Task {
-    client
-        .store()
-        .await
-        .unwrap()
-        .tasks()
-        .find(&IdPrefix::parse("id", key).unwrap())
-        .await
-        .unwrap()
 }

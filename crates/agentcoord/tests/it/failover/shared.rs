@@ -1,4 +1,4 @@
-//! A namespace that many state directories share: there is no failover, and all of them see the same state.
+//! A namespace shared by many state directories. They all see the same state, and there's no failover.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,88 +17,90 @@ use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::{quick, titles};
+use super::{task_titles, with_short_timeouts};
 use crate::log::Log;
 use crate::place::Place;
 
 const EVE: &str = "human:eve";
 
-/// Returns a state directory that shares a namespace.
-fn one_of_many(server: &RedisServer) -> Place {
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
-    place
-}
-
-async fn session(place: &Place) -> Result<CoordinationClient, Error> {
-    quick(place.session("one"))
+async fn open_session(place: &Place) -> Result<CoordinationClient, Error> {
+    with_short_timeouts(place.session("one"))
         .namespace("shop")
         .patience(Duration::from_millis(500))
         .await
 }
 
-/// Creates a task in a session of its own.
-async fn create(place: &Place, title: &str) {
-    let client = session(place).await.unwrap();
+/// Creates a task in a new session.
+async fn create_task(place: &Place, title: &str) {
+    let client = open_session(place).await.unwrap();
     client.create_task(NewTask::titled(title)).await.unwrap();
     client.close().await.unwrap();
 }
 
-async fn found(place: &Place) -> Vec<String> {
-    let client = session(place).await.unwrap();
-    let found = titles(&client).await;
+async fn list_titles(place: &Place) -> Vec<String> {
+    let client = open_session(place).await.unwrap();
+    let found = task_titles(&client).await;
     client.close().await.unwrap();
     found
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lost_shared_namespace_is_founded_anew_for_all_hosts() {
+async fn lost_shared_namespace_is_recreated_for_all_hosts() {
     let server = RedisServer::start();
-    let (here, there) = (one_of_many(&server), one_of_many(&server));
-    create(&here, "lost").await;
-    create(&there, "lost, too").await;
+    let (here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
+    create_task(&here, "lost").await;
+    create_task(&there, "lost, too").await;
+
     drop(server.command(&["FLUSHALL"]));
-    create(&here, "first").await;
-    create(&there, "second").await;
-    assert_eq!(found(&here).await, ["first", "second"]);
+    create_task(&here, "first").await;
+    create_task(&there, "second").await;
+    assert_eq!(list_titles(&here).await, ["first", "second"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn shared_namespace_moves_to_the_files_of_one_host_and_back() {
+async fn shared_namespace_switches_to_one_hosts_sqlite_and_back() {
     let server = RedisServer::start();
-    let (mut here, there) = (one_of_many(&server), one_of_many(&server));
-    create(&there, "before").await;
-    let moves = session(&here).await.unwrap();
-    let connection = moves.connection().clone();
-    moves.close().await.unwrap();
+    let (mut here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
+    create_task(&there, "before").await;
+
+    let operator = open_session(&here).await.unwrap();
+    let connection = operator.connection().clone();
+    operator.close().await.unwrap();
+
     connection.switch(EngineKind::Files, EVE).await.unwrap();
-    let refused = session(&there).await;
+    let refused = open_session(&there).await;
     assert!(
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("closed")),
         "{refused:?}"
     );
+
     here.backend = BackendChoice::Auto;
-    create(&here, "meanwhile").await;
+    create_task(&here, "meanwhile").await;
+
     connection.switch(EngineKind::Redis, EVE).await.unwrap();
-    assert_eq!(found(&there).await, ["before", "meanwhile"]);
-    create(&there, "after").await;
-    assert_eq!(found(&here).await, ["after", "before", "meanwhile"]);
+    assert_eq!(list_titles(&there).await, ["before", "meanwhile"]);
+    create_task(&there, "after").await;
+    assert_eq!(list_titles(&here).await, ["after", "before", "meanwhile"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn call_that_checks_redis_while_the_workspace_moves_to_files_goes_on_there() {
+async fn call_overtaken_by_a_switch_continues_on_sqlite() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let here = one_of_many(&server);
-    let moves = session(&here).await.unwrap();
-    let connection = moves.connection().clone();
-    moves.close().await.unwrap();
+    let here = Place::shared_at(&server.url());
+    let operator = open_session(&here).await.unwrap();
+    let connection = operator.connection().clone();
+    operator.close().await.unwrap();
+
     let mut config = connection.config().clone();
-    (config.redis_url, config.backend) = (Some(proxy.url()), BackendChoice::Auto);
+    config.redis_url = Some(proxy.url());
+    config.backend = BackendChoice::Auto;
     let late = Connection::unopened(config, ProcessLifetime::LongRunning).unwrap();
+
     proxy.hold_requests(Requests::all().times(1));
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.engine) });
     assert!(proxy.wait_held(1, TEST_TIMEOUT));
+
     connection.switch(EngineKind::Files, EVE).await.unwrap();
     proxy.release_requests();
     assert_eq!(opening.await.unwrap().unwrap(), EngineKind::Files);
@@ -108,8 +110,8 @@ async fn call_that_checks_redis_while_the_workspace_moves_to_files_goes_on_there
 async fn waits_outlast_an_outage_and_keep_their_place() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let (mut here, there) = (Place::on(&proxy.url()), one_of_many(&server));
-    here.backend = BackendChoice::Redis;
+    let here = Place::shared_at(&proxy.url());
+    let there = Place::shared_at(&server.url());
     let mut log = Log::open();
     let agent = here
         .session("agent")
@@ -120,6 +122,7 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
     let lead = there.session("lead").await.unwrap();
     let held = lead.lock_file("a").await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
+
     let waits = async {
         tokio::join!(
             agent.lock_file("a").wait(TEST_TIMEOUT).into_future(),
@@ -130,42 +133,46 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
                 .inbox("agent:agent", 10, Some(Instant::now() + TEST_TIMEOUT)),
         )
     };
+
     let outage = async {
         let store = lead.store().await.unwrap();
         while store.state().await.unwrap().counts.lock_waiters == 0 {}
         while store.state().await.unwrap().counts.task_waiters == 0 {}
+
         proxy.refuse();
         let refused = agent.lock_file("b").await;
         assert!(
             matches!(refused, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. })),
             "{refused:?}"
         );
+
         let late = async {
             tokio::join!(
                 agent.lock_file("b").wait(TEST_TIMEOUT).into_future(),
                 agent.claim_task(["late"]).wait(TEST_TIMEOUT).into_future()
             )
         };
-        let end = async {
+        let recovery = async {
             for _ in 0..5 {
                 log.wait_for_line("still waiting").await;
             }
+
             proxy.heal();
             held.release().await.unwrap();
             for tag in ["early", "late"] {
-                lead.create_task(NewTask {
-                    tags: vec![tag.into()],
-                    ..NewTask::titled(tag)
-                })
+                lead.create_task(NewTask::titled(tag).tag(tag)).await.unwrap();
+            }
+
+            let request = lead.approval(approval.id()).look().await.unwrap();
+            lead.connection()
+                .vote("ada", &request, Ballot::approve())
                 .await
                 .unwrap();
-            }
-            let asked = lead.approval(approval.id()).look().await.unwrap();
-            lead.connection().vote("ada", &asked, Ballot::approve()).await.unwrap();
             lead.post_thread("hello", "agent").to("@agent").await.unwrap();
         };
-        tokio::join!(late, end).0
+        tokio::join!(late, recovery).0
     };
+
     let ((lock, task, decision, inbox), (late_lock, late_task)) = tokio::join!(waits, outage);
     assert_eq!(lock.unwrap().paths()[0].as_str(), "a");
     assert_eq!(late_lock.unwrap().paths()[0].as_str(), "b");
@@ -181,32 +188,36 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
 async fn worker_whose_session_was_in_doubt_records_its_result() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let place = one_of_many(&server);
-    // Each heartbeat without an answer is followed by another one, so the session lives on in the store.
+    let place = Place::shared_at(&server.url());
+    // Heartbeats keep arriving even though their responses are lost, so the backend keeps the session alive.
     let agent = place
         .session("agent")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(100));
     let agent = agent.ttl(Duration::from_secs(5)).await.unwrap();
     let key = agent.create_task(NewTask::titled("long")).await.unwrap().key;
-    let (client, network) = (agent.clone(), Arc::clone(&proxy));
+
+    let (client, handler_proxy) = (agent.clone(), Arc::clone(&proxy));
     let worker = agent.worker([]).limit(1).run(move |task| {
-        let (client, network) = (client.clone(), Arc::clone(&network));
+        let (client, handler_proxy) = (client.clone(), Arc::clone(&handler_proxy));
         async move {
             let lock = task.lock_file("a").await?;
             let Acquire::Granted(grant) = client.run(AcquireLock::new(vec![LockPath::parse("b")?])).await? else {
                 panic!("the lock is free");
             };
-            network.cut_replies(Requests::containing("agent_heartbeat"));
+
+            handler_proxy.cut_replies(Requests::containing("agent_heartbeat"));
             lock.lost().await;
             assert_eq!(client.standing_of(&grant, Standing::Live).await, Standing::InDoubt);
-            assert!(!client.is_lost(), "the store has not ended the session");
-            network.heal();
+            assert!(!client.is_lost(), "the backend hasn't ended the session");
+
+            handler_proxy.heal();
             assert_eq!(client.standing_of(&grant, Standing::InDoubt).await, Standing::Live);
             lock.release().await?;
             Ok("done")
         }
     });
+
     assert_eq!(
         worker.await.unwrap(),
         WorkerSummary {
@@ -214,6 +225,7 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
             ..WorkerSummary::default()
         }
     );
+
     let store = agent.store().await.unwrap();
     let detail = store.tasks().show(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(detail.result.as_deref(), Some("\"done\""));
@@ -221,10 +233,10 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
 }
 
 #[tokio::test]
-async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
+async fn worker_stopped_during_an_outage_records_its_result_afterwards() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let place = one_of_many(&server);
+    let place = Place::shared_at(&server.url());
     let mut log = Log::open();
     let agent = place
         .session("agent")
@@ -233,32 +245,30 @@ async fn worker_that_is_stopped_in_an_outage_ends_and_its_result_follows() {
         .ttl(TEST_TIMEOUT);
     let agent = agent.await.unwrap();
     let key = agent.create_task(NewTask::titled("done")).await.unwrap().key;
+
     let (stop, stopped) = oneshot::channel::<()>();
-    let network = Arc::clone(&proxy);
+    let handler_proxy = Arc::clone(&proxy);
     let worker = agent
         .worker([])
         .until(async { drop(stopped.await) })
         .grace(Duration::ZERO)
         .run(move |_| {
-            network.refuse();
+            handler_proxy.refuse();
             async { Ok(()) }
         });
+
     let stopping = async {
         log.wait_for_line("still waiting").await;
         stop.send(()).unwrap();
     };
     let (worked, ()) = tokio::join!(worker, stopping);
     assert_eq!(worked.unwrap(), WorkerSummary::default());
+
     proxy.heal();
-    // A lock is acquired only after everything that was dropped is settled.
-    agent
-        .lock_file("a")
-        .wait(TEST_TIMEOUT)
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
+    // A new lock request first waits for every dropped request to be settled.
+    let lock = agent.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
+    lock.release().await.unwrap();
+
     let store = agent.store().await.unwrap();
     let task = store.tasks().find(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(task.status, TaskStatus::Completed);

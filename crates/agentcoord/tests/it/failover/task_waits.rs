@@ -3,22 +3,16 @@
 use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{BackendChoice, CoordinationClient, Error, OutcomeKind};
+use agentcoord::{CoordinationClient, Error, OutcomeKind};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::{quick, served_by};
+use super::{wait_for_backend, with_short_timeouts};
 use crate::place::Place;
 use crate::task_waits::{add_task, catch_up, complete, create_chain, outcome_names, prune, start_waiting};
 
-fn shared(server: &RedisServer) -> Place {
-    let mut place = Place::on(&server.url());
-    place.backend = BackendChoice::Redis;
-    place
-}
-
 /// Acts as another agent while this thread is blocked, so that its waits can't keep up.
-fn behind_their_back(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) + Send) {
+fn run_while_blocked(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) + Send) {
     let session = place.session("other");
     let run = || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -28,22 +22,22 @@ fn behind_their_back(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) +
 }
 
 #[tokio::test]
-async fn a_wait_follows_its_tasks_to_sqlite_and_back() {
+async fn wait_follows_its_tasks_to_sqlite_and_back() {
     let mut server = RedisServer::start();
     let place = Place::on(&server.url());
-    let coord = quick(place.session("planner")).await.unwrap();
+    let coord = with_short_timeouts(place.session("planner")).await.unwrap();
     let [first, second, third] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&first, &second, &third]).await;
     let during_outage = start_waiting(&coord, &[&second]).await;
 
     complete(&coord, &first, 1).await;
     server.kill9();
-    served_by(&coord, EngineKind::Files).await;
+    wait_for_backend(&coord, EngineKind::Files).await;
     complete(&coord, &second, 2).await;
     assert_eq!(outcome_names(&during_outage.await.unwrap()), ["completed"]);
 
     server.restart_empty();
-    served_by(&coord, EngineKind::Redis).await;
+    wait_for_backend(&coord, EngineKind::Redis).await;
     complete(&coord, &third, 3).await;
 
     let outcomes = wait.await.unwrap();
@@ -52,9 +46,9 @@ async fn a_wait_follows_its_tasks_to_sqlite_and_back() {
 }
 
 #[tokio::test]
-async fn endings_that_have_dropped_out_of_the_log_are_found() {
+async fn outcomes_trimmed_from_the_log_are_found() {
     let server = RedisServer::start();
-    let place = shared(&server);
+    let place = Place::shared_at(&server.url());
     let coord = place.session("planner").await.unwrap();
     let (pruned, kept) = (add_task(&coord, "pruned").await, add_task(&coord, "kept").await);
     let [lost, _, unreachable] = create_chain(&coord).await;
@@ -62,7 +56,7 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
     let wait = start_waiting(&coord, &[&pruned, &kept, &unreachable, &reachable]).await;
 
     let mut redis = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    behind_their_back(&place, async |other| {
+    run_while_blocked(&place, async |other| {
         complete(other, &pruned, 1).await;
         complete(other, &done, 2).await;
         other.cancel_task(&lost, None).await.unwrap();
@@ -86,13 +80,13 @@ async fn endings_that_have_dropped_out_of_the_log_are_found() {
 }
 
 #[tokio::test]
-async fn a_result_that_is_pruned_before_it_is_read_is_reported_as_pruned() {
+async fn result_pruned_before_it_is_read_is_reported_as_pruned() {
     let place = Place::files();
     let coord = place.session("planner").await.unwrap();
     let id = add_task(&coord, "short-lived").await;
     let wait = start_waiting(&coord, &[&id]).await;
 
-    behind_their_back(&place, async |other| {
+    run_while_blocked(&place, async |other| {
         complete(other, &id, 1).await;
         prune(other).await;
     });
@@ -103,7 +97,7 @@ async fn a_result_that_is_pruned_before_it_is_read_is_reported_as_pruned() {
 #[tokio::test]
 async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
-    let place = shared(&server);
+    let place = Place::shared_at(&server.url());
     let impatient = place.session("planner").patience(Duration::from_millis(50));
     let (coord, worker) = (impatient.await.unwrap(), place.session("worker").await.unwrap());
     let id = add_task(&coord, "slow").await;

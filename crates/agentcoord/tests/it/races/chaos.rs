@@ -27,7 +27,7 @@ const RETURN_AFTER: Duration = Duration::from_millis(200);
 const RETURN: Duration = Duration::from_secs(3);
 
 /// Sets short times for a session.
-pub(super) fn quick(session: SessionBuilder) -> SessionBuilder {
+pub(super) fn with_short_timeouts(session: SessionBuilder) -> SessionBuilder {
     session.detection(DETECTION).return_after(RETURN_AFTER)
 }
 

@@ -114,7 +114,7 @@ impl Worker {
             .state_dir(self.dir.join(self.host()))
             .patience(TEST_TIMEOUT);
         match &self.redis_url {
-            Some(url) if self.falls_back => chaos::quick(session.redis_url(url)),
+            Some(url) if self.falls_back => chaos::with_short_timeouts(session.redis_url(url)),
             Some(url) => session.redis_url(url).backend(BackendChoice::Redis).namespace(SHARED),
             None => session.backend(BackendChoice::Files),
         }
