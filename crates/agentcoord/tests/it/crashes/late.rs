@@ -2,72 +2,74 @@
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Config, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::process::{Orders, Process, histories, let_all_go, with_short_timeouts};
+use super::process::{ChildConfig, Process, history_dir, start_all, with_test_timeouts};
 use crate::failover::wait_until_voided;
 use crate::place::Place;
 
 /// A title that occurs only in the request.
 const TITLE: &str = "late-packet";
 
-/// A process behind a network that holds its last request back.
-struct Network {
+/// A process behind a proxy that holds back its last request.
+struct Fixture {
     _server: RedisServer,
     proxy: FaultProxy,
     place: Place,
-    dies: Process,
+    victim: Process,
 }
 
-impl Network {
+impl Fixture {
     async fn new() -> Self {
         let server = RedisServer::start();
         let (proxy, place) = (FaultProxy::start(server.port()), Place::on(&server.url()));
         proxy.hold_requests(Requests::containing(TITLE));
-        // No outage is part of these tests: a Redis that is slow on a busy machine must not look like one.
-        let orders = Orders::new(1, place.dir.path(), &proxy.url());
-        let orders = Orders {
-            only: Some(TITLE.to_owned()),
-            ..orders
+
+        // The process has a long detection window, so a slow Redis on a busy machine won't look like an outage.
+        let config = ChildConfig::new(1, place.dir.path(), &proxy.url());
+        let config = ChildConfig {
+            first_task: Some(TITLE.to_owned()),
+            ..config
         };
-        std::fs::create_dir_all(histories(place.dir.path())).unwrap();
-        let mut dies = orders.start();
-        dies.ready().await;
+        std::fs::create_dir_all(history_dir(place.dir.path())).unwrap();
+
+        let mut victim = config.start();
+        victim.wait_until_ready().await;
         Self {
             _server: server,
             proxy,
             place,
-            dies,
+            victim,
         }
     }
 
-    /// Kills the process after it has sent its request, which stays on its way.
-    async fn process_dies(&mut self) {
-        let_all_go(self.place.dir.path());
-        assert!(self.proxy.wait_held(1, TEST_TIMEOUT), "it has not asked");
-        self.dies.is_killed().await;
+    /// Kills the process once it has sent its request, which stays in flight.
+    async fn kill_sender(&mut self) {
+        start_all(self.place.dir.path());
+        assert!(self.proxy.wait_held(1, TEST_TIMEOUT), "the request was never sent");
+        self.victim.kill().await;
     }
 
     /// Delivers the held request.
-    fn arrives(&self) {
+    fn deliver_request(&self) {
         let held = self.proxy.held();
         self.proxy.release_requests();
         assert!(
             self.proxy.wait_delivered(held, TEST_TIMEOUT),
-            "the server has not got it"
+            "the request never reached the server"
         );
     }
 
-    /// Opens a session with a direct connection to Redis. It is the leader if there is no other.
+    /// Opens a session that's connected directly to Redis. It becomes the leader if there isn't one.
     async fn session(&self, name: &str) -> CoordinationClient {
-        with_short_timeouts(self.place.session(name)).await.unwrap()
+        with_test_timeouts(self.place.session(name)).await.unwrap()
     }
 }
 
-async fn tasks(client: &CoordinationClient) -> usize {
+async fn count_tasks(client: &CoordinationClient) -> usize {
     let filter = TaskFilter {
         text: Some(TITLE.to_owned()),
         limit: 10,
@@ -81,42 +83,44 @@ async fn tasks(client: &CoordinationClient) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_packet_of_a_dead_process_that_arrives_late_does_nothing() {
-    let mut network = Network::new().await;
-    let session = network.session("leader").await;
+async fn late_request_has_no_effect_once_it_is_voided() {
+    let mut fixture = Fixture::new().await;
+    let session = fixture.session("leader").await;
     let since = session.store().await.unwrap().state().await.unwrap().csn;
-    network.process_dies().await;
-    wait_until_voided(&session, since, &network.dies.client()).await;
-    network.arrives();
-    assert_eq!(tasks(&session).await, 0);
+
+    fixture.kill_sender().await;
+    wait_until_voided(&session, since, &fixture.victim.client_id()).await;
+    fixture.deliver_request();
+
+    assert_eq!(count_tasks(&session).await, 0);
     session.close().await.unwrap();
 }
 
-/// Checks that a late request that was never settled does nothing after the workspace was moved to files and back.
+/// The request is never voided here. The workspace switches to SQLite and back instead.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_packet_of_a_dead_process_that_arrives_after_two_switches_does_nothing() {
-    let mut network = Network::new().await;
-    network.process_dies().await;
-    let mut config = Config::new(network.place.dir.path(), network.place.dir.path().join("state"));
-    config.redis_url.clone_from(&network.place.redis_url);
-    let person = Connection::unopened(config, ProcessLifetime::OneShot).unwrap();
+async fn late_request_has_no_effect_after_two_switches() {
+    let mut fixture = Fixture::new().await;
+    fixture.kill_sender().await;
+
+    let operator = Connection::unopened(fixture.place.config(), ProcessLifetime::OneShot).unwrap();
     for engine in [EngineKind::Files, EngineKind::Redis] {
-        person.switch(engine, "human:eve").await.unwrap();
+        operator.switch(engine, "human:eve").await.unwrap();
     }
-    network.arrives();
-    let session = network.session("leader").await;
-    assert_eq!(tasks(&session).await, 0);
+
+    fixture.deliver_request();
+    let session = fixture.session("leader").await;
+    assert_eq!(count_tasks(&session).await, 0);
     session.close().await.unwrap();
 }
 
-/// Checks that a late request that was never settled takes effect without a switch, which shows that the other tests
-/// are meaningful.
+/// The control for the other two tests: without being voided or overtaken by a switch, the request does take effect.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn packet_of_a_dead_process_counts_until_its_request_is_settled() {
-    let mut network = Network::new().await;
-    network.process_dies().await;
-    network.arrives();
-    let session = network.session("leader").await;
-    assert_eq!(tasks(&session).await, 1, "also when it was asked more than once");
+async fn late_request_takes_effect_until_it_is_voided() {
+    let mut fixture = Fixture::new().await;
+    fixture.kill_sender().await;
+    fixture.deliver_request();
+
+    let session = fixture.session("leader").await;
+    assert_eq!(count_tasks(&session).await, 1, "even if it was sent more than once");
     session.close().await.unwrap();
 }

@@ -9,25 +9,25 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
 use futures_util::StreamExt;
 
-use super::process::{End, Fall, READY};
-use super::scene::Scene;
+use super::process::{Fault, FaultKind, READY};
+use super::scene::Scenario;
 
 /// How many cases run at the same time.
-const AT_ONCE: usize = 2;
+const CONCURRENCY: usize = 2;
 
-/// A place, how often it is reached until the process is killed there, and the place after which the count begins.
+/// Kills a process the `nth` time it reaches `failpoint`, counting from when it reaches `after`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Case {
-    pub(super) place: &'static str,
+    pub(super) failpoint: &'static str,
     pub(super) nth: u32,
     pub(super) after: &'static str,
     /// Whether the killed process is the leader.
     pub(super) is_leader: bool,
 }
 
-const fn at(place: &'static str, nth: u32, after: &'static str, is_leader: bool) -> Case {
+const fn at(failpoint: &'static str, nth: u32, after: &'static str, is_leader: bool) -> Case {
     Case {
-        place,
+        failpoint,
         nth,
         after,
         is_leader,
@@ -35,13 +35,12 @@ const fn at(place: &'static str, nth: u32, after: &'static str, is_leader: bool)
 }
 
 impl Case {
-    pub(super) fn end(&self) -> End {
-        let (place, after) = (self.place.to_owned(), self.after.to_owned());
-        End {
-            place,
+    pub(super) fn fault(&self) -> Fault {
+        Fault {
+            failpoint: self.failpoint.to_owned(),
             nth: self.nth,
-            after,
-            fall: Fall::Killed,
+            after: self.after.to_owned(),
+            kind: FaultKind::Kill,
             kills_redis: false,
         }
     }
@@ -90,8 +89,8 @@ const FAILBACK: [Case; 12] = [
     at("failback/arrived", 2, READY, true),
 ];
 
-/// Changes of the mode row while Redis goes and comes: the failover; then the withdrawn report, or the start of the
-/// failback; the start of the failback; and its end.
+/// The writes to the mode row during an outage: the failover, the withdrawn report or the start of the failback, the
+/// start of the failback, and its end.
 const MODE_ROW: [Case; 4] = [
     at("mode/row", 1, READY, true),
     at("mode/row", 1, "failover/installed", true),
@@ -99,138 +98,148 @@ const MODE_ROW: [Case; 4] = [
     at("mode/row", 1, "failback/opened", true),
 ];
 
-/// Runs several cases at the same time, because most of each is waiting. A failure names its case.
-pub(super) async fn each<C: Debug + Clone, F: Future<Output = ()> + Send + 'static>(
+/// Runs the cases concurrently, since they mostly wait. A failure names its case.
+pub(super) async fn run_cases<C: Debug + Clone, F: Future<Output = ()> + Send + 'static>(
     cases: impl IntoIterator<Item = C>,
-    play: impl Fn(C) -> F,
+    run: impl Fn(C) -> F,
 ) {
-    let played = cases.into_iter().map(|case| {
-        let played = tokio::spawn(play(case.clone()));
-        async move { played.await.unwrap_or_else(|failure| panic!("{case:?}: {failure}")) }
+    let running = cases.into_iter().map(|case| {
+        let running = tokio::spawn(run(case.clone()));
+        async move { running.await.unwrap_or_else(|failure| panic!("{case:?}: {failure}")) }
     });
-    futures_util::stream::iter(played)
-        .for_each_concurrent(AT_ONCE, |played| played)
+
+    futures_util::stream::iter(running)
+        .for_each_concurrent(CONCURRENCY, |running| running)
         .await;
 }
 
-/// Kills in the first decision of a workspace: when the namespace exists in Redis, and when the row exists too.
-const FOUNDING: [Case; 2] = [at("mode/founded", 1, "", true), at("mode/row", 1, "", true)];
+/// Kills while a workspace is being created: once the namespace exists in Redis, and once the mode row does too.
+const CREATION: [Case; 2] = [at("mode/founded", 1, "", true), at("mode/row", 1, "", true)];
 
 #[test]
-fn every_place_has_its_case() {
-    let cases = [&REQUESTS[..], &REPLICA, &FAILOVER, &FAILBACK, &MODE_ROW, &FOUNDING].concat();
-    for place in failpoint::ALL {
-        assert!(cases.iter().any(|case| case.place == place), "{place}");
+fn every_failpoint_has_a_case() {
+    let cases = [&REQUESTS[..], &REPLICA, &FAILOVER, &FAILBACK, &MODE_ROW, &CREATION].concat();
+    for failpoint in failpoint::ALL {
+        assert!(cases.iter().any(|case| case.failpoint == failpoint), "{failpoint}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_on_the_way_of_a_request_is_survived() {
-    each(REQUESTS, at_work).await;
+async fn workspace_survives_a_kill_during_a_request() {
+    run_cases(REQUESTS, crash_while_working).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_on_the_way_of_the_replica_is_survived() {
-    each(REPLICA, at_work).await;
+async fn workspace_survives_a_kill_during_replication() {
+    run_cases(REPLICA, crash_while_working).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_in_a_failover_is_survived() {
-    each(FAILOVER, failing_over).await;
+async fn workspace_survives_a_kill_during_a_failover() {
+    run_cases(FAILOVER, crash_during_failover).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_in_its_first_return_is_survived() {
-    each(FAILBACK[..6].to_vec(), failing_back).await;
+async fn workspace_survives_a_kill_during_the_first_failback() {
+    run_cases(FAILBACK[..6].to_vec(), crash_during_failback).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_in_its_second_return_is_survived() {
-    each(FAILBACK[6..].to_vec(), failing_back).await;
+async fn workspace_survives_a_kill_during_the_second_failback() {
+    run_cases(FAILBACK[6..].to_vec(), crash_during_failback).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_between_row_and_word_of_the_mode_is_survived() {
-    each(MODE_ROW[..2].to_vec(), failing_over_and_back).await;
-    each(MODE_ROW[2..].to_vec(), failing_back).await;
+async fn workspace_survives_a_kill_between_the_mode_row_and_mode_word() {
+    run_cases(MODE_ROW[..2].to_vec(), crash_during_brief_outage).await;
+    run_cases(MODE_ROW[2..].to_vec(), crash_during_failback).await;
 }
 
-/// Checks a kill while Redis serves.
-async fn at_work(case: Case) {
-    let mut scene = Scene::new(false);
-    scene.both_work(case.end(), case.is_leader, false).await;
-    scene.falling().falls().await;
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+async fn crash_while_working(case: Case) {
+    let mut scenario = Scenario::new(false);
+    scenario.start_both(case.fault(), case.is_leader).await;
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Checks a kill during the n-th failover. The other process is stopped meanwhile, so that the killed one must take
-/// over.
-async fn failing_over(case: Case) {
-    let mut scene = Scene::new(case.nth > 1);
-    scene.both_work(case.end(), case.is_leader, false).await;
-    for turn in 1..=case.nth {
-        scene.falling().gets_on().await;
-        scene.other().stop().await;
-        scene.server.kill9();
-        if turn < case.nth {
-            scene.served_by("files").await;
-            scene.other().go_on();
-            scene.redis_comes();
-            scene.served_by("redis").await;
+/// Kills the victim during the nth failover. The survivor is suspended, so that the victim has to run the failover.
+async fn crash_during_failover(case: Case) {
+    let mut scenario = Scenario::new(case.nth > 1);
+    scenario.start_both(case.fault(), case.is_leader).await;
+
+    for round in 1..=case.nth {
+        scenario.victim().wait_for_progress().await;
+        scenario.survivor().suspend().await;
+        scenario.server.kill9();
+        if round < case.nth {
+            scenario.wait_for_backend("files").await;
+            scenario.survivor().resume();
+            scenario.restart_redis();
+            scenario.wait_for_backend("redis").await;
         }
     }
-    scene.falling().falls().await;
-    scene.other().go_on();
-    scene.all_is_well(true).await;
-    assert_eq!(scene.condition().await.engine, "files");
-    scene.redis_comes();
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+
+    scenario.victim().wait_for_fault().await;
+    scenario.survivor().resume();
+
+    scenario.assert_healthy(true).await;
+    assert_eq!(scenario.condition().await.engine, "files");
+
+    scenario.restart_redis();
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Checks a kill during a failover when Redis is back before any other process looks.
-async fn failing_over_and_back(case: Case) {
-    let mut scene = Scene::new(false);
-    scene.both_work(case.end(), case.is_leader, false).await;
-    scene.falling().gets_on().await;
-    scene.other().stop().await;
-    scene.server.kill9();
+/// Kills the victim during a failover. Redis is back before the survivor notices that it was down.
+async fn crash_during_brief_outage(case: Case) {
+    let mut scenario = Scenario::new(false);
+    scenario.start_both(case.fault(), case.is_leader).await;
+
+    scenario.victim().wait_for_progress().await;
+    scenario.survivor().suspend().await;
+    scenario.server.kill9();
     if case.after == READY {
-        scene.falling().falls().await;
-        scene.redis_comes();
+        scenario.victim().wait_for_fault().await;
+        scenario.restart_redis();
     } else {
-        scene.served_by("files").await;
-        scene.redis_comes();
-        scene.falling().falls().await;
+        scenario.wait_for_backend("files").await;
+        scenario.restart_redis();
+        scenario.victim().wait_for_fault().await;
     }
-    scene.other().go_on();
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+
+    scenario.survivor().resume();
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Checks a kill during the n-th return.
-async fn failing_back(case: Case) {
-    let mut scene = Scene::new(case.nth > 1);
-    scene.both_work(case.end(), case.is_leader, false).await;
-    for turn in 1..=case.nth {
-        scene.other().gets_on().await;
-        scene.redis_goes().await;
-        scene.other().gets_on().await;
-        scene.redis_comes();
-        if turn < case.nth {
-            scene.served_by("redis").await;
+/// Kills the victim during the nth failback.
+async fn crash_during_failback(case: Case) {
+    let mut scenario = Scenario::new(case.nth > 1);
+    scenario.start_both(case.fault(), case.is_leader).await;
+
+    for round in 1..=case.nth {
+        scenario.survivor().wait_for_progress().await;
+        scenario.kill_redis().await;
+        scenario.survivor().wait_for_progress().await;
+        scenario.restart_redis();
+        if round < case.nth {
+            scenario.wait_for_backend("redis").await;
         }
     }
-    scene.falling().falls().await;
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Kills during the first copy of a state to Redis.
+/// Kills while the state is first copied to Redis.
 const FIRST_FAILBACK: [Case; 3] = [
     at("failback/closed", 1, READY, true),
     at("failback/written", 1, READY, true),
@@ -238,66 +247,74 @@ const FIRST_FAILBACK: [Case; 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_in_the_return_of_a_workspace_begun_on_files_is_survived() {
-    each(FIRST_FAILBACK, failing_back_what_began_on_files).await;
+async fn workspace_created_on_sqlite_survives_a_kill_during_its_failback() {
+    run_cases(FIRST_FAILBACK, crash_during_first_copy).await;
 }
 
-async fn failing_back_what_began_on_files(case: Case) {
-    let mut scene = Scene::new(true);
-    scene.server.kill9();
-    scene.both_work(case.end(), case.is_leader, false).await;
-    scene.other().gets_on().await;
-    scene.redis_comes();
-    scene.falling().falls().await;
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+async fn crash_during_first_copy(case: Case) {
+    let mut scenario = Scenario::new(true);
+    scenario.server.kill9();
+    scenario.start_both(case.fault(), case.is_leader).await;
+
+    scenario.survivor().wait_for_progress().await;
+    scenario.restart_redis();
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_in_the_first_decision_is_survived() {
-    each(FOUNDING, founding).await;
+async fn workspace_survives_a_kill_while_it_is_created() {
+    run_cases(CREATION, crash_during_creation).await;
 }
 
-async fn founding(case: Case) {
-    let mut scene = Scene::new(false);
-    scene.start_falling(case.end(), false);
-    scene.falling().falls().await;
-    scene.is_protected_at_once().await;
-    scene.start_other();
-    scene.go();
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+async fn crash_during_creation(case: Case) {
+    let mut scenario = Scenario::new(false);
+    scenario.start_victim(case.fault(), false);
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_protected_immediately().await;
+    scenario.start_survivor();
+    scenario.start_working();
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Checks a kill while a namespace is founded anew, because Redis has lost it before the files had a copy.
+/// Redis loses the namespace before SQLite has a copy, so it has to be recreated.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_while_it_founds_a_lost_namespace_anew_is_survived() {
-    let mut scene = Scene::new(false);
+async fn workspace_survives_a_kill_while_it_is_recreated() {
+    let mut scenario = Scenario::new(false);
     let tasks = vec![NewTask::titled("lost")];
-    scene
-        .watch
+    scenario
+        .observer
         .run(&Actor::Human("eve".into()), CreateTasks { tasks })
         .await
         .unwrap();
-    scene.loses_its_files();
-    scene.watch.run(&Actor::System, Tick { most: 1 }).await.unwrap();
-    assert!(!scene.condition().await.protected, "no process has copied the data");
-    scene.server.command(&["FLUSHALL"]);
-    scene.start_falling(FOUNDING[0].end(), false);
-    scene.falling().falls().await;
-    scene.is_protected_at_once().await;
-    scene.start_other();
-    scene.go();
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+
+    scenario.delete_local_state();
+    scenario.observer.run(&Actor::System, Tick { most: 1 }).await.unwrap();
+    assert!(!scenario.condition().await.protected, "no process has copied the data");
+    scenario.server.command(&["FLUSHALL"]);
+
+    scenario.start_victim(CREATION[0].fault(), false);
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_protected_immediately().await;
+    scenario.start_survivor();
+    scenario.start_working();
+
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Kills while the state of Redis is copied to empty files: at the row of the first decision, after the copy, after the
-/// remaining events, and at the row that says that the files have everything.
-const FILLING: [Case; 4] = [
+/// Kills while Redis's state is copied to an empty SQLite database: at the first mode row, after the copy, after the
+/// remaining events, and at the mode row that marks the replica as complete.
+const RESYNC: [Case; 4] = [
     at("mode/row", 1, "", true),
     at("replica/applied", 1, "", true),
     at("replica/applied", 2, "", true),
@@ -305,61 +322,68 @@ const FILLING: [Case; 4] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_while_it_fills_files_that_were_lost_is_survived() {
-    each(FILLING, filling_files).await;
+async fn workspace_survives_a_kill_during_a_resync() {
+    run_cases(RESYNC, crash_during_resync).await;
 }
 
-async fn filling_files(case: Case) {
-    let mut scene = Scene::that_has_lost_its_files().await;
-    scene.start_falling(case.end(), false);
-    scene.falling().falls().await;
-    scene.start_other();
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+async fn crash_during_resync(case: Case) {
+    let mut scenario = Scenario::without_local_state().await;
+    scenario.start_victim(case.fault(), false);
+    scenario.victim().wait_for_fault().await;
+
+    scenario.start_survivor();
+    scenario.assert_healthy(true).await;
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_that_is_killed_in_a_move_by_hand_is_survived() {
-    each(
+async fn workspace_survives_a_kill_during_a_manual_switch() {
+    run_cases(
         ["mode/row", "failover/preparing", "failover/read", "failover/installed"],
-        moving_by_hand,
+        crash_during_manual_switch,
     )
     .await;
 }
 
-/// Checks a kill during a failover by hand while Redis is healthy. The other processes are not notified, and the
-/// leader completes the failover.
-async fn moving_by_hand(place: &'static str) {
-    let mut scene = Scene::new(false);
-    scene.start_other();
-    scene.go();
-    // It has opened all its connections and sent its first heartbeat.
-    scene.other().has_done(60).await;
-    scene.start_falling(at(place, 1, READY, false).end(), true);
-    scene.falling().falls().await;
-    scene.served_by("files").await;
-    scene.all_is_well(true).await;
-    scene.watch.switch(EngineKind::Redis, "human:eve").await.unwrap();
-    scene.all_is_well(true).await;
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+/// Kills the victim during a manual failover while Redis is healthy. The other processes aren't notified, and the
+/// leader finishes the failover.
+async fn crash_during_manual_switch(failpoint: &'static str) {
+    let mut scenario = Scenario::new(false);
+    scenario.start_survivor();
+    scenario.start_working();
+    // By now, it has opened all its connections and sent its first heartbeat.
+    scenario.survivor().wait_for_tasks(60).await;
+
+    scenario.start_victim(at(failpoint, 1, READY, false).fault(), true);
+    scenario.victim().wait_for_fault().await;
+
+    scenario.wait_for_backend("files").await;
+    scenario.assert_healthy(true).await;
+
+    scenario.observer.switch(EngineKind::Redis, "human:eve").await.unwrap();
+    scenario.assert_healthy(true).await;
+
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }
 
-/// Checks a kill at the end of a failback that failed because Redis died during it.
+/// The failback is aborted because Redis dies in the middle of it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_while_it_gives_up_a_failback_is_survived() {
-    let mut scene = Scene::new(false);
-    let end = End {
+async fn workspace_survives_a_kill_while_a_failback_is_aborted() {
+    let mut scenario = Scenario::new(false);
+    let fault = Fault {
         kills_redis: true,
-        ..at("mode/row", 1, "failback/closed", true).end()
+        ..at("mode/row", 1, "failback/closed", true).fault()
     };
-    scene.both_work(end, true, false).await;
-    scene.redis_goes().await;
-    scene.redis_comes();
-    scene.falling().falls().await;
-    scene.all_is_well(true).await;
-    scene.redis_comes();
-    scene.an_outage_later(true).await;
-    scene.ends(true).await;
+    scenario.start_both(fault, true).await;
+
+    scenario.kill_redis().await;
+    scenario.restart_redis();
+    scenario.victim().wait_for_fault().await;
+
+    scenario.assert_healthy(true).await;
+    scenario.restart_redis();
+    scenario.assert_survives_outage(true).await;
+    scenario.finish(true).await;
 }

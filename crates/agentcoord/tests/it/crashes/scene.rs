@@ -1,4 +1,4 @@
-//! A workspace with its own Redis, a process that falls, another one that survives, and the checks afterwards.
+//! A workspace with its own Redis, a victim process and a survivor, and the checks to run after a crash.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,220 +8,216 @@ use agentcoord::core::agent::Tick;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Condition, Config, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord::{Condition, Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::process::{End, Orders, Process, histories, kept_by, let_all_go, name_redis, stop_all, with_short_timeouts};
+use super::process::{
+    ChildConfig, Fault, Process, history_dir, own_lock_path, start_all, stop_all, with_test_timeouts, write_redis_pid,
+};
 use super::worker::{lock, release};
 use crate::place::Place;
 
-/// The numbers of the process that falls, of the test itself, and of the first process that survives.
-const FALLS: u32 = 1;
+/// The process numbers of the victim, the test itself and the first survivor.
+const VICTIM: u32 = 1;
 const TEST: u32 = 2;
-const GOES_ON: u32 = 3;
+const SURVIVOR: u32 = 3;
 
-/// The interval between two looks at the state of the workspace.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Long enough for many rounds of work.
-const MOMENT: Duration = Duration::from_millis(200);
+const SETTLE_TIME: Duration = Duration::from_millis(200);
 
-pub(super) struct Scene {
+pub(super) struct Scenario {
     pub(super) server: RedisServer,
     pub(super) place: Place,
-    pub(super) watch: Connection,
-    pub(super) falls: Option<Process>,
-    pub(super) goes_on: Option<Process>,
-    /// Earlier survivors that were killed later.
-    gone: Vec<Process>,
+    pub(super) observer: Connection,
+    pub(super) victim: Option<Process>,
+    pub(super) survivor: Option<Process>,
+    /// Earlier survivors that have since been killed.
+    killed: Vec<Process>,
     session: Option<CoordinationClient>,
     recorder: Recorder,
 }
 
-/// Returns a connection that only reads.
-fn watch(place: &Place) -> Connection {
-    let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
-    config.redis_url.clone_from(&place.redis_url);
-    Connection::unopened(config, ProcessLifetime::OneShot).unwrap()
+/// Opens a connection without a session.
+fn connect_observer(place: &Place) -> Connection {
+    Connection::unopened(place.config(), ProcessLifetime::OneShot).unwrap()
 }
 
-impl Scene {
-    /// Creates a workspace. `keeps_data` tells whether Redis keeps its data over a restart.
-    pub(super) fn new(keeps_data: bool) -> Self {
-        let kept = if keeps_data { "yes" } else { "no" };
-        let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--appendonly", kept]);
+impl Scenario {
+    /// Creates a workspace. If `is_persistent`, Redis keeps its data across a restart.
+    pub(super) fn new(is_persistent: bool) -> Self {
+        let append_only = if is_persistent { "yes" } else { "no" };
+        let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--appendonly", append_only]);
+
         let place = Place::on(&server.url());
-        fs::create_dir_all(histories(place.dir.path())).unwrap();
-        let (watch, recorder) = (watch(&place), Recorder::create(&histories(place.dir.path()), TEST));
-        let (falls, goes_on, gone) = (None, None, Vec::new());
-        let scene = Self {
+        fs::create_dir_all(history_dir(place.dir.path())).unwrap();
+        write_redis_pid(place.dir.path(), server.pid());
+
+        Self {
+            observer: connect_observer(&place),
+            recorder: Recorder::create(&history_dir(place.dir.path()), TEST),
             server,
             place,
-            watch,
-            falls,
-            goes_on,
-            gone,
+            victim: None,
+            survivor: None,
+            killed: Vec::new(),
             session: None,
-            recorder,
+        }
+    }
+
+    fn config(&self, process: u32) -> ChildConfig {
+        ChildConfig::new(process, self.place.dir.path(), self.place.redis_url.as_ref().unwrap())
+    }
+
+    pub(super) fn start_victim(&mut self, fault: Fault, switches_manually: bool) {
+        let config = ChildConfig {
+            fault: Some(fault),
+            switches_manually,
+            ..self.config(VICTIM)
         };
-        name_redis(scene.place.dir.path(), scene.server.pid());
-        scene
+        self.victim = Some(config.start());
     }
 
-    fn orders(&self, process: u32) -> Orders {
-        Orders::new(process, self.place.dir.path(), self.place.redis_url.as_ref().unwrap())
+    pub(super) fn start_survivor(&mut self) {
+        let number = SURVIVOR + u32::try_from(self.killed.len()).unwrap();
+        self.survivor = Some(self.config(number).start());
     }
 
-    /// Starts the process that falls.
-    pub(super) fn start_falling(&mut self, end: End, moves_by_hand: bool) {
-        let orders = Orders {
-            end: Some(end),
-            moves_by_hand,
-            ..self.orders(FALLS)
-        };
-        self.falls = Some(orders.start());
+    /// Returns a workspace that has data in Redis, but has lost all its local state.
+    pub(super) async fn without_local_state() -> Self {
+        let mut scenario = Self::new(false);
+        scenario.start_survivor();
+        scenario.start_working();
+        scenario.survivor().wait_for_tasks(5).await;
+
+        let mut process = scenario.survivor.take().unwrap();
+        scenario.recorder.invoke(Call::End { process: SURVIVOR });
+        process.kill().await;
+        scenario.killed.push(process);
+
+        scenario.delete_local_state();
+        scenario
     }
 
-    /// Starts the process that survives.
-    pub(super) fn start_other(&mut self) {
-        let number = GOES_ON + u32::try_from(self.gone.len()).unwrap();
-        self.goes_on = Some(self.orders(number).start());
-    }
-
-    /// Returns a workspace that was used before, with its data in Redis, and that has lost all its files on this host.
-    pub(super) async fn that_has_lost_its_files() -> Self {
-        let mut scene = Self::new(false);
-        scene.start_other();
-        scene.go();
-        scene.other().has_done(5).await;
-        let mut dies = scene.goes_on.take().unwrap();
-        scene.recorder.invoke(Call::End { process: GOES_ON });
-        dies.is_killed().await;
-        scene.gone.push(dies);
-        scene.loses_its_files();
-        scene
-    }
-
-    pub(super) fn loses_its_files(&mut self) {
+    pub(super) fn delete_local_state(&mut self) {
         let state = self.place.dir.path().join("state");
-        fs::remove_dir_all(state.join("namespaces").join(self.watch.namespace())).unwrap();
-        self.watch = watch(&self.place);
+        fs::remove_dir_all(state.join("namespaces").join(self.observer.namespace())).unwrap();
+        self.observer = connect_observer(&self.place);
     }
 
-    pub(super) fn go(&self) {
-        let_all_go(self.place.dir.path());
+    pub(super) fn start_working(&self) {
+        start_all(self.place.dir.path());
     }
 
-    pub(super) fn falling(&mut self) -> &mut Process {
-        self.falls.as_mut().unwrap()
+    pub(super) fn victim(&mut self) -> &mut Process {
+        self.victim.as_mut().unwrap()
     }
 
-    pub(super) fn other(&mut self) -> &mut Process {
-        self.goes_on.as_mut().unwrap()
+    pub(super) fn survivor(&mut self) -> &mut Process {
+        self.survivor.as_mut().unwrap()
     }
 
-    /// Starts both processes and lets them work. The first one is the leader.
-    pub(super) async fn both_work(&mut self, end: End, falls_first: bool, moves_by_hand: bool) {
-        if falls_first {
-            self.start_falling(end, moves_by_hand);
-            self.falling().ready().await;
-            self.start_other();
-            self.other().ready().await;
+    /// Starts both processes and lets them work. Whichever starts first becomes the leader.
+    pub(super) async fn start_both(&mut self, fault: Fault, victim_leads: bool) {
+        if victim_leads {
+            self.start_victim(fault, false);
+            self.victim().wait_until_ready().await;
+            self.start_survivor();
+            self.survivor().wait_until_ready().await;
         } else {
-            self.start_other();
-            self.other().ready().await;
+            self.start_survivor();
+            self.survivor().wait_until_ready().await;
+
             // A process that counts from its start may never become ready.
-            let counts_from_start = end.after.is_empty();
-            self.start_falling(end, moves_by_hand);
+            let counts_from_start = fault.after.is_empty();
+            self.start_victim(fault, false);
             if !counts_from_start {
-                self.falling().ready().await;
+                self.victim().wait_until_ready().await;
             }
         }
-        self.go();
+
+        self.start_working();
     }
 
     pub(super) async fn condition(&self) -> Condition {
-        self.watch.condition().await.unwrap().expect("an engine was chosen")
+        self.observer.condition().await.unwrap().expect("a backend was chosen")
     }
 
-    /// Waits until an engine serves.
-    pub(super) async fn served_by(&self, engine: &str) {
+    /// Waits until a backend is active.
+    pub(super) async fn wait_for_backend(&self, backend: &str) {
         let give_up = Instant::now() + TEST_TIMEOUT;
         loop {
-            let now = self.watch.condition().await.unwrap();
-            if now
+            let condition = self.observer.condition().await.unwrap();
+            if condition
                 .as_ref()
-                .is_some_and(|now| now.engine == engine && now.phase == "serving")
+                .is_some_and(|condition| condition.engine == backend && condition.phase == "serving")
             {
                 return;
             }
-            assert!(Instant::now() < give_up, "{engine} did not come to serve: {now:?}");
-            tokio::time::sleep(LOOK).await;
+            assert!(Instant::now() < give_up, "{backend} never became active: {condition:?}");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Kills Redis and waits until files serve.
-    pub(super) async fn redis_goes(&mut self) {
+    /// Kills Redis and waits for the failover.
+    pub(super) async fn kill_redis(&mut self) {
         self.server.kill9();
-        self.served_by("files").await;
+        self.wait_for_backend("files").await;
     }
 
     /// Restarts Redis, with or without its data.
-    pub(super) fn redis_comes(&mut self) {
+    pub(super) fn restart_redis(&mut self) {
         self.server.restart();
-        name_redis(self.place.dir.path(), self.server.pid());
+        write_redis_pid(self.place.dir.path(), self.server.pid());
     }
 
-    /// Checks that other processes continue, that acknowledged tasks exist, and that the locks of a dead process are
-    /// free.
-    pub(super) async fn all_is_well(&mut self, is_dead: bool) {
-        self.other().gets_on().await;
+    /// Checks that the survivor makes progress, that acknowledged tasks exist, and that a dead victim's locks are free.
+    pub(super) async fn assert_healthy(&mut self, is_victim_dead: bool) {
+        self.survivor().wait_for_progress().await;
         if self.session.is_none() {
-            self.session = Some(with_short_timeouts(self.place.session("the test")).await.unwrap());
+            self.session = Some(with_test_timeouts(self.place.session("the test")).await.unwrap());
         }
-        if is_dead {
+
+        if is_victim_dead {
             let session = self.session.as_ref().unwrap();
-            for path in [kept_by(FALLS), LockPath::parse("shared/x").unwrap()] {
+            for path in [own_lock_path(VICTIM), LockPath::parse("shared/x").unwrap()] {
                 let held = lock(session, &mut self.recorder, path.clone()).await;
                 release(&mut self.recorder, held, path).await;
             }
         }
-        self.tasks_are_there().await;
+
+        self.assert_tasks_exist().await;
     }
 
-    /// Checks that the other process gets no answers while the stopped one holds the lock of the mode.
-    pub(super) async fn no_request_is_answered(&mut self) {
-        // By then, earlier answers are written to disk.
-        tokio::time::sleep(MOMENT).await;
-        let before = self.other().tasks().1;
-        tokio::time::sleep(MOMENT).await;
-        assert_eq!(self.other().tasks().1, before);
+    /// Checks that the survivor gets no responses while the suspended victim holds the mode lock.
+    pub(super) async fn assert_survivor_is_blocked(&mut self) {
+        // Give earlier responses time to be logged.
+        tokio::time::sleep(SETTLE_TIME).await;
+        let before = self.survivor().tasks().1;
+        tokio::time::sleep(SETTLE_TIME).await;
+        assert_eq!(self.survivor().tasks().1, before);
     }
 
-    async fn tasks_are_there(&mut self) {
-        let told = |scene: &Self| {
-            let all = scene
-                .gone
-                .iter()
-                .chain(&scene.falls)
-                .chain(&scene.goes_on)
-                .map(Process::tasks);
-            all.fold((Vec::new(), Vec::new()), |(mut asked, mut acknowledged), (a, b)| {
-                asked.extend(a);
-                acknowledged.extend(b);
-                (asked, acknowledged)
-            })
-        };
-        let acknowledged = told(self).1;
+    /// Checks that every acknowledged task exists exactly once, and that no other task exists unless it was requested.
+    async fn assert_tasks_exist(&self) {
+        let processes = || self.killed.iter().chain(&self.victim).chain(&self.survivor);
+
+        // The processes may still be running, so the order of these reads matters.
+        let acknowledged: Vec<_> = processes().flat_map(|process| process.tasks().1).collect();
         let found = self.titles().await;
-        let asked = told(self).0;
+        let requested: Vec<_> = processes().flat_map(|process| process.tasks().0).collect();
+
         for title in &acknowledged {
             assert_eq!(found.get(title), Some(&1), "`{title}` was acknowledged");
         }
         for (title, times) in &found {
-            assert!(asked.contains(title) && *times == 1, "`{title}` is there {times} times");
+            assert!(
+                requested.contains(title) && *times == 1,
+                "`{title}` exists {times} times"
+            );
         }
     }
 
@@ -244,51 +240,56 @@ impl Scene {
                 break;
             }
         }
-        found.into_values().fold(BTreeMap::new(), |mut counts, title| {
+
+        let mut counts = BTreeMap::new();
+        for title in found.into_values() {
             *counts.entry(title).or_default() += 1;
-            counts
-        })
+        }
+        counts
     }
 
-    /// Waits until the loss of Redis would lose no data, then kills it, restarts it, and checks the workspace.
-    pub(super) async fn an_outage_later(&mut self, is_dead: bool) {
-        self.served_by("redis").await;
-        self.protected().await;
-        self.redis_goes().await;
-        self.all_is_well(is_dead).await;
-        self.redis_comes();
-        self.served_by("redis").await;
-        self.all_is_well(is_dead).await;
+    /// Waits until losing Redis wouldn't lose any data, then kills and restarts it, checking the workspace after each.
+    pub(super) async fn assert_survives_outage(&mut self, is_victim_dead: bool) {
+        self.wait_for_backend("redis").await;
+        self.wait_until_protected().await;
+
+        self.kill_redis().await;
+        self.assert_healthy(is_victim_dead).await;
+
+        self.restart_redis();
+        self.wait_for_backend("redis").await;
+        self.assert_healthy(is_victim_dead).await;
     }
 
-    /// Lets a process without a leader open the workspace, and checks that the loss of Redis would lose no data. There is
-    /// no leader that could have copied any.
-    pub(super) async fn is_protected_at_once(&self) {
-        self.watch.run(&Actor::System, Tick { most: 1 }).await.unwrap();
+    /// Opens the workspace without a leader to copy anything, and checks that losing Redis wouldn't lose any data.
+    pub(super) async fn assert_protected_immediately(&self) {
+        self.observer.run(&Actor::System, Tick { most: 1 }).await.unwrap();
         assert!(self.condition().await.protected);
     }
 
-    async fn protected(&self) {
+    async fn wait_until_protected(&self) {
         let give_up = Instant::now() + TEST_TIMEOUT;
         while !self.condition().await.protected {
-            assert!(Instant::now() < give_up, "the files do not hold everything");
-            tokio::time::sleep(LOOK).await;
+            assert!(Instant::now() < give_up, "the replica never became complete");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Ends all processes, and checks the history of the locks.
-    pub(super) async fn ends(mut self, is_dead: bool) {
+    /// Stops all processes, and checks the lock history.
+    pub(super) async fn finish(mut self, is_victim_dead: bool) {
         stop_all(self.place.dir.path());
-        self.other().succeeds().await;
-        if !is_dead {
-            self.falling().succeeds().await;
+        self.survivor().assert_succeeds().await;
+        if !is_victim_dead {
+            self.victim().assert_succeeds().await;
         }
-        self.tasks_are_there().await;
+        self.assert_tasks_exist().await;
+
         let session = self.session.take().unwrap();
         let ended = self.recorder.invoke(Call::End { process: TEST });
         session.close().await.unwrap();
         self.recorder.complete(ended, Outcome::Ended);
-        let judged = check(&history::read(&histories(self.place.dir.path())));
-        judged.unwrap_or_else(|what| panic!("{what}"));
+
+        let verdict = check(&history::read(&history_dir(self.place.dir.path())));
+        verdict.unwrap_or_else(|error| panic!("{error}"));
     }
 }

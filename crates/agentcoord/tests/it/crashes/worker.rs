@@ -1,4 +1,4 @@
-//! The work of a process that [`Orders::start`] has started, until it falls at its place.
+//! The child process that [`ChildConfig::start`] starts.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
@@ -17,170 +17,182 @@ use agentcoord_testkit::{TEST_TIMEOUT, disturbance};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 use super::process::{
-    End, Fall, GOES_ON, ORDERS, Orders, READY, REST, RESTS, file, histories, kept_by, with_short_timeouts,
+    CONFIG_VAR, ChildConfig, Fault, FaultKind, IDLE_ACK, IDLE_REQUEST, READY, RESUME, history_dir, own_lock_path,
+    signal_file, with_test_timeouts,
 };
 
-/// The pause between two rounds of work, like that of an agent between its requests.
-const PAUSE: Duration = Duration::from_millis(20);
-/// The offset of the history that records the end of a process, because history numbers must be unique.
-const ENDS: u32 = 1_000;
+/// The pause between rounds of work, like an agent's pause between requests.
+const ROUND_INTERVAL: Duration = Duration::from_millis(20);
+/// Added to a process's number for the history that records its death, because history numbers must be unique.
+const DEATH_HISTORY_OFFSET: u32 = 1_000;
 
-/// The data of the failpoint hook of this process.
-struct Watch {
-    orders: Orders,
-    end: End,
-    counts: AtomicBool,
+/// The state of this process's failpoint hook.
+struct Hook {
+    config: ChildConfig,
+    fault: Fault,
+    is_counting: AtomicBool,
     count: AtomicU32,
 }
 
-static WATCH: OnceLock<Watch> = OnceLock::new();
+static HOOK: OnceLock<Hook> = OnceLock::new();
 
-fn reached(place: &'static str) {
-    let Some(Watch {
-        orders,
-        end,
-        counts,
+fn on_failpoint(failpoint: &'static str) {
+    let Some(Hook {
+        config,
+        fault,
+        is_counting,
         count,
-    }) = WATCH.get()
+    }) = HOOK.get()
     else {
         return;
     };
-    if place == end.after && !counts.load(Ordering::SeqCst) {
-        if end.kills_redis {
-            let pid = fs::read_to_string(orders.dir.join("redis.pid"))
+
+    if failpoint == fault.after && !is_counting.load(Ordering::SeqCst) {
+        if fault.kills_redis {
+            let pid = fs::read_to_string(config.dir.join("redis.pid"))
                 .unwrap()
                 .parse()
                 .unwrap();
             kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
         }
-        counts.store(true, Ordering::SeqCst);
+        is_counting.store(true, Ordering::SeqCst);
         return;
     }
-    if place != end.place || !counts.load(Ordering::SeqCst) || count.fetch_add(1, Ordering::SeqCst) + 1 != end.nth {
+
+    if failpoint != fault.failpoint
+        || !is_counting.load(Ordering::SeqCst)
+        || count.fetch_add(1, Ordering::SeqCst) + 1 != fault.nth
+    {
         return;
     }
-    fs::write(file(orders, "reached"), place).unwrap();
-    if end.fall != Fall::Killed {
-        if end.fall == Fall::Stopped {
+
+    fs::write(signal_file(config, "reached"), failpoint).unwrap();
+    if fault.kind != FaultKind::Kill {
+        if fault.kind == FaultKind::Suspend {
             kill_process(getpid(), Signal::STOP).unwrap();
         }
-        // The signal may stop another thread first. This one waits here.
-        while !file(orders, GOES_ON).exists() {
+        // The signal may stop another thread first, so this one has to wait explicitly.
+        while !signal_file(config, RESUME).exists() {
             std::thread::sleep(Duration::from_millis(1));
         }
         return;
     }
-    Recorder::create(&histories(&orders.dir), ENDS + orders.process).invoke(Call::End {
-        process: orders.process,
+
+    Recorder::create(&history_dir(&config.dir), DEATH_HISTORY_OFFSET + config.process).invoke(Call::End {
+        process: config.process,
     });
     kill_process(getpid(), Signal::KILL).unwrap();
 }
 
-/// Does nothing by itself. Started by [`Orders::start`], it follows its orders.
+/// Runs as a child process when started by [`ChildConfig::start`]. Otherwise, it does nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn works_as_it_is_told() {
-    let Ok(orders) = std::env::var(ORDERS) else { return };
-    let orders: Orders = serde_json::from_str(&orders).unwrap();
-    disturbance::start(&orders.dir.join("state"), orders.process.into());
-    if let Some(end) = orders.end.clone() {
-        let counts = AtomicBool::new(end.after.is_empty());
-        assert!(
-            WATCH
-                .set(Watch {
-                    orders: orders.clone(),
-                    end,
-                    counts,
-                    count: AtomicU32::new(0)
-                })
-                .is_ok()
-        );
-        failpoint::hook(reached);
+async fn child_process_runs_its_workload() {
+    let Ok(config) = std::env::var(CONFIG_VAR) else { return };
+    let config: ChildConfig = serde_json::from_str(&config).unwrap();
+    disturbance::start(&config.dir.join("state"), config.process.into());
+
+    if let Some(fault) = config.fault.clone() {
+        let hook = Hook {
+            config: config.clone(),
+            is_counting: AtomicBool::new(fault.after.is_empty()),
+            count: AtomicU32::new(0),
+            fault,
+        };
+        assert!(HOOK.set(hook).is_ok());
+        failpoint::hook(on_failpoint);
     }
-    let diary = OpenOptions::new()
+
+    let request_log = OpenOptions::new()
         .create(true)
         .append(true)
-        .open(file(&orders, "diary"))
+        .open(signal_file(&config, "diary"))
         .unwrap();
-    let recorder = Recorder::create(&histories(&orders.dir), orders.process);
-    let session = CoordinationClient::session(format!("process-{}", orders.process)).role("Engineer");
+    let recorder = Recorder::create(&history_dir(&config.dir), config.process);
+
+    let session = CoordinationClient::session(format!("process-{}", config.process)).role("Engineer");
     let session = session
-        .dir(&orders.dir)
-        .state_dir(orders.dir.join("state"))
-        .redis_url(&orders.redis_url);
-    let session = with_short_timeouts(session).await.unwrap();
-    fs::write(file(&orders, "client"), session.connection().client().as_str()).unwrap();
-    Worker {
-        orders,
+        .dir(&config.dir)
+        .state_dir(config.dir.join("state"))
+        .redis_url(&config.redis_url);
+    let session = with_test_timeouts(session).await.unwrap();
+    fs::write(signal_file(&config, "client"), session.connection().client().as_str()).unwrap();
+
+    let worker = Worker {
+        config,
         session,
-        diary,
+        request_log,
         recorder,
-    }
-    .work()
-    .await;
+    };
+    worker.run().await;
 }
 
 struct Worker {
-    orders: Orders,
+    config: ChildConfig,
     session: CoordinationClient,
-    diary: File,
+    request_log: File,
     recorder: Recorder,
 }
 
 impl Worker {
-    async fn work(mut self) {
-        let number = self.orders.process;
-        let kept = self.lock(kept_by(number)).await;
+    async fn run(mut self) {
+        let number = self.config.process;
+        let own_lock = self.lock(own_lock_path(number)).await;
         let tag = format!("of-{number}");
-        self.create(NewTask {
-            tags: vec![tag.clone()],
-            ..NewTask::titled(format!("claimed by {number}"))
-        })
-        .await;
+        self.create_task(NewTask::titled(format!("claimed by {number}")).tag(&tag))
+            .await;
         let claimed = self.session.claim_task(tag).await.unwrap().unwrap();
-        fs::write(file(&self.orders, READY), "").unwrap();
-        while !self.orders.dir.join("go").exists() {
-            tokio::time::sleep(PAUSE).await;
+
+        fs::write(signal_file(&self.config, READY), "").unwrap();
+        while !self.config.dir.join("go").exists() {
+            tokio::time::sleep(ROUND_INTERVAL).await;
         }
-        reached(READY);
-        if self.orders.moves_by_hand {
+        on_failpoint(READY);
+
+        if self.config.switches_manually {
             self.session
                 .connection()
                 .switch(EngineKind::Files, "human:eve")
                 .await
                 .unwrap();
         }
-        if let Some(title) = self.orders.only.clone() {
-            self.create(NewTask::titled(title)).await;
+        if let Some(title) = self.config.first_task.clone() {
+            self.create_task(NewTask::titled(title)).await;
         }
-        let mut pace = tokio::time::interval(PAUSE);
+
+        let mut interval = tokio::time::interval(ROUND_INTERVAL);
         for round in 0.. {
-            if self.orders.dir.join("stop").exists() {
+            if self.config.dir.join("stop").exists() {
                 break;
             }
-            self.rest().await;
-            self.create(NewTask::titled(format!("task {round} of {number}"))).await;
+
+            self.idle_while_asked().await;
+            self.create_task(NewTask::titled(format!("task {round} of {number}")))
+                .await;
             let shared = self.lock(LockPath::parse("shared/x").unwrap()).await;
             self.release(shared, "shared/x").await;
-            pace.tick().await;
+            interval.tick().await;
         }
+
         claimed.complete(()).await.unwrap();
-        self.release(kept, kept_by(number).as_str()).await;
+        self.release(own_lock, own_lock_path(number).as_str()).await;
         self.session.close().await.unwrap();
     }
 
-    /// Holds nothing and sends no requests for as long as the test requires.
-    async fn rest(&self) {
-        while file(&self.orders, REST).exists() {
-            fs::write(file(&self.orders, RESTS), "").unwrap();
-            tokio::time::sleep(PAUSE).await;
+    /// Holds nothing and sends no requests for as long as the test asks.
+    async fn idle_while_asked(&self) {
+        while signal_file(&self.config, IDLE_REQUEST).exists() {
+            fs::write(signal_file(&self.config, IDLE_ACK), "").unwrap();
+            tokio::time::sleep(ROUND_INTERVAL).await;
         }
     }
 
-    async fn create(&mut self, task: NewTask) {
+    async fn create_task(&mut self, task: NewTask) {
         let title = task.title.clone();
-        self.diary.write_all(format!("asked {title}\n").as_bytes()).unwrap();
+        self.request_log
+            .write_all(format!("asked {title}\n").as_bytes())
+            .unwrap();
         self.session.create_task(task).await.unwrap();
-        self.diary
+        self.request_log
             .write_all(format!("acknowledged {title}\n").as_bytes())
             .unwrap();
     }
@@ -200,17 +212,18 @@ pub(super) async fn lock(session: &CoordinationClient, recorder: &mut Recorder, 
         mode: LockMode::Exclusive,
         owner: String::new(),
     };
-    let asked = recorder.invoke(call);
+
+    let call_id = recorder.invoke(call);
     let held = session.lock_file(path.as_str()).wait(TEST_TIMEOUT).await.unwrap();
-    recorder.complete(asked, Outcome::Granted(held.token()));
+    recorder.complete(call_id, Outcome::Granted(held.token()));
     held
 }
 
 pub(super) async fn release(recorder: &mut Recorder, held: FileLock, path: LockPath) {
-    let asked = recorder.invoke(Call::Release {
+    let call_id = recorder.invoke(Call::Release {
         paths: vec![path],
         token: held.token(),
     });
     held.release().await.unwrap();
-    recorder.complete(asked, Outcome::Released);
+    recorder.complete(call_id, Outcome::Released);
 }

@@ -1,5 +1,5 @@
-//! Faults of Redis while processes race: killed, stopped, flushed, emptied, restored from an old copy, refusing writes,
-//! and back.
+//! Injects Redis faults while processes race: it's killed, suspended, flushed, emptied, restored from an old backup or
+//! made to refuse writes, and then recovers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,50 +15,49 @@ use agentcoord_testkit::history;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::{SEED, row, setting};
+use super::{SEED, print_row, soak_setting};
 use crate::place::Place;
 
-/// How long Redis may be silent before it counts as lost.
+/// How long Redis may be unresponsive before it counts as down.
 const DETECTION: Duration = Duration::from_millis(400);
 /// How long Redis must be healthy before the failback.
 const RETURN_AFTER: Duration = Duration::from_millis(200);
 
-/// How long processes are killed while Redis should serve again.
-const RETURN: Duration = Duration::from_secs(3);
+/// How long to keep killing processes while waiting for a failback.
+const FAILBACK_GRACE: Duration = Duration::from_secs(3);
 
-/// Sets short times for a session.
+/// Shortens a session's timeouts.
 pub(super) fn with_short_timeouts(session: SessionBuilder) -> SessionBuilder {
     session.detection(DETECTION).return_after(RETURN_AFTER)
 }
 
 /// The environment variable with the number of outages.
 const CYCLES: &str = "AGENTCOORD_SOAK_CYCLES";
-/// Outages in one episode, after which everything starts anew. Each history is checked as a whole, and the stored data
-/// grow while the processes that would copy them are killed.
-const CYCLES_AN_EPISODE: u64 = 10;
+/// How many outages an episode has before everything starts over. Each history is checked as a whole, and the stored
+/// data keeps growing while the processes that would copy it are killed.
+const CYCLES_PER_EPISODE: u64 = 10;
 
-/// Returns the seed and the number of outages of each episode. Without a setting there are `usual` outages.
-pub(super) fn episodes(usual: u64) -> impl Iterator<Item = (u64, u64)> {
-    let (cycles, seed) = (setting(CYCLES, usual), setting(SEED, 1));
-    let begun = (0..cycles).step_by(usize::try_from(CYCLES_AN_EPISODE).unwrap());
-    begun
+/// Returns each episode's seed and number of outages. There are `default` outages in total unless [`CYCLES`] is set.
+pub(super) fn episodes(default: u64) -> impl Iterator<Item = (u64, u64)> {
+    let (cycles, seed) = (soak_setting(CYCLES, default), soak_setting(SEED, 1));
+    let starts = (0..cycles).step_by(usize::try_from(CYCLES_PER_EPISODE).unwrap());
+    starts
         .zip(seed..)
-        .map(move |(begun, seed)| (seed, CYCLES_AN_EPISODE.min(cycles - begun)))
+        .map(move |(start, seed)| (seed, CYCLES_PER_EPISODE.min(cycles - start)))
 }
 
-pub(super) fn quick_config(config: &mut Config) {
+pub(super) fn shorten_timeouts(config: &mut Config) {
     config.detection = DETECTION;
     config.return_after = RETURN_AFTER;
     config.patience = TEST_TIMEOUT;
 }
 
-/// The faults of Redis.
 const FAULTS: [&str; 8] = [
     "killed", "stopped", "flushed", "emptied", "set back", "replica", "full", "hiccup",
 ];
 
-/// The faults in which Redis loses no data. Hosts that share it have no other copy.
-const WITHOUT_LOSS: [&str; 5] = ["killed", "stopped", "replica", "full", "hiccup"];
+/// The faults that lose no data. Hosts that share a Redis have no other copy.
+const LOSSLESS_FAULTS: [&str; 5] = ["killed", "stopped", "replica", "full", "hiccup"];
 
 /// The outages of an episode.
 pub(super) struct Chaos {
@@ -66,152 +65,170 @@ pub(super) struct Chaos {
     config: Config,
     random: Random,
     cycles: u64,
-    awaited: Arc<AtomicU64>,
+    recovered_at: Arc<AtomicU64>,
 }
 
-/// The running outages of an episode.
+/// An episode's outages while they're in progress.
 pub(super) struct Running {
-    over: Arc<AtomicBool>,
-    /// Since when Redis should serve again, by [`history::now`]; 0 when it does.
-    awaited: Arc<AtomicU64>,
+    is_finished: Arc<AtomicBool>,
+    /// When Redis recovered, by [`history::now`], or 0 if no failback is pending.
+    recovered_at: Arc<AtomicU64>,
     thread: JoinHandle<Outages>,
 }
 
-/// Counts of the outages.
+/// Statistics about an episode's outages.
 pub(super) struct Outages {
     /// Keeps the server alive.
     _server: RedisServer,
     counts: BTreeMap<&'static str, u64>,
-    /// The number of failovers, and the longest time in milliseconds until Redis served again.
-    taken_over: u64,
-    longest: u64,
+    failovers: u64,
+    /// The longest time until Redis was active again.
+    longest_ms: u64,
 }
 
 impl Chaos {
     pub(super) fn new(server: RedisServer, place: &Place, seed: u64, cycles: u64) -> Self {
         let mut config = place.config();
-        quick_config(&mut config);
+        shorten_timeouts(&mut config);
         Self {
             server,
             config,
             random: Random::new(seed ^ 0x000c_4a05),
             cycles,
-            awaited: Arc::default(),
+            recovered_at: Arc::default(),
         }
     }
 
-    pub(super) fn begin(self) -> Running {
-        let over = Arc::new(AtomicBool::new(false));
-        let (told, awaited) = (Arc::clone(&over), Arc::clone(&self.awaited));
+    pub(super) fn start(self) -> Running {
+        let is_finished = Arc::new(AtomicBool::new(false));
+        let (finished_flag, recovered_at) = (Arc::clone(&is_finished), Arc::clone(&self.recovered_at));
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
                 .unwrap();
             let outages = runtime.block_on(self.run());
-            told.store(true, Ordering::Release);
+            finished_flag.store(true, Ordering::Release);
             outages
         });
-        Running { over, awaited, thread }
+
+        Running {
+            is_finished,
+            recovered_at,
+            thread,
+        }
     }
 
     async fn run(mut self) -> Outages {
         let connection = Connection::unopened(self.config.clone(), ProcessLifetime::OneShot).unwrap();
-        let (mut counts, mut taken_over, mut longest) = (BTreeMap::new(), 0, 0);
-        served_by_redis(&connection).await;
+        let (mut counts, mut failovers, mut longest_ms) = (BTreeMap::new(), 0, 0);
+        wait_for_redis(&connection).await;
+
         let is_shared = self.config.backend == BackendChoice::Redis;
-        let faults = if is_shared { &WITHOUT_LOSS[..] } else { &FAULTS };
+        let faults = if is_shared { &LOSSLESS_FAULTS[..] } else { &FAULTS };
+
         for cycle in 0..self.cycles {
             self.server.back_up();
             tokio::time::sleep(Duration::from_millis(self.random.below(400) as u64)).await;
+
             // Each fault occurs about equally often.
             let fault = faults[(usize::try_from(cycle).unwrap() + self.random.below(2)) % faults.len()];
             *counts.entry(fault).or_default() += 1;
-            let begun = Instant::now();
+
+            let start = Instant::now();
             let epoch = connection.condition().await.unwrap().unwrap().epoch;
             let pause = Duration::from_millis(self.random.below(900) as u64);
-            match fault {
-                "killed" => {
-                    self.server.kill9();
-                    tokio::time::sleep(pause).await;
-                    self.server.restart();
-                }
-                "stopped" => {
-                    self.server.pause();
-                    tokio::time::sleep(pause + DETECTION).await;
-                    self.server.resume();
-                }
-                "hiccup" => {
-                    self.server.pause();
-                    tokio::time::sleep(pause.min(DETECTION / 2)).await;
-                    self.server.resume();
-                }
-                "flushed" => drop(self.server.command(&["FLUSHALL"])),
-                "emptied" => self.server.restart_empty(),
-                "set back" => self.server.restart_from_backup(),
-                "replica" => {
-                    // A replica of a server that does not exist.
-                    drop(self.server.command(&["REPLICAOF", "127.0.0.1", "1"]));
-                    tokio::time::sleep(pause + DETECTION).await;
-                    drop(self.server.command(&["REPLICAOF", "NO", "ONE"]));
-                }
-                _ => {
-                    drop(self.server.command(&["CONFIG", "SET", "maxmemory", "1"]));
-                    tokio::time::sleep(pause + DETECTION).await;
-                    drop(self.server.command(&["CONFIG", "SET", "maxmemory", "0"]));
-                }
-            }
+            self.inject(fault, pause).await;
+
             tokio::time::sleep(Duration::from_millis(self.random.below(300) as u64)).await;
-            self.awaited.store(history::now(), Ordering::Release);
-            served_by_redis(&connection).await;
-            self.awaited.store(0, Ordering::Release);
-            let now = connection.condition().await.unwrap().unwrap();
-            taken_over += u64::from(now.epoch > epoch);
-            longest = longest.max(u64::try_from(begun.elapsed().as_millis()).unwrap());
+            self.recovered_at.store(history::now(), Ordering::Release);
+            wait_for_redis(&connection).await;
+            self.recovered_at.store(0, Ordering::Release);
+
+            let condition = connection.condition().await.unwrap().unwrap();
+            failovers += u64::from(condition.epoch > epoch);
+            longest_ms = longest_ms.max(u64::try_from(start.elapsed().as_millis()).unwrap());
         }
+
         Outages {
             _server: self.server,
             counts,
-            taken_over,
-            longest,
+            failovers,
+            longest_ms,
+        }
+    }
+
+    /// Injects a fault, and undoes it after about `pause` if it's a lasting one.
+    async fn inject(&mut self, fault: &str, pause: Duration) {
+        match fault {
+            "killed" => {
+                self.server.kill9();
+                tokio::time::sleep(pause).await;
+                self.server.restart();
+            }
+            "stopped" => {
+                self.server.pause();
+                tokio::time::sleep(pause + DETECTION).await;
+                self.server.resume();
+            }
+            "hiccup" => {
+                self.server.pause();
+                tokio::time::sleep(pause.min(DETECTION / 2)).await;
+                self.server.resume();
+            }
+            "flushed" => drop(self.server.command(&["FLUSHALL"])),
+            "emptied" => self.server.restart_empty(),
+            "set back" => self.server.restart_from_backup(),
+            "replica" => {
+                // A replica of a server that does not exist.
+                drop(self.server.command(&["REPLICAOF", "127.0.0.1", "1"]));
+                tokio::time::sleep(pause + DETECTION).await;
+                drop(self.server.command(&["REPLICAOF", "NO", "ONE"]));
+            }
+            _ => {
+                drop(self.server.command(&["CONFIG", "SET", "maxmemory", "1"]));
+                tokio::time::sleep(pause + DETECTION).await;
+                drop(self.server.command(&["CONFIG", "SET", "maxmemory", "0"]));
+            }
         }
     }
 }
 
-/// Waits until Redis serves.
-async fn served_by_redis(connection: &Connection) {
+/// Waits until Redis is the active backend.
+async fn wait_for_redis(connection: &Connection) {
     if connection.config().backend == BackendChoice::Redis {
         connection.run(&Actor::System, Tick { most: 1 }).await.unwrap();
         return;
     }
+
     let give_up = Instant::now() + TEST_TIMEOUT;
     loop {
-        let now = connection.condition().await.unwrap();
-        if now
+        let condition = connection.condition().await.unwrap();
+        if condition
             .as_ref()
-            .is_some_and(|now| now.engine == "redis" && now.phase == "serving")
+            .is_some_and(|condition| condition.engine == "redis" && condition.phase == "serving")
         {
             return;
         }
-        assert!(Instant::now() < give_up, "Redis did not come to serve: {now:?}");
+        assert!(Instant::now() < give_up, "Redis never became active: {condition:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 impl Running {
     pub(super) fn is_over(&self) -> bool {
-        self.over.load(Ordering::Acquire) || self.thread.is_finished()
+        self.is_finished.load(Ordering::Acquire) || self.thread.is_finished()
     }
 
-    /// Returns whether processes should live on until Redis serves. On a busy machine, copying the state back can take
-    /// longer than a process lives between two kills, and the state grows meanwhile.
-    pub(super) fn needs_calm(&self) -> bool {
-        let awaited = self.awaited.load(Ordering::Acquire);
-        awaited > 0 && history::now() - awaited > RETURN.as_nanos() as u64
+    /// Returns whether to stop killing processes until the failback is done. On a busy machine, copying the state back
+    /// can take longer than a process lives, and the state keeps growing in the meantime.
+    pub(super) fn needs_break(&self) -> bool {
+        let recovered_at = self.recovered_at.load(Ordering::Acquire);
+        recovered_at > 0 && history::now() - recovered_at > FAILBACK_GRACE.as_nanos() as u64
     }
 
     /// Waits until all outages are over.
-    pub(super) fn end(self) -> Outages {
+    pub(super) fn join(self) -> Outages {
         self.thread.join().unwrap()
     }
 }
@@ -224,14 +241,14 @@ impl Outages {
             ("processes killed", killed as u64),
             ("calls", calls as u64),
             ("granted", granted as u64),
-            ("taken over", self.taken_over),
-            ("longest ms", self.longest),
+            ("taken over", self.failovers),
+            ("longest ms", self.longest_ms),
         ];
         cells.extend(
             FAULTS
                 .into_iter()
                 .map(|fault| (fault, self.counts.get(fault).copied().unwrap_or(0))),
         );
-        row(&cells, is_first);
+        print_row(&cells, is_first);
     }
 }

@@ -19,18 +19,18 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Outages, Running};
-use super::{Crowd, PROCESSES, SEED, Worker, histories, row, setting};
+use super::{PROCESSES, ProcessPool, SEED, Worker, history_dir, print_row, soak_setting};
 use crate::place::Place;
 
 const SECONDS: &str = "AGENTCOORD_SOAK_SECONDS";
 
-/// The longest race with outages.
-const LONGEST: Duration = Duration::from_secs(300);
+/// The maximum duration of a race with outages.
+const MAX_DURATION: Duration = Duration::from_secs(300);
 
 /// The length in seconds of an episode. A longer race is run as several episodes, each with its own seed.
-const EPISODE: u64 = 15;
-/// How long the race stays on the same paths, in nanoseconds.
-const ROUND: u64 = 500_000_000;
+const EPISODE_SECONDS: u64 = 15;
+/// How long the race stays on the same paths.
+const ROUND_NANOS: u64 = 500_000_000;
 /// How many objects are raced for at the same time.
 const OBJECTS: usize = 3;
 /// The files of an object.
@@ -60,33 +60,38 @@ fn locks_of_several_hosts_survive_outages_of_redis() {
 }
 
 fn race_through_outages(test: &'static str, backend: BackendChoice) {
-    if let Some(worker) = Worker::of_environment() {
+    if let Some(worker) = Worker::from_env() {
         return worker.work(work);
     }
-    let processes = u32::try_from(setting(PROCESSES, 4)).unwrap();
-    for (at, (seed, cycles)) in chaos::episodes(size::pick(8, 12)).enumerate() {
+
+    let processes = u32::try_from(soak_setting(PROCESSES, 4)).unwrap();
+    for (index, (seed, cycles)) in chaos::episodes(size::pick(8, 12)).enumerate() {
         let server = RedisServer::start();
         let mut place = Place::on(&server.url());
         place.backend = backend;
         let chaos = Chaos::new(server, &place, seed, cycles);
-        let (killed, report, outages) = episode_of(test, &place, seed, processes, None, Some(chaos));
+        let (killed, report, outages) = run_episode(test, &place, seed, processes, None, Some(chaos));
         outages
             .unwrap()
-            .print(seed, processes, killed, report.calls, report.granted, at == 0);
+            .print(seed, processes, killed, report.calls, report.granted, index == 0);
     }
 }
 
 fn race(test: &'static str, place: fn() -> Place) {
-    if let Some(worker) = Worker::of_environment() {
+    if let Some(worker) = Worker::from_env() {
         return worker.work(work);
     }
-    let (mut seconds, mut seed) = (setting(SECONDS, 4), setting(SEED, 1));
-    let processes = u32::try_from(setting(PROCESSES, 8)).unwrap();
+
+    let (mut seconds, mut seed) = (soak_setting(SECONDS, 4), soak_setting(SEED, 1));
+    let processes = u32::try_from(soak_setting(PROCESSES, 8)).unwrap();
     let mut is_first = true;
+
     while seconds > 0 {
-        let length = seconds.min(EPISODE);
-        let (killed, report) = episode(test, &place(), seed, processes, Duration::from_secs(length));
+        let length = seconds.min(EPISODE_SECONDS);
+        let duration = Some(Duration::from_secs(length));
+        let (killed, report, _) = run_episode(test, &place(), seed, processes, duration, None);
         assert!(report.granted > 0 && report.contended > 0, "nobody raced");
+
         let cells = [
             ("seed", seed),
             ("processes", processes.into()),
@@ -101,19 +106,17 @@ fn race(test: &'static str, place: fn() -> Place) {
             ("histories", report.objects as u64),
             ("longest", report.longest as u64),
         ];
-        row(&cells, is_first);
-        (seconds, seed, is_first) = (seconds - length, seed + 1, false);
+        print_row(&cells, is_first);
+
+        seconds -= length;
+        seed += 1;
+        is_first = false;
     }
 }
 
-/// Runs and checks one race. Returns how many processes were killed, and the report.
-fn episode(test: &'static str, place: &Place, seed: u64, processes: u32, length: Duration) -> (usize, Report) {
-    let (killed, report, _) = episode_of(test, place, seed, processes, Some(length), None);
-    (killed, report)
-}
-
-/// Runs one race of a certain length, or until all outages are over.
-fn episode_of(
+/// Runs and checks one race, for `length` or until all outages are over. Returns how many processes were killed, the
+/// report and the outage statistics.
+fn run_episode(
     test: &'static str,
     place: &Place,
     seed: u64,
@@ -123,42 +126,44 @@ fn episode_of(
 ) -> (usize, Report, Option<Outages>) {
     let dir = place.dir.path();
     fs::create_dir_all(dir.join("counters")).unwrap();
-    let mut crowd = Crowd::new(test, place, seed, length.unwrap_or(LONGEST));
-    let mut judge = Recorder::create(&histories(dir), 0);
-    let first = crowd.next.clone();
+    let mut pool = ProcessPool::new(test, place, seed, length.unwrap_or(MAX_DURATION));
+    let mut recorder = Recorder::create(&history_dir(dir), 0);
+    let first = pool.next.clone();
+
     for slot in 0..processes {
-        crowd.start(slot);
+        pool.start(slot);
     }
+
     let mut random = Random::new(seed);
-    let mut outages = chaos.map(Chaos::begin);
+    let mut outages = chaos.map(Chaos::start);
     while !first.is_over() && outages.as_ref().is_none_or(|outages| !outages.is_over()) {
         std::thread::sleep(Duration::from_millis(50 + random.below(300) as u64));
-        if !outages.as_ref().is_some_and(Running::needs_calm) {
-            crowd.replace_one(&mut random, |process| {
-                judge.invoke(Call::End { process });
+        if !outages.as_ref().is_some_and(Running::needs_break) {
+            pool.replace_one(&mut random, |process| {
+                recorder.invoke(Call::End { process });
             });
         }
     }
-    fs::write(first.stop(), "").unwrap();
-    let killed = crowd.wait();
-    let outages = outages.take().map(Running::end);
+
+    fs::write(first.stop_file(), "").unwrap();
+    let killed = pool.wait();
+    let outages = outages.take().map(Running::join);
+
     let last = Worker {
         until: history::now(),
         ..first
     };
-    last.work(|last| all_is_free(last, judge));
-    let judged = check(&history::read(&histories(dir)));
-    (
-        killed,
-        judged.unwrap_or_else(|what| panic!("seed {seed} with {processes} processes: {what}")),
-        outages,
-    )
+    last.work(|last| assert_all_free(last, recorder));
+
+    let report = check(&history::read(&history_dir(dir)))
+        .unwrap_or_else(|error| panic!("seed {seed} with {processes} processes: {error}"));
+    (killed, report, outages)
 }
 
-/// Checks that after all kills and drops every path can be locked, and that no lock is left.
-async fn all_is_free(worker: Worker, mut judge: Recorder) {
+/// Checks that every path can be locked after all the kills and drops, and that no lock is left behind.
+async fn assert_all_free(worker: Worker, mut recorder: Recorder) {
     let session = worker.session().await;
-    for round in 0..=(worker.until - worker.begun) / ROUND {
+    for round in 0..=(worker.until - worker.started_at) / ROUND_NANOS {
         for object in 0..OBJECTS {
             let paths = vec![LockPath::parse(&format!("{round}-{object}/")).unwrap()];
             let call = Call::Acquire {
@@ -166,19 +171,21 @@ async fn all_is_free(worker: Worker, mut judge: Recorder) {
                 mode: LockMode::Exclusive,
                 owner: String::new(),
             };
-            let asked = judge.invoke(call);
+            let call_id = recorder.invoke(call);
             let lock = session.lock_file(paths[0].as_str()).wait(TEST_TIMEOUT).await.unwrap();
-            judge.complete(asked, Outcome::Granted(lock.token()));
-            let released = judge.invoke(Call::Release {
+            recorder.complete(call_id, Outcome::Granted(lock.token()));
+
+            let released = recorder.invoke(Call::Release {
                 paths,
                 token: lock.token(),
             });
             lock.release().await.unwrap();
-            judge.complete(released, Outcome::Released);
+            recorder.complete(released, Outcome::Released);
         }
     }
-    let left = FileLocks::list(&session.store().await.unwrap()).await.unwrap();
-    assert!(left.is_empty(), "left behind: {left:?}");
+
+    let remaining = FileLocks::list(&session.store().await.unwrap()).await.unwrap();
+    assert!(remaining.is_empty(), "left behind: {remaining:?}");
     session.close().await.unwrap();
 }
 
@@ -191,9 +198,11 @@ async fn work(worker: Worker) {
         session,
         guards: 0,
     };
+
     while !racer.worker.is_over() {
-        racer.turn(None).await;
+        racer.step(None).await;
     }
+
     let ended = racer.recorder.invoke(Call::End {
         process: racer.worker.process,
     });
@@ -214,39 +223,37 @@ impl Racer {
     /// Acquires a lock, changes what it protects, and releases the lock in one of several ways.
     ///
     /// Sometimes acquires another lock through the held one.
-    async fn turn(&mut self, outer: Option<(&FileLock, &str)>) {
-        let round = (history::now() - self.worker.begun) / ROUND;
+    async fn step(&mut self, outer: Option<(&FileLock, &str)>) {
+        let round = (history::now() - self.worker.started_at) / ROUND_NANOS;
         let object = format!("{round}-{}", self.random.below(OBJECTS));
-        let (paths, mode) = self.wish(&object);
+        let (paths, mode) = self.random_request(&object);
+
         self.guards += 1;
         let owner = format!("{}{}/", outer.map_or("", |(_, owner)| owner), self.guards);
         let Some(lock) = self.acquire(&paths, mode, outer.map(|(lock, _)| lock), &owner).await else {
             return;
         };
-        // A lock that the outer one covers has its token, which stays valid when the inner lock ends.
+
+        // A lock that's covered by the outer one shares its token, which stays valid when the inner lock is released.
         if lock.token() == lock.number() {
             let verify = Call::Verify {
                 path: paths[0].clone(),
                 token: lock.token(),
             };
-            let asked = self.recorder.invoke(verify);
-            let verified = self
-                .session
-                .store()
-                .await
-                .unwrap()
-                .verify(&paths[0], lock.token())
-                .await
-                .unwrap();
-            self.recorder.complete(asked, Outcome::Current(verified.current));
+            let call_id = self.recorder.invoke(verify);
+            let store = self.session.store().await.unwrap();
+            let verified = store.verify(&paths[0], lock.token()).await.unwrap();
+            self.recorder.complete(call_id, Outcome::Current(verified.current));
         }
+
         let is_counted = paths.iter().any(|p| p.is_subtree() || p.as_str().ends_with("/a"));
         if mode == LockMode::Exclusive && is_counted {
-            self.count(object).await;
+            self.increment(object).await;
         }
         if outer.is_none() && self.random.one_in(6) {
-            Box::pin(self.turn(Some((&lock, &owner)))).await;
+            Box::pin(self.step(Some((&lock, &owner)))).await;
         }
+
         let released = self.recorder.invoke(Call::Release {
             paths,
             token: lock.number(),
@@ -255,6 +262,7 @@ impl Racer {
             drop(lock);
             return;
         }
+
         match lock.release().await {
             Ok(()) => self.recorder.complete(released, Outcome::Released),
             Err(Error::Stale { .. }) => self.recorder.complete(released, Outcome::Stale),
@@ -262,8 +270,8 @@ impl Racer {
         }
     }
 
-    /// Returns some paths of an object, sorted, and their mode.
-    fn wish(&mut self, object: &str) -> (Vec<LockPath>, LockMode) {
+    /// Picks some of an object's paths, sorted, and a lock mode.
+    fn random_request(&mut self, object: &str) -> (Vec<LockPath>, LockMode) {
         let mut names = if self.random.one_in(6) {
             vec![format!("{object}/")]
         } else {
@@ -275,6 +283,7 @@ impl Racer {
         };
         names.sort();
         names.dedup();
+
         let mode = if self.random.one_in(3) {
             LockMode::Shared
         } else {
@@ -298,46 +307,51 @@ impl Racer {
         if mode == LockMode::Shared {
             lock = lock.shared();
         }
-        let waits = match self.random.below(4) {
+
+        let wait = match self.random.below(4) {
             0 => Duration::ZERO,
             1 => Duration::from_millis(self.random.below(40) as u64),
             _ => Duration::MAX,
         };
-        lock = lock.wait(waits);
+        lock = lock.wait(wait);
+
         let call = Call::Acquire {
             paths: paths.to_vec(),
             mode,
             owner: owner.to_owned(),
         };
-        let asked = self.recorder.invoke(call);
-        let mut asking = lock.into_future();
-        let answer = if self.random.one_in(5) {
-            let patience = Duration::from_micros(self.random.below(8_000) as u64);
-            tokio::time::timeout(patience, &mut asking).await.ok()
+        let call_id = self.recorder.invoke(call);
+
+        let mut request = lock.into_future();
+        let response = if self.random.one_in(5) {
+            let timeout = Duration::from_micros(self.random.below(8_000) as u64);
+            tokio::time::timeout(timeout, &mut request).await.ok()
         } else {
-            Some((&mut asking).await)
+            Some((&mut request).await)
         };
-        let outcome = match &answer {
+
+        let outcome = match &response {
             Some(Ok(lock)) => Outcome::Granted(lock.number()),
-            Some(Err(Error::Held { .. })) if waits.is_zero() => Outcome::Contended,
+            Some(Err(Error::Held { .. })) if wait.is_zero() => Outcome::Contended,
             Some(Err(Error::Held { .. })) => Outcome::TimedOut,
             Some(Err(Error::Deadlock { .. } | Error::Refused { .. })) => Outcome::Refused,
             Some(Err(error)) => panic!("{error:?}"),
             None => {
-                // From here on its lock may be released, so this is recorded before the drop.
-                self.recorder.invoke(Call::Withdraw { acquire: asked });
-                drop(asking);
+                // The lock may be released as soon as the request is dropped, so record this first.
+                self.recorder.invoke(Call::Withdraw { acquire: call_id });
+                drop(request);
                 return None;
             }
         };
-        self.recorder.complete(asked, outcome);
-        answer?.ok()
+        self.recorder.complete(call_id, outcome);
+        response?.ok()
     }
 
-    /// Adds one to the number in the file of the object, slowly.
-    async fn count(&mut self, file: String) {
+    /// Slowly increments the counter in an object's file.
+    async fn increment(&mut self, file: String) {
         let path: PathBuf = self.worker.dir.join("counters").join(&file);
         let counted = self.recorder.invoke(Call::Count { file });
+
         let file: File = OpenOptions::new()
             .create(true)
             .truncate(false)
@@ -345,12 +359,14 @@ impl Racer {
             .write(true)
             .open(path)
             .unwrap();
+
         let mut number = [0; 8];
         // A new file is empty, which counts as 0.
         file.read_at(&mut number, 0).unwrap();
         tokio::time::sleep(Duration::from_micros(self.random.below(1_000) as u64)).await;
         let next = u64::from_le_bytes(number) + 1;
         file.write_all_at(&next.to_le_bytes(), 0).unwrap();
+
         self.recorder.complete(counted, Outcome::Counted(next));
     }
 }
