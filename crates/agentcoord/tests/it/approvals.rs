@@ -5,9 +5,9 @@ use std::time::Duration;
 use agentcoord::{Ballot, CoordinationClient, Decision, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     restarted_requester_reattaches_by_id,
     restarted_requester_reattaches_by_key,
     only_the_requester_can_consume_a_decision,
@@ -20,8 +20,8 @@ async fn vote(client: &CoordinationClient, id: &str, name: &str, ballot: Ballot)
     client.connection().vote(name, &request, ballot).await.unwrap();
 }
 
-async fn restarted_requester_reattaches_by_id(place: &Place) {
-    let first = place.session("agent").await.unwrap();
+async fn restarted_requester_reattaches_by_id(env: &TestEnv) {
+    let first = env.session("agent").await.unwrap();
     let id = first
         .request_approval("deployment", "ship 2.0")
         .await
@@ -30,7 +30,7 @@ async fn restarted_requester_reattaches_by_id(place: &Place) {
         .to_owned();
     first.close().await.unwrap();
 
-    let second = place.session("agent").await.unwrap();
+    let second = env.session("agent").await.unwrap();
     let approval = second.approval(&id);
     let (decision, ()) = tokio::join!(approval.decision(), vote(&second, &id, "ada", Ballot::approve()));
     assert_eq!(decision.unwrap(), Decision::Approved);
@@ -38,8 +38,8 @@ async fn restarted_requester_reattaches_by_id(place: &Place) {
     second.close().await.unwrap();
 }
 
-async fn restarted_requester_reattaches_by_key(place: &Place) {
-    let first = place.session("agent").await.unwrap();
+async fn restarted_requester_reattaches_by_key(env: &TestEnv) {
+    let first = env.session("agent").await.unwrap();
     let id = first
         .request_approval("deployment", "ship 2.0")
         .key("2.0")
@@ -49,7 +49,7 @@ async fn restarted_requester_reattaches_by_key(place: &Place) {
         .to_owned();
 
     // The backend still considers the first session live, so the second gets a different name.
-    let second = place.session("agent").await.unwrap();
+    let second = env.session("agent").await.unwrap();
     assert_ne!(first.name(), second.name());
 
     let approval = second
@@ -66,8 +66,9 @@ async fn restarted_requester_reattaches_by_key(place: &Place) {
     second.close().await.unwrap();
 }
 
-async fn only_the_requester_can_consume_a_decision(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn only_the_requester_can_consume_a_decision(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let approval = one.request_approval("deployment", "ship 2.0").await.unwrap();
     vote(&two, approval.id(), "ada", Ballot::approve()).await;
 
@@ -89,8 +90,8 @@ async fn only_the_requester_can_consume_a_decision(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn rejection_expiry_and_cancellation_are_distinguished(place: &Place) {
-    let agent = place.session("agent").await.unwrap();
+async fn rejection_expiry_and_cancellation_are_distinguished(env: &TestEnv) {
+    let agent = env.session("agent").await.unwrap();
     let rejected = agent.request_approval("deployment", "one").await.unwrap();
     vote(&agent, rejected.id(), "ada", Ballot::reject("no")).await;
     assert_eq!(rejected.decision().await.unwrap(), Decision::Rejected);
@@ -111,8 +112,8 @@ async fn rejection_expiry_and_cancellation_are_distinguished(place: &Place) {
     agent.close().await.unwrap();
 }
 
-async fn decision_wait_can_be_unbounded(place: &Place) {
-    let agent = place.session("agent").await.unwrap();
+async fn decision_wait_can_be_unbounded(env: &TestEnv) {
+    let agent = env.session("agent").await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
 
     let voting = vote(&agent, approval.id(), "ada", Ballot::approve());
@@ -125,8 +126,8 @@ async fn decision_wait_can_be_unbounded(place: &Place) {
 #[tokio::test]
 async fn pending_approval_survives_a_server_restart() {
     let mut server = RedisServer::start_with("redis-server", &["--appendfsync", "always"]);
-    let place = Place::on(&server.url());
-    let agent = place.session("agent").patience(Duration::from_secs(20)).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let agent = env.session("agent").patience(Duration::from_secs(20)).await.unwrap();
     let approval = agent
         .request_approval("deployment", "ship 2.0")
         .diff("+ a line")
@@ -137,7 +138,7 @@ async fn pending_approval_survives_a_server_restart() {
     let waiting = tokio::spawn(async move { approval.decision().await });
 
     server.restart();
-    let person = place.session("person").patience(Duration::from_secs(20)).await.unwrap();
+    let person = env.session("person").patience(Duration::from_secs(20)).await.unwrap();
     assert_eq!(person.approval(&id).look().await.unwrap(), before);
 
     vote(&person, &id, "ada", Ballot::approve()).await;

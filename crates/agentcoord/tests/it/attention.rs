@@ -10,7 +10,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 
-use crate::place::{Place, SHARED};
+use crate::place::{SHARED, TestEnv};
 
 /// A threshold that no agent reaches during a test.
 const NEVER: Duration = Duration::from_secs(3600);
@@ -48,8 +48,8 @@ fn titles(tasks: &[BlockedTask]) -> Vec<&str> {
 
 #[tokio::test]
 async fn approvals_are_listed_before_questions() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     assert_eq!(list_needs(&ada, NEVER).await, []);
 
     ada.post_thread("Which branch?", "main or next")
@@ -69,8 +69,8 @@ async fn approvals_are_listed_before_questions() {
 
 #[tokio::test]
 async fn unfinished_tasks_name_the_tasks_they_block() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let failed = create_with_dependent(&ada, "build", "test").await;
     let cancelled = create_with_dependent(&ada, "design", "implement").await;
     let unneeded = ada.create_task(NewTask::titled("unneeded")).await.unwrap().key;
@@ -94,10 +94,10 @@ async fn unfinished_tasks_name_the_tasks_they_block() {
 
 #[tokio::test]
 async fn hung_agent_names_the_agents_waiting_for_its_locks() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
-    let bob = place.session("bob").await.unwrap();
-    let cy = place.session("cy").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
+    let bob = env.session("bob").await.unwrap();
+    let cy = env.session("cy").await.unwrap();
     let _short = ada.lock_file("a").intent("rewrite").await.unwrap();
     // In a sentence, this one path would read like the two paths `a` and `b`.
     let _long = bob.lock_file("a, b").intent("review").await.unwrap();
@@ -139,8 +139,8 @@ async fn hung_agent_names_the_agents_waiting_for_its_locks() {
 
 #[tokio::test]
 async fn agent_waiting_for_an_answer_is_not_hung() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let _lock = ada.lock_file("a").await.unwrap();
     assert_eq!(list_needs_impatiently(&ada).await[0].kind(), NeedKind::Silent);
 
@@ -155,8 +155,8 @@ async fn agent_waiting_for_an_answer_is_not_hung() {
 
 #[tokio::test]
 async fn newest_failure_is_listed_however_many_came_before() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let mut total = 0;
 
     // The second round has more failures than are read in one go.
@@ -180,8 +180,8 @@ async fn newest_failure_is_listed_however_many_came_before() {
 
 #[tokio::test]
 async fn newer_threads_do_not_hide_an_unanswered_question() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let ask = async |title| ada.post_thread(title, "well?").to("human:eve").await.unwrap().thread;
 
     let first = ask("first").await;
@@ -202,8 +202,8 @@ async fn newer_threads_do_not_hide_an_unanswered_question() {
 
 #[tokio::test]
 async fn every_task_that_can_never_start_is_listed() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
 
     // These will start in their own time, and come first in the queue.
     let healthy = create_after(&ada, "healthy", &[]).await;
@@ -236,16 +236,13 @@ async fn every_task_that_can_never_start_is_listed() {
 }
 
 /// Deletes a task that others still depend on, as earlier releases did.
-fn delete_task_record(place: &Place, key: &str) {
-    if let Some(url) = &place.redis_url {
+fn delete_task_record(env: &TestEnv, key: &str) {
+    if let Some(url) = &env.redis_url {
         let mut redis = redis::Client::open(url.as_str()).unwrap().get_connection().unwrap();
         let name = format!("ac:{{{SHARED}}}:1:task:{key}");
         assert_eq!(redis::cmd("DEL").arg(name).query(&mut redis), Ok(1));
     } else {
-        let database = place
-            .dir
-            .path()
-            .join(format!("state/namespaces/{SHARED}/agentcoord.db"));
+        let database = env.dir.path().join(format!("state/namespaces/{SHARED}/agentcoord.db"));
         let sqlite = rusqlite::Connection::open(database).unwrap();
         assert_eq!(sqlite.execute("DELETE FROM task WHERE key = ?1", [key]), Ok(1));
     }
@@ -253,12 +250,10 @@ fn delete_task_record(place: &Place, key: &str) {
 
 #[tokio::test]
 async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
-    for place in [Place::files(), Place::shared()] {
-        let ada = place.session("ada").namespace(SHARED).await.unwrap();
-        let (gone, other) = (
-            create_after(&ada, "gone", &[]).await,
-            create_after(&ada, "other", &[]).await,
-        );
+    for env in [TestEnv::sqlite(), TestEnv::shared()] {
+        let ada = env.session("ada").namespace(SHARED).await.unwrap();
+        let gone = create_after(&ada, "gone", &[]).await;
+        let other = create_after(&ada, "other", &[]).await;
         let orphan = create_after(&ada, "orphan", &[&gone]).await;
         let blocked = create_after(&ada, "patient", &[&gone, &other]).await;
         create_after(&ada, "behind", &[&orphan]).await;
@@ -266,7 +261,7 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
         // While the dependency exists, that's the task to retry.
         ada.cancel_task(&gone, None).await.unwrap();
         assert!(matches!(ada.redrive_task(&orphan).await, Err(Error::WrongState { .. })));
-        delete_task_record(&place, &gone);
+        delete_task_record(&env, &gone);
 
         let needs = list_needs(&ada, NEVER).await;
         let need = needs.iter().find(|need| need.id == orphan).unwrap();

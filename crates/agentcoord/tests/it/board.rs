@@ -8,19 +8,19 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::StreamExt;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// How long to wait for a wake-up. This is shorter than the five-second fallback poll.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(4);
 
-async fn open_sessions(place: &Place) -> (CoordinationClient, CoordinationClient) {
-    (place.session("ada").await.unwrap(), place.session("bob").await.unwrap())
+async fn open_sessions(env: &TestEnv) -> (CoordinationClient, CoordinationClient) {
+    (env.session("ada").await.unwrap(), env.session("bob").await.unwrap())
 }
 
 #[tokio::test]
 async fn mailbox_marks_a_message_read_when_the_next_is_requested() {
-    for place in [Place::files(), Place::redis()] {
-        let (ada, bob) = open_sessions(&place).await;
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let (ada, bob) = open_sessions(&env).await;
         for number in 0..40 {
             ada.post_thread("hello", format!("{number}")).to("@bob").await.unwrap();
         }
@@ -48,8 +48,8 @@ async fn mailbox_marks_a_message_read_when_the_next_is_requested() {
 
 #[tokio::test]
 async fn message_wakes_its_recipient_by_name_or_role() {
-    for place in [Place::files(), Place::redis()] {
-        let (ada, bob) = open_sessions(&place).await;
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let (ada, bob) = open_sessions(&env).await;
         for to in ["@bob", "role:Engineer"] {
             let mut mailbox = bob.mailbox();
             // Once the first message is marked read, the second call has subscribed and is waiting.
@@ -81,8 +81,8 @@ async fn message_wakes_its_recipient_by_name_or_role() {
 
 #[tokio::test]
 async fn thread_can_be_followed_from_any_message() {
-    for place in [Place::files(), Place::redis()] {
-        let (ada, bob) = open_sessions(&place).await;
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let (ada, bob) = open_sessions(&env).await;
         let thread = ada.post_thread("a question", "one").await.unwrap().thread;
         ada.reply(&thread, "two").await.unwrap();
 
@@ -106,8 +106,8 @@ async fn thread_can_be_followed_from_any_message() {
 
 #[tokio::test]
 async fn mailbox_is_a_stream() {
-    let place = Place::files();
-    let (ada, bob) = open_sessions(&place).await;
+    let env = TestEnv::sqlite();
+    let (ada, bob) = open_sessions(&env).await;
     for text in ["one", "two", "three"] {
         ada.post_thread("count", text).to("@bob").await.unwrap();
     }
@@ -126,8 +126,8 @@ async fn mailbox_is_a_stream() {
 
 #[tokio::test]
 async fn dropped_wait_loses_no_message() {
-    let place = Place::files();
-    let (ada, bob) = open_sessions(&place).await;
+    let env = TestEnv::sqlite();
+    let (ada, bob) = open_sessions(&env).await;
     let mut mailbox = bob.mailbox();
 
     for number in 0..20 {
@@ -149,9 +149,9 @@ async fn dropped_wait_loses_no_message() {
 async fn many_questions_take_as_many_round_trips_as_one() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
-    let agent = place.session("agent").await.unwrap();
-    let reader = place.session("reader").redis_url(proxy.url()).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let agent = env.session("agent").await.unwrap();
+    let reader = env.session("reader").redis_url(proxy.url()).await.unwrap();
     let store = reader.store().await.unwrap();
     proxy.answer_in_rounds();
 

@@ -11,9 +11,9 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::FutureExt;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     approval_is_consumed_exactly_once,
     locks_and_permits_are_never_left_behind,
     claims_never_strand_a_task_or_use_up_an_attempt,
@@ -58,9 +58,10 @@ async fn wait_for_withdrawals(client: &CoordinationClient) {
     lock.release().await.unwrap();
 }
 
-async fn approval_is_consumed_exactly_once(place: &Place) {
-    let client = place.session("agent").await.unwrap();
-    let (mut one, mut two) = (Random::new(1), Random::new(2));
+async fn approval_is_consumed_exactly_once(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
+    let mut one = Random::new(1);
+    let mut two = Random::new(2);
 
     for _ in 0..ROUNDS {
         let approval = client.request_approval("deploy", "Ship it").await.unwrap();
@@ -84,11 +85,9 @@ async fn approval_is_consumed_exactly_once(place: &Place) {
     }
 }
 
-async fn locks_and_permits_are_never_left_behind(place: &Place) {
-    let (client, rival) = (
-        place.session("agent").await.unwrap(),
-        place.session("rival").await.unwrap(),
-    );
+async fn locks_and_permits_are_never_left_behind(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
+    let rival = env.session("rival").await.unwrap();
     let mut random = Random::new(3);
 
     for round in 0..ROUNDS * 3 {
@@ -113,8 +112,8 @@ async fn locks_and_permits_are_never_left_behind(place: &Place) {
     }
 }
 
-async fn claims_never_strand_a_task_or_use_up_an_attempt(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn claims_never_strand_a_task_or_use_up_an_attempt(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     let mut random = Random::new(4);
 
     for round in 0..ROUNDS * 2 {
@@ -162,14 +161,14 @@ async fn claims_never_strand_a_task_or_use_up_an_attempt(place: &Place) {
     }
 }
 
-async fn streams_lose_and_repeat_nothing(place: &Place) {
-    let (reader, writer) = (
-        place.session("reader").await.unwrap(),
-        place.session("writer").await.unwrap(),
-    );
+async fn streams_lose_and_repeat_nothing(env: &TestEnv) {
+    let reader = env.session("reader").await.unwrap();
+    let writer = env.session("writer").await.unwrap();
     let thread = writer.post_thread("News", "0").to("@reader").await.unwrap().thread;
-    let (mut mailbox, mut feed) = (reader.mailbox(), reader.follow_thread(&thread, 0).await.unwrap());
-    let (mut events, mut raw_events) = (reader.events(None).await.unwrap(), reader.connection().events(None));
+    let mut mailbox = reader.mailbox();
+    let mut feed = reader.follow_thread(&thread, 0).await.unwrap();
+    let mut events = reader.events(None).await.unwrap();
+    let mut raw_events = reader.connection().events(None);
     raw_events.begin().await.unwrap();
 
     let write = async {
@@ -201,17 +200,15 @@ async fn streams_lose_and_repeat_nothing(place: &Place) {
     tokio::join!(write, read);
 }
 
-async fn read_only_waits_can_be_repeated(place: &Place) {
-    let observer = place.session("observer").await.unwrap();
+async fn read_only_waits_can_be_repeated(env: &TestEnv) {
+    let observer = env.session("observer").await.unwrap();
     let mut random = Random::new(6);
 
     for _ in 0..ROUNDS / 4 {
-        let client: CoordinationClient = place.session("agent").await.unwrap();
+        let client: CoordinationClient = env.session("agent").await.unwrap();
         let id = client.create_task("Work").await.unwrap();
-        let (task, lock) = (
-            client.claim_task([]).await.unwrap().unwrap(),
-            client.lock_file("a").await.unwrap(),
-        );
+        let task = client.claim_task([]).await.unwrap().unwrap();
+        let lock = client.lock_file("a").await.unwrap();
 
         let (outcome, cancelled) = tokio::join!(
             repeat(&mut random, async || observer.wait_task(&id).await.unwrap()),
@@ -234,12 +231,8 @@ async fn read_only_waits_can_be_repeated(place: &Place) {
 #[tokio::test]
 async fn wait_cancelled_during_an_outage_does_not_consume_the_approval() {
     let mut server = RedisServer::start();
-    let place = Place::shared_at(&server.url());
-    let client = place
-        .session("agent")
-        .patience(Duration::from_millis(500))
-        .await
-        .unwrap();
+    let env = TestEnv::shared_at(&server.url());
+    let client = env.session("agent").patience(Duration::from_millis(500)).await.unwrap();
     let approval = client.request_approval("deploy", "Ship it").await.unwrap();
 
     server.kill9();

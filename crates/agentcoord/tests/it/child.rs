@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord::{BackendChoice, CoordinationClient};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const NAME_VAR: &str = "AGENTCOORD_TEST_CHILD";
 const STATE_VAR: &str = "AGENTCOORD_TEST_STATE";
@@ -23,7 +23,7 @@ pub(crate) struct Process {
 
 impl Process {
     /// Starts a process and waits until it has its session.
-    pub(crate) fn start(place: &Place, name: &str, ttl: Duration) -> Self {
+    pub(crate) fn start(env: &TestEnv, name: &str, ttl: Duration) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args([
             "child::child_process_runs_commands",
@@ -33,17 +33,15 @@ impl Process {
         ]);
         command
             .env(NAME_VAR, name)
-            .env(STATE_VAR, place.dir.path())
+            .env(STATE_VAR, env.dir.path())
             .env(TTL_VAR, ttl.as_millis().to_string());
-        if let Some(url) = &place.redis_url {
+        if let Some(url) = &env.redis_url {
             command.env(REDIS_VAR, url);
         }
 
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (stdin, stdout) = (
-            child.stdin.take().unwrap(),
-            BufReader::new(child.stdout.take().unwrap()),
-        );
+        let stdin = child.stdin.take().unwrap();
+        let stdout = BufReader::new(child.stdout.take().unwrap());
 
         let mut process = Self { child, stdin, stdout };
         assert_eq!(process.read_reply(), "ready");
@@ -96,8 +94,8 @@ fn reply(text: &str) {
 async fn child_process_runs_commands() {
     let var = |name| std::env::var(name).ok();
     let Some(name) = var(NAME_VAR) else {
-        let place = Place::files();
-        let mut process = Process::start(&place, "one", Duration::from_secs(30));
+        let env = TestEnv::sqlite();
+        let mut process = Process::start(&env, "one", Duration::from_secs(30));
         assert_eq!(process.send("lock a"), "held");
         assert_eq!(process.send("release"), "released");
         return;

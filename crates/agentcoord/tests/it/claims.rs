@@ -6,9 +6,9 @@ use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
+on_both_backends!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
 
 fn detailed_task(title: &str) -> NewTask {
     NewTask {
@@ -37,8 +37,8 @@ async fn assert_matches_stored(client: &CoordinationClient, task: &Task) {
     assert_eq!(claimed, stored);
 }
 
-async fn claim_returns_the_stored_task(place: &Place) {
-    let session = place.session("worker").await.unwrap();
+async fn claim_returns_the_stored_task(env: &TestEnv) {
+    let session = env.session("worker").await.unwrap();
     let first = session.create_task(detailed_task("first")).await.unwrap().key;
 
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
@@ -65,11 +65,9 @@ async fn claim_returns_the_stored_task(place: &Place) {
     session.close().await.unwrap();
 }
 
-async fn waiting_claim_returns_the_stored_task(place: &Place) {
-    let (lead, worker) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn waiting_claim_returns_the_stored_task(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let worker = env.session("worker").await.unwrap();
 
     let waiting = async { worker.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap() };
     let creating = async {

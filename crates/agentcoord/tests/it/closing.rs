@@ -5,9 +5,9 @@ use std::time::Duration;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     closing_a_session_ends_its_waits,
     closed_session_can_still_read,
     dropped_task_is_only_released_on_request,
@@ -29,14 +29,15 @@ async fn task_status(client: &CoordinationClient, id: &str) -> TaskStatus {
     client.task(id).await.unwrap().task.status
 }
 
-async fn closing_a_session_ends_its_waits(place: &Place) {
-    let sibling = place.session("sibling").await.unwrap();
+async fn closing_a_session_ends_its_waits(env: &TestEnv) {
+    let sibling = env.session("sibling").await.unwrap();
     let _held = sibling.lock_file("a").await.unwrap();
-    let client = place.session("agent").await.unwrap();
+    let client = env.session("agent").await.unwrap();
     let task = client.create_task("Never runs").await.unwrap();
     let approval = client.request_approval("deploy", "Ship it").await.unwrap();
     let thread = client.post_thread("Quiet", "Nobody replies").await.unwrap().thread;
-    let (mut mailbox, mut feed) = (client.mailbox(), client.follow_thread(&thread, 1).await.unwrap());
+    let mut mailbox = client.mailbox();
+    let mut feed = client.follow_thread(&thread, 1).await.unwrap();
     let mut events = client.events(None).await.unwrap();
 
     // The first round is waiting as the session closes, and the second starts afterwards.
@@ -71,8 +72,8 @@ async fn closing_a_session_ends_its_waits(place: &Place) {
     }
 }
 
-async fn closed_session_can_still_read(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn closed_session_can_still_read(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     let mut events = client.events(None).await.unwrap();
     let ids = client
         .create_tasks(["Work"; 2].map(NewTask::titled).into())
@@ -97,8 +98,8 @@ async fn closed_session_can_still_read(place: &Place) {
     events.next().await.unwrap();
 }
 
-async fn dropped_task_is_only_released_on_request(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn dropped_task_is_only_released_on_request(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     let ids = client
         .create_tasks(["Work"; 3].map(NewTask::titled).into())
         .await
@@ -117,8 +118,8 @@ async fn dropped_task_is_only_released_on_request(place: &Place) {
     client.close().await.unwrap();
 }
 
-async fn dropping_a_failed_task_leaves_its_next_attempt_alone(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn dropping_a_failed_task_leaves_its_next_attempt_alone(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     client
         .create_task(NewTask::titled("Work").backoff(Duration::from_millis(1)))
         .await
@@ -136,8 +137,8 @@ async fn dropping_a_failed_task_leaves_its_next_attempt_alone(place: &Place) {
     client.close().await.unwrap();
 }
 
-async fn panic_in_a_callback_leaves_no_task_claimed(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn panic_in_a_callback_leaves_no_task_claimed(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     for slots in [1, 3] {
         let ids = client
             .create_tasks(["Work"; 5].map(NewTask::titled).into())

@@ -10,10 +10,10 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::find_task;
 
-on_both_engines!(
+on_both_backends!(
     finishing_a_task_claims_the_next,
     finishing_a_task_can_wait_for_the_next,
     stale_completion_claims_nothing,
@@ -25,8 +25,8 @@ async fn create_tagged(client: &CoordinationClient, title: &str, tag: &str) -> S
     client.create_task(NewTask::titled(title).tag(tag)).await.unwrap().key
 }
 
-async fn finishing_a_task_claims_the_next(place: &Place) {
-    let session = place.session("worker").await.unwrap();
+async fn finishing_a_task_claims_the_next(env: &TestEnv) {
+    let session = env.session("worker").await.unwrap();
     let first = create_tagged(&session, "first", "a").await;
     create_tagged(&session, "other", "b").await;
     let second = create_tagged(&session, "second", "a").await;
@@ -54,11 +54,9 @@ async fn finishing_a_task_claims_the_next(place: &Place) {
     session.close().await.unwrap();
 }
 
-async fn finishing_a_task_can_wait_for_the_next(place: &Place) {
-    let (lead, session) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn finishing_a_task_can_wait_for_the_next(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let session = env.session("worker").await.unwrap();
     create_tagged(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
 
@@ -70,11 +68,9 @@ async fn finishing_a_task_can_wait_for_the_next(place: &Place) {
     lead.close().await.unwrap();
 }
 
-async fn stale_completion_claims_nothing(place: &Place) {
-    let (lead, session) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn stale_completion_claims_nothing(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let session = env.session("worker").await.unwrap();
     let first = create_tagged(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
 
@@ -94,11 +90,9 @@ async fn stale_completion_claims_nothing(place: &Place) {
     lead.close().await.unwrap();
 }
 
-async fn dropped_wait_still_completes_the_first_task(place: &Place) {
-    let (lead, session) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn dropped_wait_still_completes_the_first_task(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let session = env.session("worker").await.unwrap();
     let first = create_tagged(&lead, "first", "a").await;
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
 
@@ -117,11 +111,9 @@ async fn dropped_wait_still_completes_the_first_task(place: &Place) {
     lead.close().await.unwrap();
 }
 
-async fn request_dropped_immediately_completes_the_task_and_claims_nothing(place: &Place) {
-    let (lead, session) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn request_dropped_immediately_completes_the_task_and_claims_nothing(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let session = env.session("worker").await.unwrap();
     let mut first = create_tagged(&lead, "first", "a").await;
     let mut task = session.claim_task(["a"]).await.unwrap().unwrap();
 
@@ -153,9 +145,9 @@ async fn request_dropped_immediately_completes_the_task_and_claims_nothing(place
 async fn resent_completion_is_refused_once_its_lock_is_revoked() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
-    let lead = place.session("lead").await.unwrap();
-    let session = place
+    let env = TestEnv::with_redis_at(&server.url());
+    let lead = env.session("lead").await.unwrap();
+    let session = env
         .session("worker")
         .redis_url(proxy.url())
         .patience(TEST_TIMEOUT)

@@ -9,7 +9,7 @@ use agentcoord::purge::Purge;
 use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;
@@ -45,8 +45,8 @@ async fn debug_is_short_and_hides_the_password() {
         "+@all",
     ]);
     let url = server.url().replace("://", &format!("://app:{PASSWORD}@"));
-    let place = Place::on(&url);
-    let client = place.session("agent").await.unwrap();
+    let env = TestEnv::with_redis_at(&url);
+    let client = env.session("agent").await.unwrap();
     let connection = client.connection();
 
     let large = NewTask::titled("Work").payload("x".repeat(100_000)).unwrap();
@@ -57,7 +57,7 @@ async fn debug_is_short_and_hides_the_password() {
     let opened = connection.opened().await.unwrap();
     let purge = Purge::of(Config {
         namespace: Some(connection.namespace().to_owned()),
-        ..place.config()
+        ..env.config()
     })
     .unwrap();
 
@@ -66,10 +66,10 @@ async fn debug_is_short_and_hides_the_password() {
         ($($value:expr),+ $(,)?) => { $(checked.check(&$value);)+ };
     }
     check!(
-        place.session("agent"),
+        env.session("agent"),
         client,
         *connection,
-        place.config(),
+        env.config(),
         TempWorkspace::new().unwrap()
     );
     check!(
@@ -109,8 +109,8 @@ async fn debug_is_short_and_hides_the_password() {
     );
 
     for broken in [format!("{url}/not-a-number"), url.replace("redis:", "reddis:")] {
-        let place = Place::on(&broken);
-        check!(place.config(), place.session("agent").await.unwrap_err());
+        let env = TestEnv::with_redis_at(&broken);
+        check!(env.config(), env.session("agent").await.unwrap_err());
     }
 
     let public = include_str!("../../../../compat/lists/rust.txt").lines();

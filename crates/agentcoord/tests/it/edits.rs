@@ -2,12 +2,13 @@
 
 use agentcoord::NewTask;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 #[tokio::test]
 async fn concurrent_edits_of_different_fields_all_take_effect() {
-    let place = Place::files();
-    let (ada, bob) = (place.session("ada").await.unwrap(), place.session("bob").await.unwrap());
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
+    let bob = env.session("bob").await.unwrap();
     let id = ada.create_task(NewTask::titled("Old")).await.unwrap().key;
 
     tokio::try_join!(

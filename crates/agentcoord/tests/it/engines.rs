@@ -10,7 +10,7 @@ use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 async fn active_backend(client: &CoordinationClient) -> EngineKind {
     client.connection().opened().await.unwrap().serving.engine
@@ -25,8 +25,8 @@ async fn first_audit_entry(client: &CoordinationClient) -> String {
 #[tokio::test]
 async fn new_workspace_uses_redis_if_it_is_reachable() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = place.session("one").await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = env.session("one").await.unwrap();
     assert_eq!(active_backend(&one).await, EngineKind::Redis);
     one.close().await.unwrap();
 }
@@ -34,15 +34,15 @@ async fn new_workspace_uses_redis_if_it_is_reachable() {
 #[tokio::test]
 async fn workspace_created_without_redis_stays_on_sqlite() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
+    let env = TestEnv::with_redis_at(&server.url());
     server.kill9();
 
-    let one = place.session("one").await.unwrap();
+    let one = env.session("one").await.unwrap();
     assert_eq!(active_backend(&one).await, EngineKind::Files);
     assert!(one.connection().opened().await.unwrap().serving.degraded);
 
     server.restart();
-    let two = place.session("two").await.unwrap();
+    let two = env.session("two").await.unwrap();
     assert_eq!(
         active_backend(&two).await,
         EngineKind::Files,
@@ -61,8 +61,8 @@ async fn workspace_created_without_redis_stays_on_sqlite() {
 #[tokio::test]
 async fn redis_only_workspace_never_falls_back() {
     let mut server = RedisServer::start();
-    let place = Place::shared_at(&server.url());
-    let one = place.session("one").patience(Duration::from_millis(200)).await.unwrap();
+    let env = TestEnv::shared_at(&server.url());
+    let one = env.session("one").patience(Duration::from_millis(200)).await.unwrap();
 
     server.kill9();
     let refused = one.lock_file("a").await;
@@ -71,7 +71,7 @@ async fn redis_only_workspace_never_falls_back() {
         "{refused:?}"
     );
 
-    let refused = place.session("two").patience(Duration::from_millis(200)).await;
+    let refused = env.session("two").patience(Duration::from_millis(200)).await;
     assert!(
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("cannot fall back to SQLite")),
         "{refused:?}"
@@ -81,8 +81,8 @@ async fn redis_only_workspace_never_falls_back() {
 #[tokio::test]
 async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
-    let place = Place::shared_at(&server.url());
-    let one = place.session("one").patience(Duration::from_secs(10)).await.unwrap();
+    let env = TestEnv::shared_at(&server.url());
+    let one = env.session("one").patience(Duration::from_secs(10)).await.unwrap();
     let before = one.lock_file("a").await.unwrap();
     let epoch = one.connection().opened().await.unwrap().serving.epoch;
 
@@ -102,14 +102,14 @@ async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
 #[tokio::test]
 async fn tokens_keep_increasing_when_redis_only_workspace_loses_its_data() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "no"]);
-    let place = Place::shared_at(&server.url());
-    let one = place.session("one").await.unwrap();
+    let env = TestEnv::shared_at(&server.url());
+    let one = env.session("one").await.unwrap();
     let before = one.lock_file("a").await.unwrap().token();
 
     server.kill9();
     server.restart();
 
-    let two = place.session("two").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let after = two.lock_file("a").await.unwrap();
     assert!(after.token() > before);
     assert!(
@@ -131,7 +131,8 @@ async fn tokens_keep_increasing_when_redis_only_workspace_loses_its_data() {
 #[tokio::test]
 async fn second_state_directory_is_refused() {
     let server = RedisServer::start();
-    let (one, two) = (Place::on(&server.url()), Place::on(&server.url()));
+    let one = TestEnv::with_redis_at(&server.url());
+    let two = TestEnv::with_redis_at(&server.url());
     let owner = one.session("one").namespace("shop").await.unwrap();
 
     let refused = two.session("two").namespace("shop").await;
@@ -152,8 +153,8 @@ async fn second_state_directory_is_refused() {
 #[tokio::test]
 async fn shared_namespace_serves_several_state_directories() {
     let server = RedisServer::start();
-    let one = Place::shared_at(&server.url());
-    let two = Place::shared_at(&server.url());
+    let one = TestEnv::shared_at(&server.url());
+    let two = TestEnv::shared_at(&server.url());
     let first = one.session("one").namespace("shop").await.unwrap();
     let second = two.session("two").namespace("shop").await.unwrap();
 
@@ -168,8 +169,8 @@ async fn shared_namespace_serves_several_state_directories() {
 #[tokio::test]
 async fn switching_backends_preserves_all_data() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = place.session("one").await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = env.session("one").await.unwrap();
 
     let mut task = NewTask::titled("kept");
     task.description = Some("long text".into());
@@ -188,7 +189,7 @@ async fn switching_backends_preserves_all_data() {
         let switched = connection.switch(to, "human:eve").await.unwrap();
         assert_eq!((switched.from, switched.to), (from, to));
 
-        let two = place.session("two").await.unwrap();
+        let two = env.session("two").await.unwrap();
         assert_eq!(active_backend(&two).await, to);
 
         let store = two.store().await.unwrap();

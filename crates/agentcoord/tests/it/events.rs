@@ -9,7 +9,7 @@ use agentcoord::core::op::{Actor, Op};
 use agentcoord::{EventStream, Store, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// How long to wait for an event. This is shorter than the five-second fallback poll.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -35,15 +35,15 @@ async fn last_csn(store: &Store) -> Csn {
 
 #[tokio::test]
 async fn stream_yields_every_event_once_with_concurrent_writers() {
-    for place in [Place::files(), Place::redis()] {
-        let watcher = place.session("watcher").await.unwrap();
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let watcher = env.session("watcher").await.unwrap();
         let mut stream = watcher.connection().events(None);
         stream.begin().await.unwrap();
         let start = last_csn(&watcher.store().await.unwrap()).await.0;
 
         let mut writers = Vec::new();
         for name in ["ada", "bob", "cyd", "dan"] {
-            let client = place.session(name).await.unwrap();
+            let client = env.session(name).await.unwrap();
             writers.push(tokio::spawn(async move {
                 for number in 0..50 {
                     client
@@ -74,9 +74,9 @@ async fn stream_yields_every_event_once_with_concurrent_writers() {
 
 #[tokio::test]
 async fn event_reaches_a_waiting_stream_without_a_poll() {
-    for place in [Place::files(), Place::redis()] {
-        let watcher = place.session("watcher").await.unwrap();
-        let other = place.session("other").await.unwrap();
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let watcher = env.session("watcher").await.unwrap();
+        let other = env.session("other").await.unwrap();
         let mut stream = watcher.connection().events(None);
         stream.begin().await.unwrap();
 
@@ -104,8 +104,8 @@ async fn event_reaches_a_waiting_stream_without_a_poll() {
 #[tokio::test]
 async fn stream_follows_a_backend_switch() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = place.session("one").await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = env.session("one").await.unwrap();
     one.log_decision("test", "before", "x").await.unwrap();
     let connection = one.connection().clone();
     one.close().await.unwrap();
@@ -120,7 +120,7 @@ async fn stream_follows_a_backend_switch() {
     late.begin().await.unwrap();
 
     connection.switch(EngineKind::Files, "human:eve").await.unwrap();
-    let two = place.session("two").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let first = next_csn(&mut late).await;
     assert_eq!(first, end.0 + 1, "sequence numbers continue across the switch");
 
@@ -147,8 +147,8 @@ async fn stream_follows_a_backend_switch() {
 #[tokio::test]
 async fn cursor_older_than_the_log_gets_a_gap() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let ada = env.session("ada").await.unwrap();
     for number in 0..10 {
         ada.log_decision("test", format!("{number}"), "because").await.unwrap();
     }
@@ -182,8 +182,8 @@ async fn cursor_older_than_the_log_gets_a_gap() {
 
 #[tokio::test]
 async fn cursor_ahead_of_the_log_is_reported() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let end = last_csn(&ada.store().await.unwrap()).await.0;
 
     let mut stream = ada.connection().events(Some(Csn(end + 5)));
@@ -203,8 +203,8 @@ async fn cursor_ahead_of_the_log_is_reported() {
 /// The SQLite backend only sends notifications while someone is following the log.
 #[tokio::test]
 async fn sqlite_stream_is_woken_by_another_clients_write() {
-    let place = Place::files();
-    let ada = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let ada = env.session("ada").await.unwrap();
     let mut stream = ada.connection().events(None);
     stream.begin().await.unwrap();
 
@@ -239,8 +239,8 @@ async fn sqlite_stream_is_woken_by_another_clients_write() {
 
 #[tokio::test]
 async fn stream_starts_when_it_is_created() {
-    let place = Place::files();
-    let client = place.session("ada").await.unwrap();
+    let env = TestEnv::sqlite();
+    let client = env.session("ada").await.unwrap();
     let mut events = client.events(None).await.unwrap();
 
     client.log_decision("test", "the first", "because").await.unwrap();

@@ -18,21 +18,19 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const ROLE: &str = "AGENTCOORD_TEST_ROLE";
 const SUMMARY: &str = "Revenue grew by a tenth. Costs were flat. We had one outage. The mobile app shipped. Support got \
                        faster. Next up is search.";
 
 /// Starts this test binary again as the fan-out example, with none of the developer's settings.
-fn start_example(place: &Place, role: &str) -> Child {
+fn start_example(env: &TestEnv, role: &str) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["examples::fan_out_survives_a_killed_worker", "--exact", "--nocapture"]);
-    command.current_dir(&place.dir).env_clear().env(ROLE, role);
-    command
-        .env("HOME", place.dir.path())
-        .env("AGENTCOORD_STATE_DIR", "state");
-    command.envs(place.redis_url.iter().map(|url| ("AGENTCOORD_REDIS_URL", url)));
+    command.current_dir(&env.dir).env_clear().env(ROLE, role);
+    command.env("HOME", env.dir.path()).env("AGENTCOORD_STATE_DIR", "state");
+    command.envs(env.redis_url.iter().map(|url| ("AGENTCOORD_REDIS_URL", url)));
     command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
 }
 
@@ -44,13 +42,13 @@ async fn wait_until(coord: &CoordinationClient, condition: impl AsyncFn() -> boo
 }
 
 /// Runs the example to its end. One worker is killed while it has tasks, and `halfway` runs after the first 429.
-async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClient {
-    let coord = place.session("test").await.unwrap();
+async fn run_fan_out(env: &TestEnv, halfway: impl FnOnce()) -> CoordinationClient {
+    let coord = env.session("test").await.unwrap();
     let model = coord.semaphore("model", 2);
     let all_permits = (model.acquire().await.unwrap(), model.acquire().await.unwrap());
 
-    let mut planner = start_example(place, "planner");
-    let mut victim = start_example(place, "worker");
+    let mut planner = start_example(env, "planner");
+    let mut victim = start_example(env, "worker");
     // Check who holds the semaphore's gate, because this session's own hold on it is released in the background.
     let victim_is_queued = async || {
         let locks = coord.locks().await.unwrap();
@@ -60,7 +58,7 @@ async fn run_fan_out(place: &Place, halfway: impl FnOnce()) -> CoordinationClien
     wait_until(&coord, victim_is_queued).await;
     victim.kill().await.unwrap();
 
-    let _workers = [start_example(place, "worker"), start_example(place, "worker")];
+    let _workers = [start_example(env, "worker"), start_example(env, "worker")];
     let mut events = coord.events(None).await.unwrap();
     drop(all_permits);
     while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/snooze") {}
@@ -92,7 +90,7 @@ async fn fan_out_survives_a_killed_worker() {
         return fan_out::run(&role).await.unwrap();
     }
 
-    timeout(TEST_TIMEOUT, run_fan_out(&Place::files(), || {}))
+    timeout(TEST_TIMEOUT, run_fan_out(&TestEnv::sqlite(), || {}))
         .await
         .unwrap();
 }
@@ -100,9 +98,9 @@ async fn fan_out_survives_a_killed_worker() {
 #[tokio::test]
 async fn fan_out_survives_a_killed_worker_and_a_failover() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
+    let env = TestEnv::with_redis_at(&server.url());
 
-    let coord = timeout(TEST_TIMEOUT, run_fan_out(&place, || server.kill9()))
+    let coord = timeout(TEST_TIMEOUT, run_fan_out(&env, || server.kill9()))
         .await
         .unwrap();
     assert_eq!(coord.store().await.unwrap().kind(), EngineKind::Files);
@@ -110,18 +108,18 @@ async fn fan_out_survives_a_killed_worker_and_a_failover() {
 
 #[tokio::test]
 async fn several_schedulers_create_each_run_once() {
-    let place = Place::files();
+    let env = TestEnv::sqlite();
     let period = Duration::from_millis(100);
     let schedule = async |name| {
-        let coord = place.session(name).await.unwrap();
+        let coord = env.session(name).await.unwrap();
         recurring::schedule(&coord, "triage", period).await
     };
-    let coord = place.session("worker").await.unwrap();
+    let coord = env.session("worker").await.unwrap();
 
     tokio::select! {
         stopped = schedule("one") => panic!("{stopped:?}"),
         stopped = schedule("two") => panic!("{stopped:?}"),
-        worked = coord.worker("triage").limit(4).run(async |_| Ok(())) => assert_eq!(worked.unwrap().completed, 4),
+        summary = coord.worker("triage").limit(4).run(async |_| Ok(())) => assert_eq!(summary.unwrap().completed, 4),
     }
 
     let tasks = coord.tasks().await.unwrap();

@@ -13,12 +13,12 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use rustix::process::Signal;
 
 use crate::child::Process;
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Far longer than any test waits, so that no session expires.
 const LONG_TTL: Duration = Duration::from_secs(3_600);
 
-on_both_engines!(
+on_both_backends!(
     killed_holders_lock_passes_to_the_waiter,
     killed_holders_lock_is_freed_even_if_the_leader_dies_too,
     killed_leader_is_replaced,
@@ -35,9 +35,9 @@ async fn wait_for_lock(session: &CoordinationClient, path: &str) -> FileLock {
     session.lock_file(path).wait(TEST_TIMEOUT).await.unwrap()
 }
 
-async fn killed_holders_lock_passes_to_the_waiter(place: &Place) {
-    let waiter = place.session("waiter").await.unwrap();
-    let mut holder = Process::start(place, "holder", LONG_TTL);
+async fn killed_holders_lock_passes_to_the_waiter(env: &TestEnv) {
+    let waiter = env.session("waiter").await.unwrap();
+    let mut holder = Process::start(env, "holder", LONG_TTL);
     assert_eq!(holder.send("lock a"), "held");
 
     let mut waiting = waiter.lock_file("a").wait(TEST_TIMEOUT).into_future();
@@ -58,11 +58,11 @@ async fn killed_holders_lock_passes_to_the_waiter(place: &Place) {
     waiter.close().await.unwrap();
 }
 
-async fn killed_holders_lock_is_freed_even_if_the_leader_dies_too(place: &Place) {
-    let mut leader = Process::start(place, "leader", LONG_TTL);
-    let mut holder = Process::start(place, "holder", LONG_TTL);
+async fn killed_holders_lock_is_freed_even_if_the_leader_dies_too(env: &TestEnv) {
+    let mut leader = Process::start(env, "leader", LONG_TTL);
+    let mut holder = Process::start(env, "holder", LONG_TTL);
     assert_eq!(holder.send("lock a"), "held");
-    let waiter = place.session("waiter").await.unwrap();
+    let waiter = env.session("waiter").await.unwrap();
 
     leader.kill();
     holder.kill();
@@ -71,12 +71,12 @@ async fn killed_holders_lock_is_freed_even_if_the_leader_dies_too(place: &Place)
     waiter.close().await.unwrap();
 }
 
-async fn killed_leader_is_replaced(place: &Place) {
-    let mut leader = Process::start(place, "leader", LONG_TTL);
+async fn killed_leader_is_replaced(env: &TestEnv) {
+    let mut leader = Process::start(env, "leader", LONG_TTL);
     assert_eq!(leader.send("lock k"), "held");
-    let mut holder = Process::start(place, "holder", LONG_TTL);
+    let mut holder = Process::start(env, "holder", LONG_TTL);
     assert_eq!(holder.send("lock a"), "held");
-    let waiter = place.session("waiter").await.unwrap();
+    let waiter = env.session("waiter").await.unwrap();
 
     leader.kill();
     // The new leader reaps the old one, and keeps watching the other processes.
@@ -88,10 +88,8 @@ async fn killed_leader_is_replaced(place: &Place) {
 }
 
 /// Opens a connection without a session, as a command does. It never becomes the leader.
-async fn connect_as_command(place: &Place) -> Connection {
-    Connection::open(place.config(), ProcessLifetime::OneShot)
-        .await
-        .unwrap()
+async fn connect_as_command(env: &TestEnv) -> Connection {
+    Connection::open(env.config(), ProcessLifetime::OneShot).await.unwrap()
 }
 
 fn shell_agent(name: &str, process: Option<agentcoord::core::agent::ProcessIdentity>) -> Register {
@@ -124,14 +122,12 @@ async fn acquire(connection: &Connection, agent: &Registered, path: &str, wait: 
         .unwrap()
 }
 
-async fn command_reaps_dead_holders_that_block_it(place: &Place) {
-    let (mut one, mut two) = (
-        Process::start(place, "one", LONG_TTL),
-        Process::start(place, "two", LONG_TTL),
-    );
+async fn command_reaps_dead_holders_that_block_it(env: &TestEnv) {
+    let mut one = Process::start(env, "one", LONG_TTL);
+    let mut two = Process::start(env, "two", LONG_TTL);
     assert_eq!(one.send("lock a"), "held");
     assert_eq!(two.send("lock b"), "held");
-    let connection = connect_as_command(place).await;
+    let connection = connect_as_command(env).await;
     let ann = connection.run(&Actor::System, shell_agent("ann", None)).await.unwrap();
 
     let result = acquire(&connection, &ann, "a", Some(0)).await;
@@ -144,9 +140,9 @@ async fn command_reaps_dead_holders_that_block_it(place: &Place) {
     assert!(matches!(result, Acquire::Granted(_)));
 }
 
-async fn suspended_holder_loses_its_lock_and_is_fenced_off(place: &Place) {
-    let waiter = place.session("waiter").await.unwrap();
-    let mut holder = Process::start(place, "holder", Duration::from_millis(900));
+async fn suspended_holder_loses_its_lock_and_is_fenced_off(env: &TestEnv) {
+    let waiter = env.session("waiter").await.unwrap();
+    let mut holder = Process::start(env, "holder", Duration::from_millis(900));
     assert_eq!(holder.send("lock a"), "held");
     holder.signal(Signal::STOP);
 
@@ -161,8 +157,8 @@ async fn suspended_holder_loses_its_lock_and_is_fenced_off(place: &Place) {
     waiter.close().await.unwrap();
 }
 
-async fn reused_pid_is_recognized_by_its_start_time(place: &Place) {
-    let connection = connect_as_command(place).await;
+async fn reused_pid_is_recognized_by_its_start_time(env: &TestEnv) {
+    let connection = connect_as_command(env).await;
     let mut reused = process::own_identity();
     reused.started += 1;
 
@@ -176,17 +172,17 @@ async fn reused_pid_is_recognized_by_its_start_time(place: &Place) {
     let result = acquire(&connection, &alive, "b", Some(0)).await;
     assert!(matches!(result, Acquire::Granted(_)));
 
-    let waiter = place.session("waiter").await.unwrap();
+    let waiter = env.session("waiter").await.unwrap();
     wait_for_lock(&waiter, "a").await.release().await.unwrap();
     let refused = waiter.lock_file("b").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
     waiter.close().await.unwrap();
 }
 
-async fn shell_agent_ends_with_its_bound_process(place: &Place) {
+async fn shell_agent_ends_with_its_bound_process(env: &TestEnv) {
     let mut parent = Command::new("sleep").arg("1000").spawn().unwrap();
-    let waiter = place.session("waiter").await.unwrap();
-    let connection = connect_as_command(place).await;
+    let waiter = env.session("waiter").await.unwrap();
+    let connection = connect_as_command(env).await;
 
     // Register the agent first, and bind it to a process afterwards.
     let shell = connection
@@ -213,13 +209,13 @@ async fn shell_agent_ends_with_its_bound_process(place: &Place) {
     waiter.close().await.unwrap();
 }
 
-async fn process_in_another_pid_namespace_is_tracked_by_its_file_lock(place: &Place) {
-    let connection = connect_as_command(place).await;
+async fn process_in_another_pid_namespace_is_tracked_by_its_file_lock(env: &TestEnv) {
+    let connection = connect_as_command(env).await;
     let mut elsewhere = process::own_identity();
     elsewhere.pid_namespace = 1;
     let [ended, alive, unknown] = ["ended", "alive", "unknown"].map(|name| shell_agent(name, Some(elsewhere.clone())));
 
-    let namespaces = place.dir.path().join("state/namespaces");
+    let namespaces = env.dir.path().join("state/namespaces");
     let sessions = namespaces.join(connection.namespace()).join("sessions");
     std::fs::create_dir_all(&sessions).unwrap();
     std::fs::File::create(sessions.join(ended.session.as_str())).unwrap();
@@ -232,7 +228,7 @@ async fn process_in_another_pid_namespace_is_tracked_by_its_file_lock(place: &Pl
         assert!(matches!(result, Acquire::Granted(_)));
     }
 
-    let waiter = place.session("waiter").await.unwrap();
+    let waiter = env.session("waiter").await.unwrap();
     wait_for_lock(&waiter, "a").await.release().await.unwrap();
     for path in ["b", "c"] {
         let refused = waiter.lock_file(path).await;
@@ -244,12 +240,10 @@ async fn process_in_another_pid_namespace_is_tracked_by_its_file_lock(place: &Pl
     waiter.close().await.unwrap();
 }
 
-async fn hung_agent_is_stuck_but_busy_agent_is_not(place: &Place) {
+async fn hung_agent_is_stuck_but_busy_agent_is_not(env: &TestEnv) {
     let ttl = Duration::from_secs(4);
-    let (hung, busy) = (
-        place.session("hangs").ttl(ttl).await.unwrap(),
-        place.session("works").ttl(ttl).await.unwrap(),
-    );
+    let hung = env.session("hangs").ttl(ttl).await.unwrap();
+    let busy = env.session("works").ttl(ttl).await.unwrap();
     busy.busy_for(LONG_TTL).await.unwrap();
     let held = hung.lock_file("a").await.unwrap();
 
@@ -271,9 +265,9 @@ async fn hung_agent_is_stuck_but_busy_agent_is_not(place: &Place) {
     busy.close().await.unwrap();
 }
 
-async fn leader_prunes_records_beyond_the_limit(place: &Place) {
+async fn leader_prunes_records_beyond_the_limit(env: &TestEnv) {
     // Use a command, so that there's no leader with a higher retention limit.
-    let shell = connect_as_command(place).await;
+    let shell = connect_as_command(env).await;
     let registered = shell.run(&Actor::System, shell_agent("agent", None)).await.unwrap();
     let agent = Actor::Session(registered.session);
 
@@ -286,19 +280,20 @@ async fn leader_prunes_records_beyond_the_limit(place: &Place) {
             ..ClaimTask::new(Vec::new())
         };
         let task = shell.claim_and_read(&agent, claim).await.unwrap().unwrap().task;
-        let (id, token) = (task.id.clone(), task.token.unwrap());
+        let id = task.id.clone();
+        let token = task.token.unwrap();
         shell
             .run(&agent, CompleteTask::new(task.key, id, token, None))
             .await
             .unwrap();
     }
 
-    let mut config = place.config();
+    let mut config = env.config();
     config.retention.keep = 3;
     let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     let session = CoordinationClient::session("next")
         .role("Engineer")
-        .dir(place.dir.path())
+        .dir(env.dir.path())
         .on(connection)
         .await
         .unwrap();

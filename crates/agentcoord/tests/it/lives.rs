@@ -6,9 +6,9 @@ use agentcoord::core::{ids::IdPrefix, store::Backend};
 use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     cancelling_a_task_notifies_its_holder,
     failed_task_is_retried_after_its_backoff,
     scheduled_task_waits_for_its_start_time,
@@ -32,8 +32,9 @@ async fn claim_next(client: &CoordinationClient) -> agentcoord::Task {
         .unwrap()
 }
 
-async fn cancelling_a_task_notifies_its_holder(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn cancelling_a_task_notifies_its_holder(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let key = create_task(&one, NewTask::titled("a task")).await;
     let task = claim_next(&one).await;
 
@@ -48,8 +49,9 @@ async fn cancelling_a_task_notifies_its_holder(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn failed_task_is_retried_after_its_backoff(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn failed_task_is_retried_after_its_backoff(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let fragile = NewTask {
         backoff: Some(Backoff::from_pause(50)),
         ..NewTask::titled("fragile")
@@ -75,8 +77,9 @@ async fn failed_task_is_retried_after_its_backoff(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn scheduled_task_waits_for_its_start_time(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn scheduled_task_waits_for_its_start_time(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let (_, clock) = one.store().await.unwrap().now().await.unwrap();
     let start_time = clock.wall + 300;
     let later = NewTask {
@@ -94,8 +97,8 @@ async fn scheduled_task_waits_for_its_start_time(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn dependent_task_runs_after_all_its_dependencies(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn dependent_task_runs_after_all_its_dependencies(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     let parts: Vec<NewTask> = (0..100).map(|n| NewTask::titled(format!("part {n}"))).collect();
     let mut keys = Vec::new();
     for part in parts {
@@ -125,8 +128,8 @@ async fn dependent_task_runs_after_all_its_dependencies(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn payloads_and_results_are_limited_to_a_mebibyte(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn payloads_and_results_are_limited_to_a_mebibyte(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     let text = |bytes: usize| Some(format!("\"{}\"", "x".repeat(bytes - 2)));
     let with_payload = |title, bytes| NewTask {
         payload: text(bytes),
@@ -165,8 +168,8 @@ async fn payloads_and_results_are_limited_to_a_mebibyte(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn refused_completion_keeps_the_claim(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn refused_completion_keeps_the_claim(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     create_task(&one, NewTask::titled("a task")).await;
     let task = claim_next(&one).await;
     let too_long = || "x".repeat(limits::BLOB_BYTES);
@@ -193,8 +196,8 @@ async fn refused_completion_keeps_the_claim(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn large_batch_is_created_in_order(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn large_batch_is_created_in_order(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     let titles: Vec<String> = (0..=2 * limits::CREATE_CHUNK).map(|n| format!("task {n:03}")).collect();
 
     let created = one
@@ -223,8 +226,9 @@ async fn large_batch_is_created_in_order(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn claim_by_id_never_waits(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn claim_by_id_never_waits(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     create_task(&one, NewTask::titled("another")).await;
     let key = create_task(&one, NewTask::titled("wanted")).await;
 

@@ -2,13 +2,13 @@
 #![allow(clippy::unwrap_used)]
 
 /// Runs each test on SQLite and on a private Redis.
-macro_rules! on_both_engines {
+macro_rules! on_both_backends {
     ($($name:ident),+ $(,)?) => {
         mod sqlite {
-            $(#[tokio::test] async fn $name() { super::$name(&super::Place::files()).await; })+
+            $(#[tokio::test] async fn $name() { super::$name(&super::TestEnv::sqlite()).await; })+
         }
         mod redis {
-            $(#[tokio::test] async fn $name() { super::$name(&super::Place::redis()).await; })+
+            $(#[tokio::test] async fn $name() { super::$name(&super::TestEnv::redis()).await; })+
         }
     };
 }

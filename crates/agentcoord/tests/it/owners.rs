@@ -12,9 +12,9 @@ use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
 use crate::log::Log;
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     two_tasks_of_one_client_exclude_each_other,
     nested_lock_is_not_blocked_by_its_parent,
     worker_handlers_lose_no_updates,
@@ -34,15 +34,14 @@ async fn increment(counter: &AtomicU32) {
     counter.store(value + 1, Ordering::SeqCst);
 }
 
-async fn two_tasks_of_one_client_exclude_each_other(place: &Place) {
-    let (client, counter) = (
-        Arc::new(place.session("agent").await.unwrap()),
-        Arc::new(AtomicU32::new(0)),
-    );
+async fn two_tasks_of_one_client_exclude_each_other(env: &TestEnv) {
+    let client = Arc::new(env.session("agent").await.unwrap());
+    let counter = Arc::new(AtomicU32::new(0));
 
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..8 {
-        let (client, counter) = (Arc::clone(&client), Arc::clone(&counter));
+        let client = Arc::clone(&client);
+        let counter = Arc::clone(&counter);
         tasks.spawn(async move {
             let lock = client.lock_file("counter").wait(TEST_TIMEOUT).await.unwrap();
             increment(&counter).await;
@@ -54,8 +53,8 @@ async fn two_tasks_of_one_client_exclude_each_other(place: &Place) {
     assert_eq!(counter.load(Ordering::SeqCst), 8);
 }
 
-async fn nested_lock_is_not_blocked_by_its_parent(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn nested_lock_is_not_blocked_by_its_parent(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     let outer = client.lock_file("src/").await.unwrap();
 
     let refused = client.lock_file("src/a.rs").await;
@@ -75,8 +74,9 @@ async fn nested_lock_is_not_blocked_by_its_parent(place: &Place) {
     client.close().await.unwrap();
 }
 
-async fn worker_handlers_lose_no_updates(place: &Place) {
-    let (client, counter) = (place.session("agent").await.unwrap(), Arc::new(AtomicU32::new(0)));
+async fn worker_handlers_lose_no_updates(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
+    let counter = Arc::new(AtomicU32::new(0));
     for _ in 0..8 {
         client.create_task(NewTask::titled("count")).await.unwrap();
     }
@@ -95,14 +95,14 @@ async fn worker_handlers_lose_no_updates(place: &Place) {
     assert_eq!(counter.load(Ordering::SeqCst), 8);
 }
 
-async fn task_locks_are_released_with_the_claim(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn task_locks_are_released_with_the_claim(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     client.create_task(NewTask::titled("one")).await.unwrap();
     let task = client.claim_task([]).await.unwrap().unwrap();
     let lock = task.lock_file("a").await.unwrap();
 
     // A child session, like the one a subprocess of the task would open.
-    let child = place.session(client.name()).parent(task.owner()).await.unwrap();
+    let child = env.session(client.name()).parent(task.owner()).await.unwrap();
     let child_lock = child.lock_file("b").await.unwrap();
 
     task.complete(()).await.unwrap();
@@ -115,9 +115,11 @@ async fn task_locks_are_released_with_the_claim(place: &Place) {
     child_lock.release().await.unwrap();
 }
 
-async fn deadlock_between_sessions_is_reported(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
-    let (_a, _b) = (one.lock_file("a").await.unwrap(), two.lock_file("b").await.unwrap());
+async fn deadlock_between_sessions_is_reported(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
+    let _a = one.lock_file("a").await.unwrap();
+    let _b = two.lock_file("b").await.unwrap();
 
     let waiting = one.lock_file("b").wait(TEST_TIMEOUT).into_future();
     let completing_cycle = async {
@@ -137,9 +139,9 @@ async fn count_waiters(client: &CoordinationClient) -> i64 {
     client.store().await.unwrap().now().await.unwrap().0.lock_waiters
 }
 
-async fn waiting_for_own_lock_logs_where_it_was_acquired(place: &Place) {
+async fn waiting_for_own_lock_logs_where_it_was_acquired(env: &TestEnv) {
     let mut log = Log::open();
-    let client = place.session("agent").await.unwrap();
+    let client = env.session("agent").await.unwrap();
 
     let line = line!() + 1;
     let _held = client.lock_file("src/").await.unwrap();
@@ -152,8 +154,8 @@ async fn waiting_for_own_lock_logs_where_it_was_acquired(place: &Place) {
     }
 }
 
-async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(place: &Place) {
-    let sessions = [place.session("one").await.unwrap(), place.session("two").await.unwrap()];
+async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(env: &TestEnv) {
+    let sessions = [env.session("one").await.unwrap(), env.session("two").await.unwrap()];
     let take_turns = async |client: CoordinationClient, seed| {
         let mut random = Random::new(seed);
         for _ in 0..15 {
@@ -172,13 +174,14 @@ async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(place: &Place) {
     tasks.join_all().await;
 }
 
-async fn deadlock_within_a_session_is_reported(place: &Place) {
-    let client = place.session("agent").await.unwrap();
+async fn deadlock_within_a_session_is_reported(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
     let both_hold = Arc::new(Barrier::new(2));
 
     let mut tasks = JoinSet::new();
     for (first, second) in [("a", "b"), ("b", "a")] {
-        let (client, both_hold) = (client.clone(), Arc::clone(&both_hold));
+        let client = client.clone();
+        let both_hold = Arc::clone(&both_hold);
         tasks.spawn(async move {
             let _first = client.lock_file(first).await?;
             both_hold.wait().await;
@@ -193,11 +196,9 @@ async fn deadlock_within_a_session_is_reported(place: &Place) {
     );
 }
 
-async fn timeout_says_whether_the_lock_is_your_own(place: &Place) {
-    let (own, other) = (
-        place.session("own").await.unwrap(),
-        place.session("other").await.unwrap(),
-    );
+async fn timeout_says_whether_the_lock_is_your_own(env: &TestEnv) {
+    let own = env.session("own").await.unwrap();
+    let other = env.session("other").await.unwrap();
     let refusal = async |client: &CoordinationClient| {
         let request = client.lock_file("src/a.rs").wait(Duration::from_millis(1));
         request.await.unwrap_err().to_string()

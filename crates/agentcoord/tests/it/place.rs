@@ -6,7 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 /// The namespace for workspaces that several hosts share.
 pub(crate) const SHARED: &str = "shared";
 
-pub(crate) struct Place {
+pub(crate) struct TestEnv {
     pub(crate) dir: tempfile::TempDir,
     pub(crate) redis_url: Option<String>,
     pub(crate) backend: BackendChoice,
@@ -14,8 +14,8 @@ pub(crate) struct Place {
     _server: Option<RedisServer>,
 }
 
-impl Place {
-    pub(crate) fn files() -> Self {
+impl TestEnv {
+    pub(crate) fn sqlite() -> Self {
         Self {
             dir: tempfile::tempdir().unwrap(),
             redis_url: None,
@@ -30,7 +30,7 @@ impl Place {
         let url = server.url();
         Self {
             _server: Some(server),
-            ..Self::on(&url)
+            ..Self::with_redis_at(&url)
         }
     }
 
@@ -43,7 +43,7 @@ impl Place {
     }
 
     /// Creates a workspace that uses an existing Redis, and falls back to SQLite.
-    pub(crate) fn on(url: &str) -> Self {
+    pub(crate) fn with_redis_at(url: &str) -> Self {
         Self {
             dir: tempfile::tempdir().unwrap(),
             redis_url: Some(url.to_owned()),
@@ -56,7 +56,7 @@ impl Place {
     pub(crate) fn shared_at(url: &str) -> Self {
         Self {
             backend: BackendChoice::Redis,
-            ..Self::on(url)
+            ..Self::with_redis_at(url)
         }
     }
 

@@ -9,9 +9,9 @@ use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error};
 use tokio::task::JoinSet;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     holders_never_outnumber_permits,
     holder_can_wait_for_a_second_permit,
     requests_are_served_in_order_and_a_dropped_one_leaves_the_queue,
@@ -29,14 +29,15 @@ async fn wait_for_queue_length(client: &CoordinationClient, count: usize) {
     }
 }
 
-async fn holders_never_outnumber_permits(place: &Place) {
+async fn holders_never_outnumber_permits(env: &TestEnv) {
     let in_use = Arc::new([(); 3].map(|()| AtomicUsize::new(0)));
     let mut workers = JoinSet::new();
 
     for name in ["ann", "ben"] {
-        let semaphore = place.session(name).await.unwrap().semaphore("gpu", 3);
+        let semaphore = env.session(name).await.unwrap().semaphore("gpu", 3);
         for _ in 0..4 {
-            let (semaphore, in_use) = (semaphore.clone(), Arc::clone(&in_use));
+            let semaphore = semaphore.clone();
+            let in_use = Arc::clone(&in_use);
             workers.spawn(async move {
                 for _ in 0..5 {
                     let permit = semaphore.acquire().await.unwrap();
@@ -50,11 +51,11 @@ async fn holders_never_outnumber_permits(place: &Place) {
     workers.join_all().await;
 }
 
-async fn holder_can_wait_for_a_second_permit(place: &Place) {
-    let ann = place.session("ann").await.unwrap();
+async fn holder_can_wait_for_a_second_permit(env: &TestEnv) {
+    let ann = env.session("ann").await.unwrap();
     let semaphore = ann.semaphore("gpu", 2);
     let own = semaphore.acquire().prefer(2).await.unwrap();
-    let ben = place.session("ben").await.unwrap();
+    let ben = env.session("ben").await.unwrap();
     let others = ben.semaphore("gpu", 2).acquire().await.unwrap();
 
     for wait in [Duration::ZERO, Duration::from_millis(20)] {
@@ -69,8 +70,8 @@ async fn holder_can_wait_for_a_second_permit(place: &Place) {
     assert_eq!((own.slot(), second.await.unwrap().unwrap().slot()), (2, 1));
 }
 
-async fn requests_are_served_in_order_and_a_dropped_one_leaves_the_queue(place: &Place) {
-    let client = place.session("ann").await.unwrap();
+async fn requests_are_served_in_order_and_a_dropped_one_leaves_the_queue(env: &TestEnv) {
+    let client = env.session("ann").await.unwrap();
     let semaphore = client.semaphore("gpu", 1);
     let permit = semaphore.acquire().await.unwrap();
     wait_for_queue_length(&client, 0).await;
@@ -88,21 +89,21 @@ async fn requests_are_served_in_order_and_a_dropped_one_leaves_the_queue(place: 
     assert!(requests.remove(0).await.unwrap() < requests.remove(0).await.unwrap());
 }
 
-async fn permit_is_freed_when_its_session_ends(place: &Place) {
-    let ann = place.session("ann").await.unwrap();
+async fn permit_is_freed_when_its_session_ends(env: &TestEnv) {
+    let ann = env.session("ann").await.unwrap();
     let permit = ann.semaphore("gpu", 1).acquire().await.unwrap();
 
     ann.close().await.unwrap();
 
     permit.lost().await;
-    let ben = place.session("ben").await.unwrap();
+    let ben = env.session("ben").await.unwrap();
     assert_eq!(ben.semaphore("gpu", 1).acquire().await.unwrap().slot(), 1);
 }
 
 #[tokio::test]
 async fn bad_names_and_counts_are_refused() {
-    let place = Place::files();
-    let client = place.session("ann").await.unwrap();
+    let env = TestEnv::sqlite();
+    let client = env.session("ann").await.unwrap();
 
     for (name, permits) in [("gpu", 0), ("gpu", 65), ("", 1), ("gpu/", 1)] {
         let refused = client.semaphore(name, permits).acquire().await;

@@ -10,9 +10,9 @@ use agentcoord::{Ballot, Decision, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     lock_passes_from_one_session_to_the_next,
     dropped_wait_leaves_the_queue,
     dropping_a_guard_releases_the_lock,
@@ -26,8 +26,9 @@ on_both_engines!(
     session_lists_locks_agents_and_tasks,
 );
 
-async fn lock_passes_from_one_session_to_the_next(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn lock_passes_from_one_session_to_the_next(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let first = one.lock_file("src/a.rs").intent("first").await.unwrap();
 
     let refused = two.lock_file("./src/a.rs").await;
@@ -44,8 +45,9 @@ async fn lock_passes_from_one_session_to_the_next(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn dropped_wait_leaves_the_queue(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn dropped_wait_leaves_the_queue(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let held = one.lock_file("a").await.unwrap();
 
     let waited = tokio::time::timeout(
@@ -63,8 +65,9 @@ async fn dropped_wait_leaves_the_queue(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn dropping_a_guard_releases_the_lock(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn dropping_a_guard_releases_the_lock(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
 
     drop(one.lock_file("a").await.unwrap());
     let acquired = two.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
@@ -74,8 +77,8 @@ async fn dropping_a_guard_releases_the_lock(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn lock_after_a_dropped_guard_gets_a_new_token(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn lock_after_a_dropped_guard_gets_a_new_token(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     let first = one.lock_file("a").await.unwrap();
     let before = first.token();
     drop(first);
@@ -87,8 +90,9 @@ async fn lock_after_a_dropped_guard_gets_a_new_token(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn closing_a_session_passes_its_lock_on(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn closing_a_session_passes_its_lock_on(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let held = one.lock_file("a").await.unwrap();
 
     let (acquired, closed) = tokio::join!(two.lock_file("a").wait(TEST_TIMEOUT).into_future(), one.close());
@@ -101,11 +105,9 @@ async fn closing_a_session_passes_its_lock_on(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn waiting_claim_gets_a_new_task(place: &Place) {
-    let (lead, worker) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn waiting_claim_gets_a_new_task(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let worker = env.session("worker").await.unwrap();
     let mut task = NewTask::titled("build it");
     task.tags = vec!["backend".into()];
     task.description = Some("with care".into());
@@ -126,8 +128,8 @@ async fn waiting_claim_gets_a_new_task(place: &Place) {
     worker.close().await.unwrap();
 }
 
-async fn approval_blocks_until_a_person_votes(place: &Place) {
-    let agent = place.session("agent").await.unwrap();
+async fn approval_blocks_until_a_person_votes(env: &TestEnv) {
+    let agent = env.session("agent").await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
     assert_eq!(
         approval.decision_within(Duration::ZERO).await.unwrap(),
@@ -145,8 +147,9 @@ async fn approval_blocks_until_a_person_votes(place: &Place) {
     agent.close().await.unwrap();
 }
 
-async fn closing_one_clone_ends_the_session_for_all(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn closing_one_clone_ends_the_session_for_all(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let clone = one.clone();
     let held = clone.lock_file("a").await.unwrap();
 
@@ -160,8 +163,9 @@ async fn closing_one_clone_ends_the_session_for_all(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn guard_keeps_its_session_alive(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn guard_keeps_its_session_alive(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let held = one.lock_file("a").await.unwrap();
 
     drop(one);
@@ -173,8 +177,8 @@ async fn guard_keeps_its_session_alive(place: &Place) {
     two.close().await.unwrap();
 }
 
-async fn session_lists_locks_agents_and_tasks(place: &Place) {
-    let one = place.session("one").await.unwrap();
+async fn session_lists_locks_agents_and_tasks(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
     let held = one.lock_file("a").await.unwrap();
     one.create_task("build it").await.unwrap();
 
@@ -187,8 +191,9 @@ async fn session_lists_locks_agents_and_tasks(place: &Place) {
     one.close().await.unwrap();
 }
 
-async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn revoked_lock_is_lost_and_passes_on(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let held = one.lock_file("a").await.unwrap();
 
     let audit = agentcoord::audit::Entry::new("human:ada", "revocation", "lock on a", "it hangs")
@@ -217,13 +222,13 @@ async fn revoked_lock_is_lost_and_passes_on(place: &Place) {
 
 #[test]
 fn blocked_executor_does_not_lose_the_session() {
-    let place = Place::files();
+    let env = TestEnv::sqlite();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .unwrap();
     let ttl = Duration::from_secs(4);
-    let agent = runtime.block_on(place.session("agent").ttl(ttl).into_future()).unwrap();
+    let agent = runtime.block_on(env.session("agent").ttl(ttl).into_future()).unwrap();
     let held = runtime.block_on(agent.lock_file("a").into_future()).unwrap();
 
     // Block the agent's executor for three times the session's TTL.

@@ -9,7 +9,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const IS_ALONE: &str = "AGENTCOORD_TEST_ALONE";
 
@@ -35,10 +35,10 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
     )
     .unwrap();
 
-    for place in [Place::files(), Place::redis()] {
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
         let mut sessions = Vec::new();
         for number in 0..500 {
-            sessions.push(place.session(&format!("agent-{number}")).await.unwrap());
+            sessions.push(env.session(&format!("agent-{number}")).await.unwrap());
         }
 
         // Each session waits, is woken up, and has its lock released in the background.
@@ -57,7 +57,7 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
 
 #[test]
 fn session_does_not_depend_on_the_runtime_of_another() {
-    let place = Place::shared();
+    let env = TestEnv::shared();
     let runtime = || {
         tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -67,9 +67,9 @@ fn session_does_not_depend_on_the_runtime_of_another() {
 
     // The first runtime stays idle, so its sockets don't work.
     let idle = runtime();
-    let first = idle.block_on(place.session("first").into_future()).unwrap();
+    let first = idle.block_on(env.session("first").into_future()).unwrap();
     runtime().block_on(async {
-        let second = place.session("second").await.unwrap();
+        let second = env.session("second").await.unwrap();
         second.create_task("Work").await.unwrap();
         let backends = tokio::try_join!(first.connection().opened(), second.connection().opened()).unwrap();
         assert!(!Arc::ptr_eq(&backends.0, &backends.1));
@@ -79,26 +79,26 @@ fn session_does_not_depend_on_the_runtime_of_another() {
 
 #[tokio::test]
 async fn deleted_workspace_is_recreated() {
-    let place = Place::files();
-    let before = place.session("before").namespace("same").await.unwrap();
+    let env = TestEnv::sqlite();
+    let before = env.session("before").namespace("same").await.unwrap();
     before.create_task("Work").await.unwrap();
-    std::fs::rename(place.dir.path().join("state"), place.dir.path().join("gone")).unwrap();
+    std::fs::rename(env.dir.path().join("state"), env.dir.path().join("gone")).unwrap();
 
-    let after = place.session("after").namespace("same").await.unwrap();
+    let after = env.session("after").namespace("same").await.unwrap();
     assert!(after.claim_task([]).await.unwrap().is_none());
 }
 
 #[tokio::test]
 async fn subscriptions_of_closed_sessions_do_not_pile_up() {
-    let place = Place::redis();
-    let _long_lived = place.session("stays").await.unwrap();
+    let env = TestEnv::redis();
+    let _long_lived = env.session("stays").await.unwrap();
     for _ in 0..30 {
-        let session = place.session("passes").await.unwrap();
+        let session = env.session("passes").await.unwrap();
         session.worker([]).until_empty().run(async |_| Ok(())).await.unwrap();
         session.close().await.unwrap();
     }
 
-    let mut redis = redis::Client::open(place.redis_url.as_deref().unwrap()).unwrap();
+    let mut redis = redis::Client::open(env.redis_url.as_deref().unwrap()).unwrap();
     let channels: Vec<String> = redis::cmd("PUBSUB").arg("CHANNELS").query(&mut redis).unwrap();
     assert!((1..15).contains(&channels.len()), "{channels:?}");
 }
@@ -107,12 +107,10 @@ async fn subscriptions_of_closed_sessions_do_not_pile_up() {
 async fn callers_share_one_connection_attempt_to_a_hung_server() {
     const CALLERS: usize = 20;
     let server = RedisServer::start();
-    let place = Place::shared_at(&server.url());
-    let connection = Connection::open(place.config(), ProcessLifetime::OneShot)
-        .await
-        .unwrap();
+    let env = TestEnv::shared_at(&server.url());
+    let connection = Connection::open(env.config(), ProcessLifetime::OneShot).await.unwrap();
     drop(connection);
-    let connection = Connection::unopened(place.config(), ProcessLifetime::LongRunning).unwrap();
+    let connection = Connection::unopened(env.config(), ProcessLifetime::LongRunning).unwrap();
 
     server.pause();
     let outcomes = join_all((0..CALLERS).map(|_| connection.opened())).await;
@@ -129,10 +127,8 @@ async fn callers_share_one_connection_attempt_to_a_hung_server() {
 async fn temporary_workspace_lasts_as_long_as_its_sessions() {
     let workspace = TempWorkspace::new().unwrap();
     let path = workspace.path().to_owned();
-    let (one, two) = (
-        workspace.session("one").await.unwrap(),
-        workspace.session("two").await.unwrap(),
-    );
+    let one = workspace.session("one").await.unwrap();
+    let two = workspace.session("two").await.unwrap();
     drop(workspace);
 
     one.create_task("Work").await.unwrap();

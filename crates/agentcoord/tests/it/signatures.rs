@@ -12,9 +12,9 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use ssh_key::{Algorithm, HashAlg, LineEnding, PublicKey, Signature, SshSig};
 
 use crate::people::SshKeys;
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     signed_votes_decide_an_approval,
     invalid_votes_are_refused_when_cast_and_when_counted,
     key_cannot_vote_twice_under_different_names,
@@ -43,13 +43,13 @@ const ALLOWED_SIGNERS: &[(&str, &str)] = &[
 ];
 
 impl Fixture {
-    async fn new(place: &Place) -> Self {
+    async fn new(env: &TestEnv) -> Self {
         let keys = SshKeys::new();
         for name in ["ada", "bob", "git", "late", "early", "gone", "authority", "mallory"] {
             keys.generate(name, &["-t", "ed25519"]);
         }
         let approvers = keys.approvers(ALLOWED_SIGNERS, &["gone"]);
-        let agent = place.session("agent").approvers(approvers).await.unwrap();
+        let agent = env.session("agent").approvers(approvers).await.unwrap();
         Self { keys, agent }
     }
 
@@ -102,8 +102,8 @@ fn expect_refusal(result: Result<impl std::fmt::Debug, Error>, expected: &str) -
     }
 }
 
-async fn signed_votes_decide_an_approval(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn signed_votes_decide_an_approval(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let approval = fixture
         .agent
         .request_approval("deployment", "ship 2.0")
@@ -192,8 +192,8 @@ fn invalid_votes(
     ]
 }
 
-async fn invalid_votes_are_refused_when_cast_and_when_counted(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn invalid_votes_are_refused_when_cast_and_when_counted(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let connection = fixture.agent.connection();
     let other = fixture.agent.request_approval("deployment", "ship 1.0").await.unwrap();
     let other = other.look().await.unwrap();
@@ -252,8 +252,8 @@ async fn invalid_votes_are_refused_when_cast_and_when_counted(place: &Place) {
     fixture.agent.close().await.unwrap();
 }
 
-async fn key_cannot_vote_twice_under_different_names(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn key_cannot_vote_twice_under_different_names(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let approval = fixture
         .agent
         .request_approval("deployment", "ship 2.0")
@@ -281,8 +281,8 @@ async fn key_cannot_vote_twice_under_different_names(place: &Place) {
     fixture.agent.close().await.unwrap();
 }
 
-async fn requester_cannot_vote_under_another_name(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn requester_cannot_vote_under_another_name(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let connection = fixture.agent.connection();
     let bob = Actor::Human("bob".to_owned());
     let body = agentcoord::core::approval::RequestApproval::new("deployment", "ship 2.0");
@@ -303,8 +303,8 @@ async fn requester_cannot_vote_under_another_name(place: &Place) {
     fixture.agent.close().await.unwrap();
 }
 
-async fn forged_rejection_is_refused(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn forged_rejection_is_refused(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let approval = fixture.agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let request = approval.look().await.unwrap();
 
@@ -321,8 +321,8 @@ async fn forged_rejection_is_refused(place: &Place) {
 }
 
 /// A request that reuses a key with different terms is refused.
-async fn votes_are_counted_against_the_requested_terms(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn votes_are_counted_against_the_requested_terms(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let strict = || {
         fixture
             .agent
@@ -364,10 +364,10 @@ async fn votes_are_counted_against_the_requested_terms(place: &Place) {
 }
 
 /// Edits a stored approval with a raw database client, bypassing every check.
-async fn rewrite_record(place: &Place, fixture: &Fixture, key: &str, change: impl FnOnce(&mut ApprovalRecord)) {
+async fn rewrite_record(env: &TestEnv, fixture: &Fixture, key: &str, change: impl FnOnce(&mut ApprovalRecord)) {
     let namespace = fixture.agent.connection().namespace().to_owned();
     let decode_record = |bytes: Vec<u8>| decode::<ApprovalRecord>(&bytes, "approval").unwrap();
-    match &place.redis_url {
+    match &env.redis_url {
         Some(url) => {
             let mut redis = ::redis::Client::open(url.as_str()).unwrap().get_connection().unwrap();
             let name = format!("ac:{{{namespace}}}:1:approval:{key}");
@@ -380,7 +380,7 @@ async fn rewrite_record(place: &Place, fixture: &Fixture, key: &str, change: imp
                 .unwrap();
         }
         None => {
-            let database = place
+            let database = env
                 .dir
                 .path()
                 .join(format!("state/namespaces/{namespace}/agentcoord.db"));
@@ -399,9 +399,9 @@ async fn rewrite_record(place: &Place, fixture: &Fixture, key: &str, change: imp
     }
 }
 
-async fn rewritten_approval_record_is_refused(place: &Place) {
+async fn rewritten_approval_record_is_refused(env: &TestEnv) {
     type Change = fn(&mut ApprovalRecord);
-    let fixture = Fixture::new(place).await;
+    let fixture = Fixture::new(env).await;
     let changes: [(&str, Change); 5] = [
         ("1 of 2", |_| {}),
         ("1 of 2", |a| a.quorum = 1),
@@ -426,7 +426,7 @@ async fn rewritten_approval_record_is_refused(place: &Place) {
         let request = approval.look().await.unwrap();
         fixture.approve("ada", &request).await;
 
-        rewrite_record(place, &fixture, approval.id(), |record| {
+        rewrite_record(env, &fixture, approval.id(), |record| {
             change(record);
             record.status = ApprovalStatus::Approved;
         })
@@ -444,7 +444,7 @@ async fn rewritten_approval_record_is_refused(place: &Place) {
             .quorum(2)
             .await
             .unwrap();
-        rewrite_record(place, &fixture, approval.id(), change).await;
+        rewrite_record(env, &fixture, approval.id(), change).await;
         expect_refusal(
             fixture.agent.approval(approval.id()).decision().await,
             "digest_mismatch",
@@ -454,8 +454,8 @@ async fn rewritten_approval_record_is_refused(place: &Place) {
     fixture.agent.close().await.unwrap();
 }
 
-async fn revoking_a_key_takes_effect_immediately(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn revoking_a_key_takes_effect_immediately(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let approval = fixture.agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let request = approval.look().await.unwrap();
     fixture.approve("ada", &request).await;
@@ -466,8 +466,8 @@ async fn revoking_a_key_takes_effect_immediately(place: &Place) {
     fixture.agent.close().await.unwrap();
 }
 
-async fn unreadable_approver_list_accepts_no_votes(place: &Place) {
-    let fixture = Fixture::new(place).await;
+async fn unreadable_approver_list_accepts_no_votes(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
     let approval = fixture.agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let request = approval.look().await.unwrap();
     let ballot = fixture.signed_approval("ada", &request);
@@ -504,7 +504,7 @@ async fn unreadable_approver_list_accepts_no_votes(place: &Place) {
 /// For every key type, signatures are accepted exactly when `ssh-keygen` accepts them.
 #[tokio::test]
 async fn signature_verification_agrees_with_ssh_keygen() {
-    let place = Place::files();
+    let env = TestEnv::sqlite();
     let keys = SshKeys::new();
     let kinds: [(&str, &[&str]); 6] = [
         ("ed", &["-t", "ed25519"]),
@@ -533,7 +533,7 @@ async fn signature_verification_agrees_with_ssh_keygen() {
         ("out", "out"),
     ];
     let approvers = keys.approvers(&lines, &["out"]);
-    let agent = place.session("agent").approvers(approvers.clone()).await.unwrap();
+    let agent = env.session("agent").approvers(approvers.clone()).await.unwrap();
 
     let mut accepted = 0;
     for name in [
@@ -564,11 +564,12 @@ async fn signature_verification_agrees_with_ssh_keygen() {
 
 #[tokio::test]
 async fn approvers_are_refused_on_a_connection_without_them() {
-    let (place, keys) = (Place::files(), SshKeys::new());
+    let env = TestEnv::sqlite();
+    let keys = SshKeys::new();
     keys.generate("ada", &["-t", "ed25519"]);
-    let connection = place.session("first").await.unwrap().connection().clone();
+    let connection = env.session("first").await.unwrap().connection().clone();
 
-    let second = place
+    let second = env
         .session("second")
         .approvers(keys.approvers(&[("ada", "ada")], &[]))
         .on(connection)
@@ -582,11 +583,11 @@ async fn approvers_are_refused_on_a_connection_without_them() {
 /// The refusal also suggests a key type to use instead.
 #[tokio::test]
 async fn unsupported_key_type_is_named_in_the_refusal() {
-    let place = Place::files();
+    let env = TestEnv::sqlite();
     let keys = SshKeys::new();
     keys.generate("p521", &["-t", "ecdsa", "-b", "521"]);
     let approvers = keys.approvers(&[("ada", "p521")], &[]);
-    let agent = place.session("agent").approvers(approvers.clone()).await.unwrap();
+    let agent = env.session("agent").approvers(approvers.clone()).await.unwrap();
 
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let request = approval.look().await.unwrap();
@@ -606,7 +607,7 @@ async fn unsupported_key_type_is_named_in_the_refusal() {
 /// The security key is simulated, so this also checks that `ssh-keygen` accepts its signatures.
 #[tokio::test]
 async fn security_key_signature_counts_only_if_touched() {
-    let place = Place::files();
+    let env = TestEnv::sqlite();
     let keys = SshKeys::new();
 
     let pair = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
@@ -622,7 +623,7 @@ async fn security_key_signature_counts_only_if_touched() {
     std::fs::write(keys.key_path("sk").with_extension("pub"), public.to_openssh().unwrap()).unwrap();
 
     let approvers = keys.approvers(&[("ada", "sk")], &[]);
-    let agent = place.session("agent").approvers(approvers.clone()).await.unwrap();
+    let agent = env.session("agent").approvers(approvers.clone()).await.unwrap();
     let approval = agent.request_approval("deployment", "ship 2.0").await.unwrap();
     let request = approval.look().await.unwrap();
     let text = statement(agent.connection().namespace(), &request, Verdict::Approve);

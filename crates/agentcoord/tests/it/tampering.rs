@@ -130,7 +130,8 @@ impl RawStore {
 
     /// Recomputes every seal to match the stored entries.
     fn recompute(&mut self, entries: u64) -> Head {
-        let (mut head, mut hashes) = (Head::START, String::new());
+        let mut head = Head::START;
+        let mut hashes = String::new();
         for seq in 1..=entries {
             let record = self.entry(seq);
             head = head.then(record.at, &record.entry);
@@ -238,7 +239,7 @@ impl Fixture {
 }
 
 /// Defines tests that run on both backends.
-macro_rules! on_both {
+macro_rules! tampering_tests {
     ($($(#[$doc:meta])* async fn $name:ident($fixture:ident: Fixture) $body:block)+) => {
         $($(#[$doc])* #[tokio::test] async fn $redis_key() {
             for kind in [EngineKind::Files, EngineKind::Redis] {
@@ -250,7 +251,7 @@ macro_rules! on_both {
     };
 }
 
-on_both! {
+tampering_tests! {
     async fn untouched_log_verifies(fixture: Fixture) {
         let anchor = fixture.anchor().await;
         fixture.connection.run(&Actor::System, AppendAudit { entry: "{}".to_owned() }).await.unwrap();
@@ -486,8 +487,8 @@ async fn seals_survive_a_backend_switch() {
 
 #[tokio::test]
 async fn leader_seals_new_entries() {
-    let place = crate::place::Place::files();
-    let one = place.session("one").await.unwrap();
+    let env = crate::place::TestEnv::sqlite();
+    let one = env.session("one").await.unwrap();
     let seq = one.log_decision("design", "seals", "because").await.unwrap();
 
     let store = one.store().await.unwrap();

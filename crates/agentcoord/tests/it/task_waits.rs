@@ -9,9 +9,9 @@ use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, Outcom
 use agentcoord_testkit::{TEST_TIMEOUT, size};
 use tokio::task::JoinHandle;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     outcomes_come_back_in_input_order_and_only_result_fails,
     wait_outlasts_retries_but_not_a_redrive,
     any_and_timeout_return_the_rest_as_unfinished,
@@ -55,11 +55,13 @@ pub(crate) fn outcome_names(outcomes: &[TaskOutcome]) -> Vec<&str> {
     outcomes.iter().map(|outcome| outcome.kind.word()).collect()
 }
 
-async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
-    let worker = place.session("worker").await.unwrap();
-    let (sum, empty) = (add_task(&coord, "sum").await, add_task(&coord, "empty").await);
-    let (broken, dropped) = (add_task(&coord, "broken").await, add_task(&coord, "dropped").await);
+async fn outcomes_come_back_in_input_order_and_only_result_fails(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
+    let worker = env.session("worker").await.unwrap();
+    let sum = add_task(&coord, "sum").await;
+    let empty = add_task(&coord, "empty").await;
+    let broken = add_task(&coord, "broken").await;
+    let dropped = add_task(&coord, "dropped").await;
     let ids = [&dropped, &sum, &broken, &empty, &sum];
     let wait = start_waiting(&coord, &ids).await;
 
@@ -83,14 +85,12 @@ async fn outcomes_come_back_in_input_order_and_only_result_fails(place: &Place) 
     );
     assert_eq!(outcomes[3].result::<Option<u8>>().unwrap(), None);
 
-    let connection = Connection::open(place.config(), ProcessLifetime::OneShot)
-        .await
-        .unwrap();
+    let connection = Connection::open(env.config(), ProcessLifetime::OneShot).await.unwrap();
     assert_eq!(connection.wait_tasks(ids).await.unwrap(), outcomes);
 }
 
-async fn wait_outlasts_retries_but_not_a_redrive(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn wait_outlasts_retries_but_not_a_redrive(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let flaky = add_task(&coord, NewTask::titled("flaky").max_attempts(2).backoff(Duration::ZERO)).await;
     let slow = add_task(&coord, "slow").await;
     let wait = start_waiting(&coord, &[&flaky, &slow]).await;
@@ -113,9 +113,10 @@ async fn wait_outlasts_retries_but_not_a_redrive(place: &Place) {
     assert_eq!(second_wait.await.unwrap()[0].result::<u8>().unwrap(), 1);
 }
 
-async fn any_and_timeout_return_the_rest_as_unfinished(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
-    let (slow, fast) = (add_task(&coord, "slow").await, add_task(&coord, "fast").await);
+async fn any_and_timeout_return_the_rest_as_unfinished(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
+    let slow = add_task(&coord, "slow").await;
+    let fast = add_task(&coord, "fast").await;
     let any = tokio::spawn(coord.wait_tasks([&slow, &fast]).any().into_future());
     let abandoned = start_waiting(&coord, &[&slow, &fast]).await;
     abandoned.abort();
@@ -144,8 +145,8 @@ pub(crate) async fn create_chain<const N: usize>(coord: &CoordinationClient) -> 
     ids.try_into().unwrap()
 }
 
-async fn lost_ancestor_makes_a_task_unreachable(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn lost_ancestor_makes_a_task_unreachable(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let [first, second, _, last] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&last]).await;
 
@@ -164,8 +165,8 @@ async fn lost_ancestor_makes_a_task_unreachable(place: &Place) {
     assert!(!outcome.is_finished());
 }
 
-async fn settled_task_shields_its_dependents_from_its_ancestors(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn settled_task_shields_its_dependents_from_its_ancestors(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let [first, second, third, last] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&last]).await;
 
@@ -183,8 +184,8 @@ pub(crate) async fn prune(coord: &CoordinationClient) {
     while coord.connection().run(&Actor::System, everything).await.unwrap().more {}
 }
 
-async fn pruned_results_are_never_null(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn pruned_results_are_never_null(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let [part, join] = create_chain(&coord).await;
     complete(&coord, &part, 7).await;
     let task = coord.claim_task_by_id(&join).await.unwrap();
@@ -198,8 +199,8 @@ async fn pruned_results_are_never_null(place: &Place) {
     assert!(matches!(coord.wait_task(&part).await, Err(Error::NotFound { .. })));
 }
 
-async fn bad_ids_fail_before_waiting(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn bad_ids_fail_before_waiting(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     // Two of 17 IDs start with the same digit.
     let tasks = coord.create_tasks((0..17).map(|_| "open".into()).collect());
     let mut ids: Vec<_> = tasks.await.unwrap().into_iter().map(|task| task.key).collect();
@@ -213,8 +214,8 @@ async fn bad_ids_fail_before_waiting(place: &Place) {
     assert_eq!(coord.wait_tasks(&ids[..0]).any().await.unwrap(), []);
 }
 
-async fn join_task_reads_its_inputs_in_creation_order(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn join_task_reads_its_inputs_in_creation_order(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let parts = coord.create_tasks((0..40).map(|_| "part".into()).collect());
     let parts = parts.await.unwrap();
     let join = add_task(&coord, NewTask::titled("join").depends_on_all(&parts)).await;
@@ -228,8 +229,8 @@ async fn join_task_reads_its_inputs_in_creation_order(place: &Place) {
     assert_eq!(numbers, Vec::from_iter(0..40));
 }
 
-async fn every_option_has_a_setter(place: &Place) {
-    let coord = place.session("planner").await.unwrap();
+async fn every_option_has_a_setter(env: &TestEnv) {
+    let coord = env.session("planner").await.unwrap();
     let minute = Duration::from_secs(60);
     let task = NewTask::titled("Deploy").description("to production").requires("prod");
     let task = task.max_attempts(5).backoff(minute).lease(2 * minute).delay(minute);
@@ -248,9 +249,9 @@ async fn every_option_has_a_setter(place: &Place) {
 
 #[tokio::test]
 async fn all_waits_share_one_follower_that_stops_with_the_last() {
-    let place = Place::shared();
-    let coord = place.session("planner").await.unwrap();
-    let redis = ::redis::Client::open(place.redis_url.as_deref().unwrap()).unwrap();
+    let env = TestEnv::shared();
+    let coord = env.session("planner").await.unwrap();
+    let redis = ::redis::Client::open(env.redis_url.as_deref().unwrap()).unwrap();
     let followers = || {
         let mut connection = redis.get_connection().unwrap();
         let clients: String = ::redis::cmd("CLIENT").arg("LIST").query(&mut connection).unwrap();

@@ -14,7 +14,7 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::Barrier;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::show_task;
 
 const SLOTS: usize = 6;
@@ -22,7 +22,7 @@ const SLOTS: usize = 6;
 /// A worker behind a proxy that holds its batches back, and a lead that's connected directly.
 struct Fixture {
     _server: RedisServer,
-    _place: Place,
+    _env: TestEnv,
     proxy: Arc<FaultProxy>,
     lead: CoordinationClient,
     agent: CoordinationClient,
@@ -35,9 +35,9 @@ impl Fixture {
     async fn new() -> Self {
         let server = RedisServer::start();
         let proxy = Arc::new(FaultProxy::start(server.port()));
-        let place = Place::on(&server.url());
-        let lead = place.session("lead").await.unwrap();
-        let agent = place
+        let env = TestEnv::with_redis_at(&server.url());
+        let lead = env.session("lead").await.unwrap();
+        let agent = env
             .session("worker")
             .redis_url(proxy.url())
             .patience(Duration::from_secs(60))
@@ -51,7 +51,7 @@ impl Fixture {
 
         Self {
             _server: server,
-            _place: place,
+            _env: env,
             proxy,
             lead,
             agent,
@@ -64,16 +64,20 @@ impl Fixture {
     ///
     /// Two batches of one completion each are in flight by the time the other handlers return.
     fn work(&self, limit: usize) -> impl Future<Output = Result<WorkerSummary>> + use<> {
-        let (finished, barrier) = (Arc::clone(&self.finished), Arc::new(Barrier::new(SLOTS)));
-        let (proxy, positions) = (Arc::clone(&self.proxy), Arc::new(AtomicUsize::new(0)));
+        let finished = Arc::clone(&self.finished);
+        let barrier = Arc::new(Barrier::new(SLOTS));
+        let proxy = Arc::clone(&self.proxy);
+        let positions = Arc::new(AtomicUsize::new(0));
 
         self.agent
             .worker([])
             .concurrency(SLOTS)
             .limit(limit as u64)
             .run(move |task| {
-                let (finished, barrier) = (Arc::clone(&finished), Arc::clone(&barrier));
-                let (proxy, position) = (Arc::clone(&proxy), positions.fetch_add(1, Ordering::SeqCst));
+                let finished = Arc::clone(&finished);
+                let barrier = Arc::clone(&barrier);
+                let proxy = Arc::clone(&proxy);
+                let position = positions.fetch_add(1, Ordering::SeqCst);
                 async move {
                     barrier.wait().await;
                     while (position > 0 && proxy.held() == 0) || (position > 1 && finished.load(Ordering::SeqCst) < 2) {
@@ -124,10 +128,10 @@ async fn queued_completions_are_batched_and_get_their_own_results() {
         fixture.lead.cancel_task(&fixture.keys[SLOTS - 1], None).await.unwrap();
         fixture.proxy.release_requests();
     };
-    let (worked, ()) = tokio::join!(fixture.work(SLOTS), releasing);
+    let (summary, ()) = tokio::join!(fixture.work(SLOTS), releasing);
 
     assert_eq!(
-        worked.unwrap(),
+        summary.unwrap(),
         WorkerSummary {
             completed: SLOTS as u64 - 1,
             lost: 1,
@@ -146,12 +150,12 @@ async fn dropped_worker_records_completions_in_flight_and_releases_the_rest() {
     let fixture = Fixture::new().await;
 
     tokio::select! {
-        worked = fixture.work(SLOTS) => panic!("the worker has ended: {worked:?}"),
+        summary = fixture.work(SLOTS) => panic!("the worker has ended: {summary:?}"),
         () = fixture.wait_until_slots_block() => {}
     }
     fixture.proxy.release_requests();
 
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         let mut tasks = Vec::new();
         for key in &fixture.keys {
@@ -165,7 +169,7 @@ async fn dropped_worker_records_completions_in_flight_and_releases_the_rest() {
         {
             break;
         }
-        assert!(Instant::now() < give_up, "{tasks:?}");
+        assert!(Instant::now() < deadline, "{tasks:?}");
     }
 }
 
@@ -189,9 +193,9 @@ async fn worker_stops_when_evicted_with_completions_queued() {
             .unwrap();
         fixture.proxy.release_requests();
     };
-    let (worked, ()) = tokio::join!(fixture.work(SLOTS + 1), evicting);
+    let (summary, ()) = tokio::join!(fixture.work(SLOTS + 1), evicting);
 
-    assert!(matches!(worked, Err(Error::Stale { .. })), "{worked:?}");
+    assert!(matches!(summary, Err(Error::Stale { .. })), "{summary:?}");
     for key in &fixture.keys {
         assert_eq!(fixture.show(key).await.task.status, TaskStatus::Pending);
     }

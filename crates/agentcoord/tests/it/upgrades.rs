@@ -143,13 +143,15 @@ fn sqlite_upgrade_survives_a_kill_at_any_failpoint() {
 #[tokio::test]
 async fn redis_upgrade_survives_a_kill_at_any_failpoint() {
     let start = || RedisServer::start_from_dump(&fixture_path("shared/dump.rdb"));
-    let (undisturbed, host) = (start(), tempfile::tempdir().unwrap());
+    let undisturbed = start();
+    let host = tempfile::tempdir().unwrap();
     assert_opens(host.path(), Some(&undisturbed));
     let expected = redis_snapshot(&undisturbed).await;
     assert!(expected.records.len() > 30, "{}", expected.records.len());
 
     for point in failpoint::UPGRADE_OF_REDIS {
-        let (server, host) = (start(), tempfile::tempdir().unwrap());
+        let server = start();
+        let host = tempfile::tempdir().unwrap();
         assert_killed_at(host.path(), Some(&server), point);
 
         // Delete the upgrade lease instead of waiting for it to expire.

@@ -4,11 +4,11 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, SettleTask};
 use agentcoord::{Connection, CoordinationClient, NewTask, ProcessLifetime};
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Completes three tasks through a connection that's configured to keep only one.
-async fn connect_with_history(place: &Place) -> Connection {
-    let mut config = place.config();
+async fn connect_with_history(env: &TestEnv) -> Connection {
+    let mut config = env.config();
     config.retention.keep = 1;
     let connection = Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
 
@@ -39,10 +39,10 @@ async fn repository_settings_keep_history_from_a_process_that_ignores_them() {
         ("retained = 0", 1),
         ("not a settings file", 3),
     ] {
-        let place = Place::files();
-        let connection = connect_with_history(&place).await;
+        let env = TestEnv::sqlite();
+        let connection = connect_with_history(&env).await;
 
-        let directory = place.dir.path().join(".agentcoord");
+        let directory = env.dir.path().join(".agentcoord");
         std::fs::create_dir(&directory).unwrap();
         std::fs::write(directory.join("config.toml"), settings).unwrap();
 
@@ -52,15 +52,15 @@ async fn repository_settings_keep_history_from_a_process_that_ignores_them() {
 
 #[tokio::test]
 async fn raised_retention_limit_outlasts_its_session() {
-    let place = Place::files();
-    let mut config = place.config();
+    let env = TestEnv::sqlite();
+    let mut config = env.config();
     config.retention.keep *= 2;
     let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
-    let session = CoordinationClient::session("archivist").dir(place.dir.path());
+    let session = CoordinationClient::session("archivist").dir(env.dir.path());
     session.on(connection).await.unwrap().close().await.unwrap();
 
-    let recorded = std::fs::read_dir(place.config().state_dir.join("namespaces")).unwrap();
+    let recorded = std::fs::read_dir(env.config().state_dir.join("namespaces")).unwrap();
     let files: Vec<_> = recorded.map(|entry| entry.unwrap().path().join("retention")).collect();
     let recorded: serde_json::Value = serde_json::from_slice(&std::fs::read(&files[0]).unwrap()).unwrap();
-    assert_eq!(recorded["keep"], 2 * place.config().retention.keep);
+    assert_eq!(recorded["keep"], 2 * env.config().retention.keep);
 }

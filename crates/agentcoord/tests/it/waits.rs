@@ -14,9 +14,9 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::task::JoinSet;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
-on_both_engines!(
+on_both_backends!(
     long_wait_does_not_block_other_requests,
     client_can_have_more_waits_than_the_replay_window,
     wait_dropped_after_many_requests_is_withdrawn,
@@ -45,11 +45,9 @@ async fn create_tasks(client: &CoordinationClient, tasks: usize) -> Vec<String> 
     keys
 }
 
-async fn long_wait_does_not_block_other_requests(place: &Place) {
-    let (holder, agent) = (
-        place.session("holder").await.unwrap(),
-        place.session("agent").await.unwrap(),
-    );
+async fn long_wait_does_not_block_other_requests(env: &TestEnv) {
+    let holder = env.session("holder").await.unwrap();
+    let agent = env.session("agent").await.unwrap();
     let held = holder.lock_file("a").await.unwrap();
 
     let others = async {
@@ -72,11 +70,9 @@ async fn long_wait_does_not_block_other_requests(place: &Place) {
     holder.close().await.unwrap();
 }
 
-async fn client_can_have_more_waits_than_the_replay_window(place: &Place) {
-    let (lead, agent) = (
-        place.session("lead").await.unwrap(),
-        Arc::new(place.session("agent").await.unwrap()),
-    );
+async fn client_can_have_more_waits_than_the_replay_window(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let agent = Arc::new(env.session("agent").await.unwrap());
     let waits = usize::try_from(REPLAY_WINDOW).unwrap() + 50;
 
     let mut claims = JoinSet::new();
@@ -100,11 +96,9 @@ async fn client_can_have_more_waits_than_the_replay_window(place: &Place) {
     lead.close().await.unwrap();
 }
 
-async fn wait_dropped_after_many_requests_is_withdrawn(place: &Place) {
-    let (holder, agent) = (
-        place.session("holder").await.unwrap(),
-        place.session("agent").await.unwrap(),
-    );
+async fn wait_dropped_after_many_requests_is_withdrawn(env: &TestEnv) {
+    let holder = env.session("holder").await.unwrap();
+    let agent = env.session("agent").await.unwrap();
     let held = holder.lock_file("a").await.unwrap();
 
     with_timeout(async {
@@ -118,7 +112,7 @@ async fn wait_dropped_after_many_requests_is_withdrawn(place: &Place) {
     })
     .await;
 
-    let root = place.dir.path().canonicalize().unwrap();
+    let root = env.dir.path().canonicalize().unwrap();
     let path = lock_path(&root, &root, "a").unwrap();
     let store = holder.store().await.unwrap();
     assert!(store.at(&path).await.unwrap().waiters.is_empty());
@@ -136,9 +130,9 @@ async fn wait_dropped_after_many_requests_is_withdrawn(place: &Place) {
 async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::shared_at(&server.url());
-    let direct = place.session("near").await.unwrap();
-    let proxied = place
+    let env = TestEnv::shared_at(&server.url());
+    let direct = env.session("near").await.unwrap();
+    let proxied = env
         .session("far")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(100))
@@ -168,9 +162,9 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
 async fn task_created_while_subscribing_is_claimed_immediately() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
-    let lead = place.session("lead").await.unwrap();
-    let agent = Arc::new(place.session("agent").redis_url(proxy.url()).await.unwrap());
+    let env = TestEnv::with_redis_at(&server.url());
+    let lead = env.session("lead").await.unwrap();
+    let agent = Arc::new(env.session("agent").redis_url(proxy.url()).await.unwrap());
     let claim = |tag: &'static str| {
         let agent = Arc::clone(&agent);
         tokio::spawn(async move { agent.claim_task([tag]).wait(TEST_TIMEOUT).await })

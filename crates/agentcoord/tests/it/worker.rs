@@ -13,10 +13,10 @@ use serde_json::json;
 use tokio::sync::{Barrier, Notify, mpsc, oneshot};
 
 use crate::child::Process;
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::show_task;
 
-on_both_engines!(
+on_both_backends!(
     worker_runs_new_tasks_and_stores_their_results,
     handler_error_or_panic_fails_the_task,
     oversized_result_is_truncated,
@@ -55,11 +55,9 @@ impl Drop for DropSignal {
     }
 }
 
-async fn worker_runs_new_tasks_and_stores_their_results(place: &Place) {
-    let (lead, agent) = (
-        place.session("lead").await.unwrap(),
-        place.session("worker").await.unwrap(),
-    );
+async fn worker_runs_new_tasks_and_stores_their_results(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let agent = env.session("worker").await.unwrap();
 
     let worker = agent.worker(["t"]).limit(3).run(|task| async move {
         let number: u64 = task.payload()?;
@@ -75,10 +73,10 @@ async fn worker_runs_new_tasks_and_stores_their_results(place: &Place) {
         }
         keys
     };
-    let (worked, keys) = tokio::join!(worker, creating);
+    let (summary, keys) = tokio::join!(worker, creating);
 
     assert_eq!(
-        worked.unwrap(),
+        summary.unwrap(),
         WorkerSummary {
             completed: 3,
             ..WorkerSummary::default()
@@ -92,8 +90,8 @@ async fn worker_runs_new_tasks_and_stores_their_results(place: &Place) {
     }
 }
 
-async fn handler_error_or_panic_fails_the_task(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn handler_error_or_panic_fails_the_task(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["done", "fatal", "retry", "panic"]).await;
 
     let handler = |task: Arc<Task>| async move {
@@ -105,10 +103,10 @@ async fn handler_error_or_panic_fails_the_task(place: &Place) {
         }
         Ok(())
     };
-    let worked = agent.worker([]).limit(6).run(handler).await.unwrap();
+    let summary = agent.worker([]).limit(6).run(handler).await.unwrap();
 
     assert_eq!(
-        worked,
+        summary,
         WorkerSummary {
             completed: 3,
             retried: 2,
@@ -134,24 +132,24 @@ async fn handler_error_or_panic_fails_the_task(place: &Place) {
     );
 }
 
-async fn oversized_result_is_truncated(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn oversized_result_is_truncated(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["talkative"]).await;
 
-    let worked = agent
+    let summary = agent
         .worker([])
         .limit(1)
         .run(|_| async { Ok("x".repeat(1 << 20)) })
         .await
         .unwrap();
 
-    assert_eq!(worked.completed, 1);
+    assert_eq!(summary.completed, 1);
     let result = show_task(&agent, &keys[0]).await.result.unwrap();
     assert!(result.starts_with("\"xxx") && result.ends_with("x [truncated]\""));
 }
 
-async fn until_empty_waits_for_its_snoozed_tasks(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn until_empty_waits_for_its_snoozed_tasks(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["rate limited"]).await;
     let calls = Arc::new(AtomicUsize::new(0));
 
@@ -164,14 +162,14 @@ async fn until_empty_waits_for_its_snoozed_tasks(place: &Place) {
             Ok(task.attempt())
         }
     });
-    let worked = worker.await.unwrap();
+    let summary = worker.await.unwrap();
 
-    assert_eq!((worked.released, worked.retried, worked.completed), (5, 0, 1));
+    assert_eq!((summary.released, summary.retried, summary.completed), (5, 0, 1));
     assert_eq!(show_task(&agent, &keys[0]).await.result.as_deref(), Some("1"));
 }
 
-async fn until_empty_retries_its_failed_tasks(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn until_empty_retries_its_failed_tasks(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let with_backoff = |title, max_attempts| NewTask {
         max_attempts,
         backoff: Some(Backoff::from_pause(100)),
@@ -205,10 +203,10 @@ async fn until_empty_retries_its_failed_tasks(place: &Place) {
                 Err(Failure::retry("no luck"))
             }
         });
-    let worked = worker.await.unwrap();
+    let summary = worker.await.unwrap();
 
     assert_eq!(
-        worked,
+        summary,
         WorkerSummary {
             completed: 1,
             retried: 2,
@@ -235,11 +233,9 @@ async fn until_empty_retries_its_failed_tasks(place: &Place) {
     );
 }
 
-async fn until_empty_stops_when_another_agent_claims_the_retry(place: &Place) {
-    let (one, two) = (
-        place.session("one").await.unwrap(),
-        Arc::new(place.session("two").await.unwrap()),
-    );
+async fn until_empty_stops_when_another_agent_claims_the_retry(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = Arc::new(env.session("two").await.unwrap());
     let task = NewTask {
         backoff: Some(Backoff::from_pause(100)),
         ..NewTask::titled("fails once")
@@ -251,7 +247,8 @@ async fn until_empty_stops_when_another_agent_claims_the_retry(place: &Place) {
     let other = Arc::clone(&two);
 
     let worker = one.worker([]).until_empty().run(move |_| {
-        let (started_tx, other) = (started_tx.lock().unwrap().take(), Arc::clone(&other));
+        let started_tx = started_tx.lock().unwrap().take();
+        let other = Arc::clone(&other);
         async move {
             started_tx.expect("the other one gets the retry").send(()).unwrap();
             while other.store().await?.now().await?.0.task_waiters == 0 {}
@@ -263,10 +260,10 @@ async fn until_empty_stops_when_another_agent_claims_the_retry(place: &Place) {
         two.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap()
     };
 
-    let (worked, task) = tokio::join!(worker, waiting);
+    let (summary, task) = tokio::join!(worker, waiting);
 
     assert_eq!(
-        worked.unwrap(),
+        summary.unwrap(),
         WorkerSummary {
             retried: 1,
             ..WorkerSummary::default()
@@ -276,8 +273,8 @@ async fn until_empty_stops_when_another_agent_claims_the_retry(place: &Place) {
     task.complete(()).await.unwrap();
 }
 
-async fn concurrency_limit_is_reached_but_not_exceeded(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn concurrency_limit_is_reached_but_not_exceeded(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     create_tasks(&agent, &["a"; 12]).await;
     let barrier = Arc::new(Barrier::new(4));
     let running = Arc::new(AtomicUsize::new(0));
@@ -285,7 +282,9 @@ async fn concurrency_limit_is_reached_but_not_exceeded(place: &Place) {
     let peak = Arc::clone(&max_running);
 
     let worker = agent.worker([]).concurrency(4).until_empty().run(move |_| {
-        let (barrier, running, peak) = (Arc::clone(&barrier), Arc::clone(&running), Arc::clone(&peak));
+        let barrier = Arc::clone(&barrier);
+        let running = Arc::clone(&running);
+        let peak = Arc::clone(&peak);
         async move {
             peak.fetch_max(running.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
             // No handler continues until four have started.
@@ -299,8 +298,8 @@ async fn concurrency_limit_is_reached_but_not_exceeded(place: &Place) {
     assert_eq!(max_running.load(Ordering::SeqCst), 4);
 }
 
-async fn stopped_worker_finishes_running_tasks_and_claims_no_more(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn stopped_worker_finishes_running_tasks_and_claims_no_more(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["first", "second"]).await;
     let (stop, stopped) = oneshot::channel::<()>();
     let stop = Mutex::new(Some(stop));
@@ -333,19 +332,21 @@ async fn stopped_worker_finishes_running_tasks_and_claims_no_more(place: &Place)
     );
 }
 
-async fn running_tasks_are_released_after_the_grace_period(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn running_tasks_are_released_after_the_grace_period(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["endless"]).await;
     let started = Arc::new(Notify::new());
     let (guard, mut dropped) = DropSignal::new();
-    let (notifier, guard) = (Arc::clone(&started), Mutex::new(Some(guard)));
+    let notifier = Arc::clone(&started);
+    let guard = Mutex::new(Some(guard));
 
     let worker = agent
         .worker([])
         .until(async move { started.notified().await })
         .grace(Duration::from_millis(20))
         .run(move |_| {
-            let (notifier, guard) = (Arc::clone(&notifier), guard.lock().unwrap().take());
+            let notifier = Arc::clone(&notifier);
+            let guard = guard.lock().unwrap().take();
             async move {
                 notifier.notify_one();
                 std::future::pending::<()>().await;
@@ -373,8 +374,9 @@ async fn running_tasks_are_released_after_the_grace_period(place: &Place) {
     );
 }
 
-async fn dropped_worker_releases_running_tasks(place: &Place) {
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+async fn dropped_worker_releases_running_tasks(env: &TestEnv) {
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
     let keys = create_tasks(&one, &["endless"]).await;
 
     let (started_tx, mut started_rx) = mpsc::channel(1);
@@ -396,8 +398,8 @@ async fn dropped_worker_releases_running_tasks(place: &Place) {
     task.complete(()).await.unwrap();
 }
 
-async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn lost_claim_drops_the_handler_and_writes_nothing(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["hangs"]).await;
     let (guard, dropped) = DropSignal::new();
     let guard = Mutex::new(Some(guard));
@@ -425,9 +427,9 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
     dropped.await.expect("the handler is dropped");
 
     // This worker has no lease, so it completes the task however slow the machine is.
-    let worked = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
+    let summary = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
     assert_eq!(
-        worked,
+        summary,
         WorkerSummary {
             completed: 1,
             ..WorkerSummary::default()
@@ -437,12 +439,12 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(place: &Place) {
     assert_eq!((task.status, task.crashes), (TaskStatus::Completed, 2));
 }
 
-async fn completion_counts_even_if_the_next_claim_is_too_complex(place: &Place) {
-    let lead = Arc::new(place.session("lead").await.unwrap());
+async fn completion_counts_even_if_the_next_claim_is_too_complex(env: &TestEnv) {
+    let lead = Arc::new(env.session("lead").await.unwrap());
     let capabilities: Vec<String> = (0..16).map(|n| format!("can {n:02}")).collect();
     let capable = capabilities
         .iter()
-        .fold(place.session("clever"), agentcoord::SessionBuilder::capability)
+        .fold(env.session("clever"), agentcoord::SessionBuilder::capability)
         .await
         .unwrap();
     let keys = create_tasks(&lead, &["done"]).await;
@@ -464,7 +466,8 @@ async fn completion_counts_even_if_the_next_claim_is_too_complex(place: &Place) 
 
     let handler_lead = Arc::clone(&lead);
     let worker = capable.worker([]).until_empty().run(move |_| {
-        let (lead, tasks) = (Arc::clone(&handler_lead), tasks.lock().unwrap().take().unwrap());
+        let lead = Arc::clone(&handler_lead);
+        let tasks = tasks.lock().unwrap().take().unwrap();
         async move {
             lead.create_tasks(tasks).await?;
             Ok(())
@@ -490,8 +493,8 @@ async fn outcome_is_counted_even_if_its_response_is_lost() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
     // With no time to retry, the first lost response leaves the outcome unknown.
-    let place = Place::on(&server.url());
-    let agent = place
+    let env = TestEnv::with_redis_at(&server.url());
+    let agent = env
         .session("worker")
         .redis_url(proxy.url())
         .patience(Duration::ZERO)
@@ -523,27 +526,27 @@ async fn outcome_is_counted_even_if_its_response_is_lost() {
     assert!(proxy.cuts() >= 2, "both responses were lost");
 }
 
-async fn worker_stops_when_its_session_ends(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn worker_stops_when_its_session_ends(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
 
     let worker = agent.worker([]).concurrency(2).run(|_| async { Ok(()) });
-    let (worked, closed) = tokio::join!(worker, agent.close());
+    let (summary, closed) = tokio::join!(worker, agent.close());
     closed.unwrap();
 
-    assert!(matches!(worked, Err(Error::Stale { .. })), "{worked:?}");
+    assert!(matches!(summary, Err(Error::Stale { .. })), "{summary:?}");
 }
 
-async fn killed_workers_task_is_retried_elsewhere(place: &Place) {
-    let here = place.session("here").await.unwrap();
-    let mut process = Process::start(place, "there", Duration::from_secs(30));
+async fn killed_workers_task_is_retried_elsewhere(env: &TestEnv) {
+    let here = env.session("here").await.unwrap();
+    let mut process = Process::start(env, "there", Duration::from_secs(30));
     let keys = create_tasks(&here, &["rescued"]).await;
     assert_eq!(process.send("work"), keys[0], "the other process has claimed the task");
 
     let worker = here.worker([]).limit(1).run(|task| async move { Ok(task.attempt()) });
     let killing = async { process.kill() };
-    let (worked, ()) = tokio::join!(worker, killing);
+    let (summary, ()) = tokio::join!(worker, killing);
 
-    assert_eq!(worked.unwrap().completed, 1);
+    assert_eq!(summary.unwrap().completed, 1);
     let detail = show_task(&here, &keys[0]).await;
     assert_eq!((detail.task.crashes, detail.result.as_deref()), (1, Some("1")));
     assert_eq!(detail.task.name.as_deref(), Some("here"));

@@ -9,11 +9,11 @@ use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus}
 use agentcoord::{CoordinationClient, Failure, NewTask, Task, WorkerSummary};
 use tokio::sync::mpsc;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::show_task;
 use crate::worker::create_tasks;
 
-on_both_engines!(
+on_both_backends!(
     handler_that_settles_its_own_task_keeps_running_and_is_counted,
     released_task_is_counted_once_when_another_slot_completes_it,
     handler_is_dropped_when_its_task_is_unassigned,
@@ -21,8 +21,8 @@ on_both_engines!(
     delegated_claim_is_followed_without_a_slot,
 );
 
-async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let lease = Duration::from_secs(1);
     let task = |title| NewTask::titled(title).backoff(Duration::from_secs(3_600));
     let tasks = vec![
@@ -63,13 +63,15 @@ async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(place: &
     assert_eq!(finished.load(Ordering::Relaxed), 5);
 }
 
-async fn released_task_is_counted_once_when_another_slot_completes_it(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn released_task_is_counted_once_when_another_slot_completes_it(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     create_tasks(&agent, &["twice"]).await;
-    let (calls, client) = (AtomicUsize::new(0), agent.clone());
+    let calls = AtomicUsize::new(0);
+    let client = agent.clone();
 
     let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
-        let (is_first, client) = (calls.fetch_add(1, Ordering::Relaxed) == 0, client.clone());
+        let is_first = calls.fetch_add(1, Ordering::Relaxed) == 0;
+        let client = client.clone();
         async move {
             if is_first {
                 task.release().await?;
@@ -83,12 +85,12 @@ async fn released_task_is_counted_once_when_another_slot_completes_it(place: &Pl
         }
     });
 
-    let worked = worker.await.unwrap();
-    assert_eq!((worked.released, worked.completed, worked.lost), (1, 1, 0));
+    let summary = worker.await.unwrap();
+    assert_eq!((summary.released, summary.completed, summary.lost), (1, 1, 0));
 }
 
-async fn handler_is_dropped_when_its_task_is_unassigned(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn handler_is_dropped_when_its_task_is_unassigned(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     create_tasks(&agent, &["taken"]).await;
     let client = agent.clone();
 
@@ -108,17 +110,17 @@ async fn handler_is_dropped_when_its_task_is_unassigned(place: &Place) {
     assert_eq!(worker.await.unwrap().lost, 1);
 }
 
-async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let keys = create_tasks(&agent, &["hangs"]).await;
 
     let worker = agent.worker([]).lease(Duration::from_millis(50)).until_empty();
-    let worked = worker
+    let summary = worker
         .run(|_| std::future::pending::<Result<(), Failure>>())
         .await
         .unwrap();
 
-    assert_eq!((worked.lost, worked.failed), (3, 1));
+    assert_eq!((summary.lost, summary.failed), (3, 1));
     assert_eq!(show_task(&agent, &keys[0]).await.task.status, TaskStatus::Dead);
 }
 
@@ -133,9 +135,9 @@ async fn delegate(from: &CoordinationClient, task: &Task, to: &CoordinationClien
     from.run(request).await.unwrap();
 }
 
-async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
-    let queue = place.session("queue").await.unwrap();
+async fn delegated_claim_is_followed_without_a_slot(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let queue = env.session("queue").await.unwrap();
     let task = |title| NewTask::titled(title).max_attempts(1);
     let created = agent.create_tasks(vec![task("lands"), task("conflicts"), task("last")]);
     let created = created.await.unwrap();
@@ -148,7 +150,9 @@ async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
     let handler_queue = queue.clone();
 
     let worker = agent.worker([]).until_empty().run(move |task| {
-        let (agent, queue, sender) = (handler_agent.clone(), handler_queue.clone(), sender.clone());
+        let agent = handler_agent.clone();
+        let queue = handler_queue.clone();
+        let sender = sender.clone();
         async move {
             if ["lands", "conflicts"].contains(&task.title()) {
                 delegate(&agent, &task, &queue, "queued").await;
@@ -158,7 +162,8 @@ async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
         }
     });
     let landing = async {
-        let (lands, conflicts) = (seen.recv().await.unwrap(), seen.recv().await.unwrap());
+        let lands = seen.recv().await.unwrap();
+        let conflicts = seen.recv().await.unwrap();
         assert_eq!(seen.recv().await.unwrap().title(), "last");
 
         delegate(&queue, &conflicts, &agent, "it conflicts with main").await;
@@ -166,25 +171,26 @@ async fn delegated_claim_is_followed_without_a_slot(place: &Place) {
         let complete = CompleteTask::new(lands.id().to_owned(), id, lands.token(), None);
         queue.run(complete).await.unwrap();
     };
-    let (worked, ()) = tokio::join!(worker, landing);
+    let (summary, ()) = tokio::join!(worker, landing);
 
-    let worked = worked.unwrap();
-    assert_eq!((worked.completed, worked.failed, worked.lost), (3, 1, 0));
+    let summary = summary.unwrap();
+    assert_eq!((summary.completed, summary.failed, summary.lost), (3, 1, 0));
     let error = show_task(&agent, &created[1].key).await.task.record.error;
     assert_eq!(error.as_deref(), Some("it conflicts with main"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn blocking_handler_loses_its_slot_when_its_task_is_cancelled() {
-    for place in [Place::files(), Place::redis()] {
-        let agent = place.session("worker").await.unwrap();
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
+        let agent = env.session("worker").await.unwrap();
         let keys = create_tasks(&agent, &["blocks", "next"]).await;
         let (unblock, blocked) = std::sync::mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));
         let (started_tx, mut started_rx) = mpsc::unbounded_channel();
 
         let worker = agent.worker([]).until_empty().run(move |task| {
-            let (blocked, started_tx) = (Arc::clone(&blocked), started_tx.clone());
+            let blocked = Arc::clone(&blocked);
+            let started_tx = started_tx.clone();
             async move {
                 if task.title() == "blocks" {
                     started_tx.send(()).unwrap();
@@ -197,30 +203,30 @@ async fn blocking_handler_loses_its_slot_when_its_task_is_cancelled() {
             started_rx.recv().await;
             agent.cancel_task(&keys[0], None).await.unwrap();
         };
-        let (worked, ()) = tokio::join!(worker, cancelling);
+        let (summary, ()) = tokio::join!(worker, cancelling);
 
-        let worked = worked.unwrap();
-        assert_eq!((worked.lost, worked.completed), (1, 1));
+        let summary = summary.unwrap();
+        assert_eq!((summary.lost, summary.completed), (1, 1));
         drop(unblock);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn blocking_handler_loses_its_slot_when_its_lease_expires() {
-    for place in [Place::files(), Place::redis()] {
+    for env in [TestEnv::sqlite(), TestEnv::redis()] {
         // It may take a heartbeat to get the runtime's timers going again.
-        let agent = place.session("worker").ttl(Duration::from_secs(6)).await.unwrap();
+        let agent = env.session("worker").ttl(Duration::from_secs(6)).await.unwrap();
         create_tasks(&agent, &["blocks"]).await;
         let (unblock, blocked) = std::sync::mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));
 
         let worker = agent.worker([]).lease(Duration::from_millis(100)).limit(1);
-        let worked = worker.run(move |_| {
+        let summary = worker.run(move |_| {
             let blocked = Arc::clone(&blocked);
             async move { Ok(blocked.lock().unwrap().recv().is_err()) }
         });
 
-        assert_eq!(worked.await.unwrap().lost, 1);
+        assert_eq!(summary.await.unwrap().lost, 1);
         drop(unblock);
     }
 }

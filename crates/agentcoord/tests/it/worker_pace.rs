@@ -9,11 +9,11 @@ use agentcoord::{Failure, NewTask};
 use tokio::sync::Barrier;
 
 use crate::log::Log;
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::show_task;
 use crate::worker::create_tasks;
 
-on_both_engines!(
+on_both_backends!(
     until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks,
     until_empty_leaves_no_link_of_a_chain_behind,
     until_empty_runs_the_subtasks_that_a_running_task_waits_for,
@@ -23,8 +23,8 @@ on_both_engines!(
     task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire,
 );
 
-async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
 
     for limit in [u64::MAX, 5] {
         let setup = create_tasks(&agent, &["setup"]).await;
@@ -33,7 +33,7 @@ async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: 
         let barrier = Arc::new(Barrier::new(4));
 
         let worker = agent.worker([]).concurrency(4).limit(limit).until_empty();
-        let worked = worker.run(move |task| {
+        let summary = worker.run(move |task| {
             let barrier = Arc::clone(&barrier);
             async move {
                 if task.title() == "part" {
@@ -42,12 +42,12 @@ async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(place: 
                 Ok(())
             }
         });
-        assert_eq!(worked.await.unwrap().completed, 5);
+        assert_eq!(summary.await.unwrap().completed, 5);
     }
 }
 
-async fn until_empty_leaves_no_link_of_a_chain_behind(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn until_empty_leaves_no_link_of_a_chain_behind(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let mut last = agent.create_task("link").await.unwrap().key;
     for _ in 1..30 {
         let link = NewTask::titled("link").depends_on(last);
@@ -55,14 +55,14 @@ async fn until_empty_leaves_no_link_of_a_chain_behind(place: &Place) {
     }
 
     let worker = agent.worker([]).concurrency(8).until_empty();
-    let worked = worker.run(|task| async move { Ok(task.attempt()) }).await.unwrap();
+    let summary = worker.run(|task| async move { Ok(task.attempt()) }).await.unwrap();
 
-    assert_eq!(worked.completed, 30);
+    assert_eq!(summary.completed, 30);
     assert_eq!(show_task(&agent, &last).await.result.as_deref(), Some("1"));
 }
 
-async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     create_tasks(&agent, &["parent"]).await;
     let client = agent.clone();
 
@@ -81,9 +81,9 @@ async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(place: &Pla
     assert_eq!(worker.await.unwrap().completed, 2);
 }
 
-async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(place: &Place) {
-    let builder = place.session("builder").await.unwrap();
-    let tester = place.session("tester").await.unwrap();
+async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(env: &TestEnv) {
+    let builder = env.session("builder").await.unwrap();
+    let tester = env.session("tester").await.unwrap();
     let mut builds = Vec::new();
     for key in create_tasks(&builder, &["good", "bad"]).await {
         let test = NewTask::titled("test").tag("test").depends_on(&key);
@@ -97,14 +97,14 @@ async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(place:
         builds[1].fail(Failure::fatal("broken")).await.unwrap();
         builds[0].complete(()).await.unwrap();
     };
-    let (worked, ()) = tokio::join!(worker, building);
+    let (summary, ()) = tokio::join!(worker, building);
 
-    assert_eq!(worked.unwrap().completed, 1);
+    assert_eq!(summary.unwrap().completed, 1);
 }
 
-async fn worker_backs_off_while_every_task_fails_and_says_so(place: &Place) {
+async fn worker_backs_off_while_every_task_fails_and_says_so(env: &TestEnv) {
     let mut log = Log::open();
-    let agent = place.session("worker").await.unwrap();
+    let agent = env.session("worker").await.unwrap();
     let tasks = (0..30).map(|_| NewTask::titled("needs the provider").max_attempts(1));
     agent.create_tasks(tasks.collect()).await.unwrap();
     let is_up = Arc::new(AtomicBool::new(false));
@@ -118,26 +118,26 @@ async fn worker_backs_off_while_every_task_fails_and_says_so(place: &Place) {
         log.wait_for_line("backing off for 1s").await;
         is_up.store(true, Ordering::Relaxed);
     };
-    let (worked, ()) = tokio::join!(worker, outage);
+    let (summary, ()) = tokio::join!(worker, outage);
 
-    let worked = worked.unwrap();
+    let summary = summary.unwrap();
     // The other slots may each have had a task by the time that the fifth failed.
-    assert!((5..=7).contains(&worked.failed), "{worked:?}");
-    assert_eq!(worked.completed + worked.failed, 30);
+    assert!((5..=7).contains(&summary.failed), "{summary:?}");
+    assert_eq!(summary.completed + summary.failed, 30);
 }
 
-async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
-    let lead = place.session("lead").await.unwrap();
+async fn task_that_kills_its_worker_takes_no_other_task_with_it(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
     let keys = create_tasks(&lead, &["healthy", "kills", "healthy", "kills", "healthy"]).await;
     // All five are claimed when the first worker dies. To the backend, a session that ends is a worker that died.
-    let first = place.session("worker").await.unwrap();
+    let first = env.session("worker").await.unwrap();
     for key in &keys {
         first.claim_task_by_id(key).await.unwrap();
     }
     first.close().await.unwrap();
 
     loop {
-        let agent = place.session("worker").await.unwrap();
+        let agent = env.session("worker").await.unwrap();
         let client = agent.clone();
         let worker = agent.worker([]).concurrency(5).until_empty().run(move |task| {
             let client = client.clone();
@@ -165,8 +165,8 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(place: &Place) {
     }
 }
 
-async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(place: &Place) {
-    let agent = place.session("worker").await.unwrap();
+async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
     let tasks = create_tasks(&agent, &["slow"]).await;
     let claim = agent.claim_task([]).lease(Duration::from_millis(1));
     claim.await.unwrap().unwrap().lost().await;
@@ -174,7 +174,8 @@ async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(pl
     let client = agent.clone();
 
     let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
-        let (client, barrier) = (client.clone(), Arc::clone(&barrier));
+        let client = client.clone();
+        let barrier = Arc::clone(&barrier);
         async move {
             match (task.title(), task.detail().task.crashes) {
                 // Another process may have died with it, so the second slot isn't waiting for work.

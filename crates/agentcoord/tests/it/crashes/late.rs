@@ -9,7 +9,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::process::{ChildConfig, Process, history_dir, start_all, with_test_timeouts};
 use crate::failover::wait_until_voided;
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// A title that occurs only in the request.
 const TITLE: &str = "late-packet";
@@ -18,37 +18,38 @@ const TITLE: &str = "late-packet";
 struct Fixture {
     _server: RedisServer,
     proxy: FaultProxy,
-    place: Place,
+    env: TestEnv,
     victim: Process,
 }
 
 impl Fixture {
     async fn new() -> Self {
         let server = RedisServer::start();
-        let (proxy, place) = (FaultProxy::start(server.port()), Place::on(&server.url()));
+        let proxy = FaultProxy::start(server.port());
+        let env = TestEnv::with_redis_at(&server.url());
         proxy.hold_requests(Requests::containing(TITLE));
 
         // The process has a long detection window, so a slow Redis on a busy machine won't look like an outage.
-        let config = ChildConfig::new(1, place.dir.path(), &proxy.url());
+        let config = ChildConfig::new(1, env.dir.path(), &proxy.url());
         let config = ChildConfig {
             first_task: Some(TITLE.to_owned()),
             ..config
         };
-        std::fs::create_dir_all(history_dir(place.dir.path())).unwrap();
+        std::fs::create_dir_all(history_dir(env.dir.path())).unwrap();
 
         let mut victim = config.start();
         victim.wait_until_ready().await;
         Self {
             _server: server,
             proxy,
-            place,
+            env,
             victim,
         }
     }
 
     /// Kills the process once it has sent its request, which stays in flight.
     async fn kill_sender(&mut self) {
-        start_all(self.place.dir.path());
+        start_all(self.env.dir.path());
         assert!(self.proxy.wait_held(1, TEST_TIMEOUT), "the request was never sent");
         self.victim.kill().await;
     }
@@ -65,7 +66,7 @@ impl Fixture {
 
     /// Opens a session that's connected directly to Redis. It becomes the leader if there isn't one.
     async fn session(&self, name: &str) -> CoordinationClient {
-        with_test_timeouts(self.place.session(name)).await.unwrap()
+        with_test_timeouts(self.env.session(name)).await.unwrap()
     }
 }
 
@@ -102,7 +103,7 @@ async fn late_request_has_no_effect_after_two_switches() {
     let mut fixture = Fixture::new().await;
     fixture.kill_sender().await;
 
-    let operator = Connection::unopened(fixture.place.config(), ProcessLifetime::OneShot).unwrap();
+    let operator = Connection::unopened(fixture.env.config(), ProcessLifetime::OneShot).unwrap();
     for engine in [EngineKind::Files, EngineKind::Redis] {
         operator.switch(engine, "human:eve").await.unwrap();
     }

@@ -258,11 +258,11 @@ impl Process {
     }
 
     async fn wait(&mut self, what: &str, condition: impl Fn(&mut Self) -> bool) {
-        let give_up = Instant::now() + TEST_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         while !condition(self) {
             let process = self.config.process;
             assert!(
-                Instant::now() < give_up,
+                Instant::now() < deadline,
                 "process {process}: timed out before {what}\n{}",
                 self.stderr()
             );

@@ -18,7 +18,7 @@ use super::process::{
     ChildConfig, Fault, Process, history_dir, own_lock_path, start_all, stop_all, with_test_timeouts, write_redis_pid,
 };
 use super::worker::{lock, release};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// The process numbers of the victim, the test itself and the first survivor.
 const VICTIM: u32 = 1;
@@ -31,7 +31,7 @@ const SETTLE_TIME: Duration = Duration::from_millis(200);
 
 pub(super) struct Scenario {
     pub(super) server: RedisServer,
-    pub(super) place: Place,
+    pub(super) env: TestEnv,
     pub(super) observer: Connection,
     pub(super) victim: Option<Process>,
     pub(super) survivor: Option<Process>,
@@ -42,8 +42,8 @@ pub(super) struct Scenario {
 }
 
 /// Opens a connection without a session.
-fn connect_observer(place: &Place) -> Connection {
-    Connection::unopened(place.config(), ProcessLifetime::OneShot).unwrap()
+fn connect_observer(env: &TestEnv) -> Connection {
+    Connection::unopened(env.config(), ProcessLifetime::OneShot).unwrap()
 }
 
 impl Scenario {
@@ -52,15 +52,15 @@ impl Scenario {
         let append_only = if is_persistent { "yes" } else { "no" };
         let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--appendonly", append_only]);
 
-        let place = Place::on(&server.url());
-        fs::create_dir_all(history_dir(place.dir.path())).unwrap();
-        write_redis_pid(place.dir.path(), server.pid());
+        let env = TestEnv::with_redis_at(&server.url());
+        fs::create_dir_all(history_dir(env.dir.path())).unwrap();
+        write_redis_pid(env.dir.path(), server.pid());
 
         Self {
-            observer: connect_observer(&place),
-            recorder: Recorder::create(&history_dir(place.dir.path()), TEST),
+            observer: connect_observer(&env),
+            recorder: Recorder::create(&history_dir(env.dir.path()), TEST),
             server,
-            place,
+            env,
             victim: None,
             survivor: None,
             killed: Vec::new(),
@@ -69,7 +69,7 @@ impl Scenario {
     }
 
     fn config(&self, process: u32) -> ChildConfig {
-        ChildConfig::new(process, self.place.dir.path(), self.place.redis_url.as_ref().unwrap())
+        ChildConfig::new(process, self.env.dir.path(), self.env.redis_url.as_ref().unwrap())
     }
 
     pub(super) fn start_victim(&mut self, fault: Fault, switches_manually: bool) {
@@ -103,13 +103,13 @@ impl Scenario {
     }
 
     pub(super) fn delete_local_state(&mut self) {
-        let state = self.place.dir.path().join("state");
+        let state = self.env.dir.path().join("state");
         fs::remove_dir_all(state.join("namespaces").join(self.observer.namespace())).unwrap();
-        self.observer = connect_observer(&self.place);
+        self.observer = connect_observer(&self.env);
     }
 
     pub(super) fn start_working(&self) {
-        start_all(self.place.dir.path());
+        start_all(self.env.dir.path());
     }
 
     pub(super) fn victim(&mut self) -> &mut Process {
@@ -148,7 +148,7 @@ impl Scenario {
 
     /// Waits until a backend is active.
     pub(super) async fn wait_for_backend(&self, backend: &str) {
-        let give_up = Instant::now() + TEST_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let condition = self.observer.condition().await.unwrap();
             if condition
@@ -157,7 +157,10 @@ impl Scenario {
             {
                 return;
             }
-            assert!(Instant::now() < give_up, "{backend} never became active: {condition:?}");
+            assert!(
+                Instant::now() < deadline,
+                "{backend} never became active: {condition:?}"
+            );
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -171,14 +174,14 @@ impl Scenario {
     /// Restarts Redis, with or without its data.
     pub(super) fn restart_redis(&mut self) {
         self.server.restart();
-        write_redis_pid(self.place.dir.path(), self.server.pid());
+        write_redis_pid(self.env.dir.path(), self.server.pid());
     }
 
     /// Checks that the survivor makes progress, that acknowledged tasks exist, and that a dead victim's locks are free.
     pub(super) async fn assert_healthy(&mut self, is_victim_dead: bool) {
         self.survivor().wait_for_progress().await;
         if self.session.is_none() {
-            self.session = Some(with_test_timeouts(self.place.session("the test")).await.unwrap());
+            self.session = Some(with_test_timeouts(self.env.session("the test")).await.unwrap());
         }
 
         if is_victim_dead {
@@ -268,16 +271,16 @@ impl Scenario {
     }
 
     async fn wait_until_protected(&self) {
-        let give_up = Instant::now() + TEST_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         while !self.condition().await.protected {
-            assert!(Instant::now() < give_up, "the replica never became complete");
+            assert!(Instant::now() < deadline, "the replica never became complete");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Stops all processes, and checks the lock history.
     pub(super) async fn finish(mut self, is_victim_dead: bool) {
-        stop_all(self.place.dir.path());
+        stop_all(self.env.dir.path());
         self.survivor().assert_succeeds().await;
         if !is_victim_dead {
             self.victim().assert_succeeds().await;
@@ -289,7 +292,7 @@ impl Scenario {
         session.close().await.unwrap();
         self.recorder.complete(ended, Outcome::Ended);
 
-        let verdict = check(&history::read(&history_dir(self.place.dir.path())));
+        let verdict = check(&history::read(&history_dir(self.env.dir.path())));
         verdict.unwrap_or_else(|error| panic!("{error}"));
     }
 }

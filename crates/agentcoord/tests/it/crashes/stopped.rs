@@ -53,7 +53,7 @@ async fn error_names_the_suspended_process_that_holds_the_mode_lock() {
     let mut scenario = suspended_in_failover("failover/preparing").await;
     scenario.survivor().resume();
 
-    let mut config = scenario.place.config();
+    let mut config = scenario.env.config();
     config.patience = Duration::from_millis(100);
     let refused = Connection::open(config, ProcessLifetime::OneShot).await.unwrap_err();
     assert!(matches!(refused, Error::Unavailable { .. }), "{refused:?}");
@@ -211,9 +211,9 @@ async fn leader_reaps_dead_sessions_while_it_copies_the_state() {
     let mut scenario = blocked_after_copy().await;
 
     scenario.survivor().kill().await;
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while scenario.observer.store().await.unwrap().now().await.unwrap().0.sessions > 1 {
-        assert!(Instant::now() < give_up, "the leader never reaped the session");
+        assert!(Instant::now() < deadline, "the leader never reaped the session");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert_eq!(scenario.condition().await.engine, "files");

@@ -45,7 +45,8 @@ fn find_owner(nodes: &[RedisServer]) -> usize {
 /// Moves the slot of the shared workspace to another node.
 fn move_slot(nodes: &mut [RedisServer]) {
     let owner = find_owner(nodes);
-    let (from, to) = (&nodes[owner], &nodes[(owner + 1) % 3]);
+    let from = &nodes[owner];
+    let to = &nodes[(owner + 1) % 3];
     let id = |node| query::<String>(node, &["CLUSTER", "MYID"]).unwrap();
     let slot = query::<u64>(from, &["CLUSTER", "KEYSLOT", SHARED]).unwrap().to_string();
 

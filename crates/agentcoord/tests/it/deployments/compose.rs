@@ -4,7 +4,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::mistakes::assert_refused;
 use crate::failover::hosts::open_session;
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::lock_and_release;
 
 /// Starts a server with the file's command line, using `password` for `REDIS_PASSWORD`.
@@ -34,11 +34,11 @@ fn start_server(password: &str) -> RedisServer {
 #[tokio::test]
 async fn compose_server_is_durable_and_requires_its_password() {
     let local = start_server("");
-    lock_and_release(&open_session(&Place::shared_at(&local.url()), "one").await, "a.rs").await;
+    lock_and_release(&open_session(&TestEnv::shared_at(&local.url()), "one").await, "a.rs").await;
 
     let shared = start_server("secret");
     assert_refused(&shared.url(), "needs a password").await;
 
-    let place = Place::shared_at(&shared.url().replace("://", "://:secret@"));
-    lock_and_release(&open_session(&place, "one").await, "a.rs").await;
+    let env = TestEnv::shared_at(&shared.url().replace("://", "://:secret@"));
+    lock_and_release(&open_session(&env, "one").await, "a.rs").await;
 }

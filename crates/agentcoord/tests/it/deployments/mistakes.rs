@@ -9,14 +9,14 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Checks that a new workspace is refused with `reason` instead of waiting, whether or not it can fall back.
 pub(super) async fn assert_refused(url: &str, reason: &str) {
     for backend in [BackendChoice::Fallback, BackendChoice::Redis] {
-        let mut place = Place::on(url);
-        place.backend = backend;
-        let result = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
+        let mut env = TestEnv::with_redis_at(url);
+        env.backend = backend;
+        let result = env.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
             matches!(&result, Err(Error::Refused { reason: actual, .. }) if actual.contains(reason)),
             "{url}: {result:?}"
@@ -55,12 +55,12 @@ async fn changed_password_is_refused() {
             "+@all",
         ]));
 
-        let mut place = Place::on(&url);
-        place.backend = backend;
-        place.session("one").await.unwrap().close().await.unwrap();
+        let mut env = TestEnv::with_redis_at(&url);
+        env.backend = backend;
+        env.session("one").await.unwrap().close().await.unwrap();
 
         drop(server.command(&["ACL", "SETUSER", "bob", "resetpass", ">new"]));
-        let refused = place.session("one").patience(TEST_TIMEOUT).await.map(drop);
+        let refused = env.session("one").patience(TEST_TIMEOUT).await.map(drop);
         assert!(
             matches!(
                 &refused,

@@ -13,7 +13,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::mistakes::assert_refused;
 use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::lock_and_release;
 
 /// Waits until the replica has caught up with the primary.
@@ -36,12 +36,13 @@ async fn promote(primary: &mut RedisServer, sentinel: &RedisServer) {
 async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
     const TASKS: i64 = 300;
 
-    let (mut primary, replica) = (RedisServer::start(), RedisServer::start());
+    let mut primary = RedisServer::start();
+    let replica = RedisServer::start();
     drop(replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]));
     let sentinel = RedisServer::start_sentinel("main", &primary);
     let url = format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port());
 
-    let hosts: Vec<_> = (0..10).map(|_| Place::shared_at(&url)).collect();
+    let hosts: Vec<_> = (0..10).map(|_| TestEnv::shared_at(&url)).collect();
     let lead = open_session(&hosts[0], "lead").await;
     lead.create_tasks((0..TASKS).map(|n| NewTask::titled(format!("task {n}"))).collect())
         .await
@@ -50,7 +51,8 @@ async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
     let (stop_tx, stop_rx) = tokio::sync::watch::channel(false);
     let mut workers = tokio::task::JoinSet::new();
     for (number, host) in hosts.iter().enumerate() {
-        let (client, mut stop_rx) = (open_session(host, &format!("worker-{number}")).await, stop_rx.clone());
+        let client = open_session(host, &format!("worker-{number}")).await;
+        let mut stop_rx = stop_rx.clone();
         let stopped = async move { drop(stop_rx.wait_for(|stop| *stop).await) };
         workers.spawn(async move { client.worker([]).until(stopped).run(|_| async { Ok(()) }).await });
     }
@@ -66,11 +68,12 @@ async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     stop_tx.send_replace(true);
-    while let Some(worked) = workers.join_next().await {
-        worked.unwrap().unwrap();
+    while let Some(summary) = workers.join_next().await {
+        summary.unwrap().unwrap();
     }
 
-    let (mut completions, mut cursor) = (BTreeMap::<String, u32>::new(), Csn(0));
+    let mut completions = BTreeMap::<String, u32>::new();
+    let mut cursor = Csn(0);
     let store = lead.store().await.unwrap();
     while let Some(last) = count_completions(&store.events(cursor, 100).await.unwrap(), &mut completions) {
         cursor = last;
@@ -95,7 +98,8 @@ fn count_completions(events: &[Event], completions: &mut BTreeMap<String, u32>) 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locks_and_waits_survive_a_replica_promotion() {
-    let (mut primary, replica) = (RedisServer::start(), RedisServer::start());
+    let mut primary = RedisServer::start();
+    let replica = RedisServer::start();
     drop(replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]));
     let sentinel = RedisServer::start_sentinel("main", &primary);
 
@@ -112,7 +116,8 @@ async fn locks_and_waits_survive_a_replica_promotion() {
 async fn wrong_sentinel_address_is_refused() {
     let primary = RedisServer::start();
     let sentinel = RedisServer::start_sentinel("main", &primary);
-    let (server, port) = (primary.port(), sentinel.port());
+    let server = primary.port();
+    let port = sentinel.port();
 
     assert_refused(
         &format!("redis+sentinel://127.0.0.1:{port}/other"),
@@ -136,9 +141,9 @@ async fn sentinel_can_require_the_servers_password() {
         drop(server.command(&["ACL", "SETUSER", "default", "off"]));
     }
 
-    let place = Place::shared_at(&format!(
+    let env = TestEnv::shared_at(&format!(
         "redis+sentinel://bob:secret@127.0.0.1:{}/main",
         sentinel.port()
     ));
-    lock_and_release(&open_session(&place, "one").await, "a.rs").await;
+    lock_and_release(&open_session(&env, "one").await, "a.rs").await;
 }

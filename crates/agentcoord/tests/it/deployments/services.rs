@@ -7,7 +7,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::mistakes::assert_refused;
 use crate::failover::hosts::{current_epoch, is_current, open_session, restart_entries};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Hides the server's run ID from every reply.
 fn hide_run_id(proxy: &FaultProxy) {
@@ -20,8 +20,10 @@ async fn restart_with_a_hidden_run_id_starts_one_epoch() {
     let proxy = FaultProxy::start(server.port());
     hide_run_id(&proxy);
 
-    let (here, there) = (Place::shared_at(&proxy.url()), Place::shared_at(&proxy.url()));
-    let (one, two) = (open_session(&here, "one").await, open_session(&there, "two").await);
+    let here = TestEnv::shared_at(&proxy.url());
+    let there = TestEnv::shared_at(&proxy.url());
+    let one = open_session(&here, "one").await;
+    let two = open_session(&there, "two").await;
     let held = one.lock_file("a.rs").await.unwrap();
     let before = current_epoch(&one).await;
     assert_eq!(current_epoch(&two).await, before);
@@ -49,8 +51,9 @@ async fn user_without_admin_commands_can_lock() {
         "+OK"
     );
 
-    let place = Place::shared_at(&format!("redis://bob:pw@127.0.0.1:{}", server.port()));
-    let (one, two) = (open_session(&place, "one").await, open_session(&place, "two").await);
+    let env = TestEnv::shared_at(&format!("redis://bob:pw@127.0.0.1:{}", server.port()));
+    let one = open_session(&env, "one").await;
+    let two = open_session(&env, "two").await;
     let held = one.lock_file("a.rs").await.unwrap();
     assert!(matches!(two.lock_file("a.rs").await, Err(Error::Held { .. })));
     held.release().await.unwrap();
@@ -63,7 +66,7 @@ async fn managed_service_is_not_warned_about_persistence() {
     let system = std::process::Command::new("uname").arg("-srm").output().unwrap().stdout;
     let system = String::from_utf8(system).unwrap().trim().to_owned();
     let risks = async |url: &str| {
-        let host = Place::shared_at(url);
+        let host = TestEnv::shared_at(url);
         let session = host.session("one").await.unwrap();
         session.connection().opened().await.unwrap().risks()
     };
@@ -90,8 +93,8 @@ async fn failback_works_with_a_hidden_run_id() {
     let proxy = FaultProxy::start(server.port());
     hide_run_id(&proxy);
 
-    let place = Place::on(&proxy.url());
-    let one = place.session("one").await.unwrap();
+    let env = TestEnv::with_redis_at(&proxy.url());
+    let one = env.session("one").await.unwrap();
     let held = one.lock_file("a.rs").await.unwrap();
 
     for engine in [EngineKind::Files, EngineKind::Redis] {

@@ -5,7 +5,7 @@ use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::mistakes::assert_refused;
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::lock_and_release;
 
 /// Returns a server's URL, including the certificates that a client needs.
@@ -22,8 +22,9 @@ fn tls_url(server: &RedisServer, authority: &Authority) -> String {
 async fn locks_and_wake_ups_work_with_a_private_authority() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
-    let mut place = Place::shared_at(&tls_url(&server, &authority));
-    let (one, two) = (place.session("one").await.unwrap(), place.session("two").await.unwrap());
+    let mut env = TestEnv::shared_at(&tls_url(&server, &authority));
+    let one = env.session("one").await.unwrap();
+    let two = env.session("two").await.unwrap();
 
     let held = one.lock_file("a.rs").await.unwrap();
     let wait = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
@@ -35,15 +36,16 @@ async fn locks_and_wake_ups_work_with_a_private_authority() {
     wait.await.unwrap().unwrap().release().await.unwrap();
 
     // The saved URL includes the certificate paths.
-    place.redis_url = None;
-    lock_and_release(&place.session("three").await.unwrap(), "b.rs").await;
+    env.redis_url = None;
+    lock_and_release(&env.session("three").await.unwrap(), "b.rs").await;
 }
 
 #[tokio::test]
 async fn mismatched_certificates_are_refused() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_tls(&authority, "localhost");
-    let (port, trusted) = (server.port(), authority.certificate());
+    let port = server.port();
+    let trusted = authority.certificate();
 
     assert_refused(
         &format!("rediss://localhost:{port}"),
@@ -82,10 +84,11 @@ async fn mismatched_certificates_are_refused() {
 async fn self_signed_certificate_is_accepted_if_the_url_names_it() {
     let authority = Authority::generate();
     let server = RedisServer::start_with_own_certificate(&authority.self_signed_files());
-    let (port, own) = (server.port(), authority.certificate());
+    let port = server.port();
+    let own = authority.certificate();
 
-    let place = Place::shared_at(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
-    lock_and_release(&place.session("one").await.unwrap(), "a.rs").await;
+    let env = TestEnv::shared_at(&format!("rediss://127.0.0.1:{port}/?cacert={own}"));
+    lock_and_release(&env.session("one").await.unwrap(), "a.rs").await;
 
     assert_refused(
         &format!("rediss://127.0.0.1:{port}"),

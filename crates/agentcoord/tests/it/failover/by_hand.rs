@@ -17,7 +17,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use super::{
     RETURN_AFTER, mark_replica_incomplete, open_namespace, task_titles, wait_for_leader_exit, with_short_timeouts,
 };
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const EVE: &str = "human:eve";
 
@@ -25,7 +25,7 @@ const EVE: &str = "human:eve";
 /// a later one in a journal.
 struct PowerFailure {
     server: RedisServer,
-    place: Place,
+    env: TestEnv,
     /// The last change that SQLite has.
     sqlite_csn: Csn,
 }
@@ -35,9 +35,9 @@ impl PowerFailure {
     /// backup.
     async fn new() -> Self {
         let server = RedisServer::start();
-        let place = Place::on(&server.url());
-        let one = with_short_timeouts(place.session("one")).await.unwrap();
-        let namespace = open_namespace(&place, one.connection());
+        let env = TestEnv::with_redis_at(&server.url());
+        let one = with_short_timeouts(env.session("one")).await.unwrap();
+        let namespace = open_namespace(&env, one.connection());
 
         one.create_task(NewTask::titled("first")).await.unwrap();
         wait_for_replica(&namespace, redis_csn(&server, &namespace).await).await;
@@ -47,7 +47,7 @@ impl PowerFailure {
         let sqlite_csn = on_disk.state.csn;
         server.back_up();
 
-        let two = with_short_timeouts(place.session("two")).await.unwrap();
+        let two = with_short_timeouts(env.session("two")).await.unwrap();
         two.create_task(NewTask::titled("second")).await.unwrap();
         two.close().await.unwrap();
         let last = redis_csn(&server, &namespace).await;
@@ -78,14 +78,14 @@ impl PowerFailure {
 
         Self {
             server,
-            place,
+            env,
             sqlite_csn,
         }
     }
 
     /// Returns the titles of all tasks, and checks that the switch was recorded as manual.
     async fn task_titles(&self) -> Vec<String> {
-        let client = with_short_timeouts(self.place.session("three")).await.unwrap();
+        let client = with_short_timeouts(self.env.session("three")).await.unwrap();
         let titles = task_titles(&client).await;
         assert_eq!(
             client.connection().opened().await.unwrap().serving.by_hand.as_deref(),
@@ -97,8 +97,8 @@ impl PowerFailure {
 }
 
 /// Switches a workspace to SQLite, as `agentcoord store use files` does.
-async fn switch_to_sqlite(place: &Place) -> Result<Switched, Error> {
-    Connection::unopened(place.config(), ProcessLifetime::OneShot)
+async fn switch_to_sqlite(env: &TestEnv) -> Result<Switched, Error> {
+    Connection::unopened(env.config(), ProcessLifetime::OneShot)
         .unwrap()
         .switch(EngineKind::Files, EVE)
         .await
@@ -116,9 +116,9 @@ async fn redis_csn(server: &RedisServer, namespace: &Namespace) -> Csn {
 
 /// Waits until SQLite has every change up to `csn`.
 async fn wait_for_replica(namespace: &Namespace, csn: Csn) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while namespace.csn().unwrap() < csn {
-        assert!(Instant::now() < give_up, "SQLite never reached {csn}");
+        assert!(Instant::now() < deadline, "SQLite never reached {csn}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -126,7 +126,7 @@ async fn wait_for_replica(namespace: &Namespace, csn: Csn) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn changes_lost_in_a_power_failure_are_read_from_redis() {
     let fixture = PowerFailure::new().await;
-    switch_to_sqlite(&fixture.place).await.unwrap();
+    switch_to_sqlite(&fixture.env).await.unwrap();
     assert_eq!(fixture.task_titles().await, ["first", "second"]);
 }
 
@@ -135,10 +135,10 @@ async fn older_redis_does_not_roll_sqlite_back() {
     let mut fixture = PowerFailure::new().await;
     fixture.server.restart_from_backup();
 
-    switch_to_sqlite(&fixture.place).await.unwrap();
+    switch_to_sqlite(&fixture.env).await.unwrap();
     assert_eq!(fixture.task_titles().await, ["first"]);
 
-    let client = with_short_timeouts(fixture.place.session("four")).await.unwrap();
+    let client = with_short_timeouts(fixture.env.session("four")).await.unwrap();
     let log = AuditLog::read(&client.store().await.unwrap(), 0, 100)
         .await
         .unwrap()
@@ -156,10 +156,10 @@ async fn older_redis_does_not_roll_sqlite_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn incomplete_replica_of_a_lost_redis_is_kept_and_can_be_restored() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
     one.create_task(NewTask::titled("first")).await.unwrap();
-    let namespace = open_namespace(&place, one.connection());
+    let namespace = open_namespace(&env, one.connection());
     wait_for_replica(&namespace, redis_csn(&server, &namespace).await).await;
 
     one.close().await.unwrap();
@@ -167,11 +167,11 @@ async fn incomplete_replica_of_a_lost_redis_is_kept_and_can_be_restored() {
     mark_replica_incomplete(&namespace);
     drop(server.command(&["FLUSHALL"]));
 
-    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    let two = with_short_timeouts(env.session("two")).await.unwrap();
     assert_eq!(task_titles(&two).await, Vec::<String>::new());
     two.close().await.unwrap();
 
-    switch_to_sqlite(&place).await.unwrap();
+    switch_to_sqlite(&env).await.unwrap();
 
     let directory = namespace.directory().to_owned();
     drop(namespace);
@@ -180,7 +180,7 @@ async fn incomplete_replica_of_a_lost_redis_is_kept_and_can_be_restored() {
     }
     std::fs::rename(directory.join("agentcoord.db.lost"), directory.join("agentcoord.db")).unwrap();
 
-    let three = with_short_timeouts(place.session("three")).await.unwrap();
+    let three = with_short_timeouts(env.session("three")).await.unwrap();
     assert_eq!(task_titles(&three).await, ["first"]);
     three.close().await.unwrap();
 }
@@ -188,16 +188,16 @@ async fn incomplete_replica_of_a_lost_redis_is_kept_and_can_be_restored() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn manual_switch_sticks_even_without_a_complete_replica() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
     one.create_task(NewTask::titled("kept")).await.unwrap();
-    let namespace = open_namespace(&place, one.connection());
+    let namespace = open_namespace(&env, one.connection());
     one.close().await.unwrap();
 
     mark_replica_incomplete(&namespace);
-    switch_to_sqlite(&place).await.unwrap();
+    switch_to_sqlite(&env).await.unwrap();
 
-    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    let two = with_short_timeouts(env.session("two")).await.unwrap();
     tokio::time::sleep(3 * RETURN_AFTER).await;
     let serving = two.connection().opened().await.unwrap().serving.clone();
     assert_eq!(
@@ -215,13 +215,13 @@ async fn manual_switch_sticks_even_without_a_complete_replica() {
 async fn call_overtaken_by_a_failover_and_failback_continues_on_redis() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
-    let operator = Connection::open(place.config(), ProcessLifetime::LongRunning)
+    let env = TestEnv::with_redis_at(&server.url());
+    let operator = Connection::open(env.config(), ProcessLifetime::LongRunning)
         .await
         .unwrap();
     let late = Config {
         redis_url: Some(proxy.url()),
-        ..place.config()
+        ..env.config()
     };
     let late = Connection::unopened(late, ProcessLifetime::LongRunning).unwrap();
 

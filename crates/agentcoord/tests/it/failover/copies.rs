@@ -16,7 +16,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
 use super::{wait_for_backend, with_short_timeouts};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Creates some records of every kind.
 async fn create_records(client: &CoordinationClient, round: u64) {
@@ -66,9 +66,9 @@ fn normalize(mut snapshot: Snapshot) -> Snapshot {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sqlite_and_redis_hold_the_same_state() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
-    let state_dir = StateDir::open(place.dir.path().join("state")).unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
+    let state_dir = StateDir::open(env.dir.path().join("state")).unwrap();
     let namespace = Namespace::open(&state_dir, one.connection().namespace()).unwrap();
 
     for round in 0..3 {
@@ -92,8 +92,8 @@ async fn journal_is_truncated_without_a_session() {
     const MAX_JOURNAL_BYTES: u64 = 8 << 20;
 
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let connection = Connection::open(place.config(), ProcessLifetime::LongRunning)
+    let env = TestEnv::with_redis_at(&server.url());
+    let connection = Connection::open(env.config(), ProcessLifetime::LongRunning)
         .await
         .unwrap();
 
@@ -106,15 +106,15 @@ async fn journal_is_truncated_without_a_session() {
     };
 
     while create().await <= MAX_JOURNAL_BYTES {}
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while create().await > MAX_JOURNAL_BYTES {
-        assert!(Instant::now() < give_up, "{:?}", connection.condition().await);
+        assert!(Instant::now() < deadline, "{:?}", connection.condition().await);
     }
 }
 
 /// Waits until the replica has caught up with Redis, and compares the two.
 async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         let row = namespace.mode_row().unwrap().unwrap();
         let url = RedisUrl::parse(&server.url()).unwrap();
@@ -129,7 +129,8 @@ async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
         let sqlite = namespace.read_snapshot().unwrap();
 
         let is_caught_up = redis.state.csn == sqlite.state.csn;
-        let (mut redis, mut sqlite) = (normalize(redis), normalize(sqlite));
+        let mut redis = normalize(redis);
+        let mut sqlite = normalize(sqlite);
         if is_caught_up && redis.records == sqlite.records {
             assert_eq!(redis.blobs, sqlite.blobs);
             assert_eq!(redis.derive().unwrap().counts, sqlite.derive().unwrap().counts);
@@ -139,7 +140,7 @@ async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
         }
 
         assert!(
-            Instant::now() < give_up,
+            Instant::now() < deadline,
             "{:?} and {:?}",
             redis.state.csn,
             sqlite.state.csn

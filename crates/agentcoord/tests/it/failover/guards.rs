@@ -16,12 +16,12 @@ use super::{
     RETURN_AFTER, active_backend, mark_replica_incomplete, open_namespace, task_titles, wait_for_backend,
     wait_for_leader_exit, with_short_timeouts,
 };
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Creates a workspace on Redis, and closes its only session.
-async fn create_idle_workspace(place: &Place) -> Namespace {
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
-    let namespace = open_namespace(place, one.connection());
+async fn create_idle_workspace(env: &TestEnv) -> Namespace {
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
+    let namespace = open_namespace(env, one.connection());
     one.close().await.unwrap();
     namespace
 }
@@ -29,12 +29,12 @@ async fn create_idle_workspace(place: &Place) -> Namespace {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn incomplete_replica_cannot_take_over_until_it_is_resynced() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
     let mut task = NewTask::titled("first");
     task.description = Some("a text".into());
     one.create_task(task).await.unwrap();
-    let namespace = open_namespace(&place, one.connection());
+    let namespace = open_namespace(&env, one.connection());
 
     // Simulate a state directory that was restored from a backup, and so can't be trusted.
     namespace
@@ -44,13 +44,13 @@ async fn incomplete_replica_cannot_take_over_until_it_is_resynced() {
     one.close().await.unwrap();
 
     server.pause();
-    let refused = with_short_timeouts(place.session("two"))
+    let refused = with_short_timeouts(env.session("two"))
         .patience(Duration::from_millis(800))
         .await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
 
     server.resume();
-    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    let two = with_short_timeouts(env.session("two")).await.unwrap();
     wait_until_protected(&two).await;
 
     two.create_task(NewTask::titled("second")).await.unwrap();
@@ -64,14 +64,14 @@ async fn incomplete_replica_cannot_take_over_until_it_is_resynced() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_resync_does_not_start_a_new_epoch() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let namespace = create_idle_workspace(&place).await;
+    let env = TestEnv::with_redis_at(&server.url());
+    let namespace = create_idle_workspace(&env).await;
     let row = namespace.mode_row().unwrap().unwrap();
     mark_replica_incomplete(&namespace);
 
     let unreadable = format!("ac:{{{}}}:{}:task:unreadable", namespace.name(), row.generation);
     drop(server.command(&["SET", &unreadable, "?"]));
-    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    let two = with_short_timeouts(env.session("two")).await.unwrap();
     // The leader attempts a resync immediately.
     tokio::time::sleep(Duration::from_millis(500)).await;
 
@@ -89,10 +89,10 @@ async fn failed_resync_does_not_start_a_new_epoch() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replica_older_than_the_log_is_resynced() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
     one.create_task(NewTask::titled("first")).await.unwrap();
-    let namespace = open_namespace(&place, one.connection());
+    let namespace = open_namespace(&env, one.connection());
     one.close().await.unwrap();
     wait_for_leader_exit(&namespace).await;
 
@@ -109,7 +109,7 @@ async fn replica_older_than_the_log_is_resynced() {
     );
     drop(server.command(&["XTRIM", &events, "MAXLEN", "1"]));
 
-    let two = with_short_timeouts(place.session("two")).await.unwrap();
+    let two = with_short_timeouts(env.session("two")).await.unwrap();
     two.create_task(NewTask::titled("second")).await.unwrap();
     wait_until_protected(&two).await;
 
@@ -121,9 +121,9 @@ async fn replica_older_than_the_log_is_resynced() {
 
 /// Waits until losing Redis wouldn't lose any data.
 async fn wait_until_protected(client: &CoordinationClient) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while !client.connection().condition().await.unwrap().unwrap().protected {
-        assert!(Instant::now() < give_up, "SQLite was never resynced");
+        assert!(Instant::now() < deadline, "SQLite was never resynced");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -131,11 +131,8 @@ async fn wait_until_protected(client: &CoordinationClient) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_hosts_namespace_is_never_overwritten() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one"))
-        .namespace("shop")
-        .await
-        .unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).namespace("shop").await.unwrap();
     one.create_task(NewTask::titled("ours")).await.unwrap();
 
     server.kill9();
@@ -143,7 +140,7 @@ async fn another_hosts_namespace_is_never_overwritten() {
     server.restart_empty();
 
     // Another state directory creates the namespace before this one fails back.
-    let elsewhere = Place::on(&server.url());
+    let elsewhere = TestEnv::with_redis_at(&server.url());
     let other = elsewhere.session("other").namespace("shop").await.unwrap();
     other.create_task(NewTask::titled("theirs")).await.unwrap();
     assert_eq!(count_generations(&server, "shop"), 1);
@@ -177,8 +174,8 @@ fn count_generations(server: &RedisServer, namespace: &str) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failback_to_a_full_redis_leaves_nothing_behind() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
 
     server.kill9();
     for _ in 0..9 {
@@ -203,8 +200,8 @@ async fn failback_to_a_full_redis_leaves_nothing_behind() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn interrupted_purge_is_reported() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let namespace = create_idle_workspace(&place).await;
+    let env = TestEnv::with_redis_at(&server.url());
+    let namespace = create_idle_workspace(&env).await;
     let row = namespace.mode_row().unwrap().unwrap();
 
     // The state after the first steps of a purge.
@@ -218,7 +215,7 @@ async fn interrupted_purge_is_reported() {
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "closed", "1", "leaving", "1"]));
 
-    let refused = with_short_timeouts(place.session("two"))
+    let refused = with_short_timeouts(env.session("two"))
         .patience(Duration::from_millis(100))
         .await;
     assert!(
@@ -231,8 +228,8 @@ async fn interrupted_purge_is_reported() {
 /// Returns how long commands take to fail back without a leader, after an outage that `reporter` reported.
 async fn time_failback_by_commands(reporter: &str) -> Duration {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let namespace = create_idle_workspace(&place).await;
+    let env = TestEnv::with_redis_at(&server.url());
+    let namespace = create_idle_workspace(&env).await;
     let failed_over = namespace
         .mode_row()
         .unwrap()
@@ -247,7 +244,7 @@ async fn time_failback_by_commands(reporter: &str) -> Duration {
     let start = Instant::now();
     while namespace.mode_row().unwrap().unwrap().engine != ModeEngine::Redis {
         assert!(start.elapsed() < TEST_TIMEOUT, "no command failed back");
-        let mut config = place.config();
+        let mut config = env.config();
         config.return_after = RETURN_AFTER;
         Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
         tokio::time::sleep(RETURN_AFTER / 10).await;
@@ -275,10 +272,10 @@ async fn failback_waits_a_limited_time_for_a_live_reporter() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn newer_state_in_redis_is_not_overwritten() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let one = with_short_timeouts(place.session("one")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let one = with_short_timeouts(env.session("one")).await.unwrap();
     one.create_task(NewTask::titled("kept")).await.unwrap();
-    let namespace = open_namespace(&place, one.connection());
+    let namespace = open_namespace(&env, one.connection());
     let row = namespace.mode_row().unwrap().unwrap();
     one.close().await.unwrap();
 
@@ -286,7 +283,7 @@ async fn newer_state_in_redis_is_not_overwritten() {
     let meta = format!("ac:{{{}}}:meta", namespace.name());
     drop(server.command(&["HSET", &meta, "epoch", &(row.epoch.0 + 9).to_string()]));
 
-    let refused = with_short_timeouts(place.session("two")).await;
+    let refused = with_short_timeouts(env.session("two")).await;
     assert!(
         matches!(
             refused,
@@ -303,10 +300,10 @@ async fn newer_state_in_redis_is_not_overwritten() {
 async fn events_missing_from_the_log_cause_a_failover() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
+    let env = TestEnv::with_redis_at(&server.url());
     // Use one-shot connections, which don't read the log in the background.
     let open = |url: String| {
-        let mut config = Config::new(place.dir.path(), place.dir.path().join("state"));
+        let mut config = Config::new(env.dir.path(), env.dir.path().join("state"));
         config.redis_url = Some(url);
         Connection::open(config, ProcessLifetime::OneShot)
     };
@@ -318,12 +315,13 @@ async fn events_missing_from_the_log_cause_a_failover() {
     direct.run(&eve, create("first")).await.unwrap();
 
     proxy.cut_replies(Requests::containing("unheard"));
-    let (actor, unheard) = (eve.clone(), create("unheard"));
+    let actor = eve.clone();
+    let unheard = create("unheard");
     let request = tokio::spawn(async move { proxied.run(&actor, unheard).await });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
     request.abort();
 
-    let generation = open_namespace(&place, &direct).mode_row().unwrap().unwrap().generation;
+    let generation = open_namespace(&env, &direct).mode_row().unwrap().unwrap().generation;
     assert_eq!(
         server.command(&["DEL", &format!("ac:{{{}}}:{generation}:events", direct.namespace())]),
         ":1"
@@ -337,10 +335,10 @@ async fn events_missing_from_the_log_cause_a_failover() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_redis_does_not_start_a_new_workspace_on_sqlite() {
     let server = RedisServer::start();
-    let place = Place::on(&server.url());
+    let env = TestEnv::with_redis_at(&server.url());
 
     server.pause();
-    let refused = place
+    let refused = env
         .session("one")
         .detection(TEST_TIMEOUT)
         .patience(Duration::from_millis(100))
@@ -348,7 +346,7 @@ async fn slow_redis_does_not_start_a_new_workspace_on_sqlite() {
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
 
     server.resume();
-    let one = place.session("one").detection(TEST_TIMEOUT).await.unwrap();
+    let one = env.session("one").detection(TEST_TIMEOUT).await.unwrap();
     assert_eq!(active_backend(&one).await, EngineKind::Redis);
     one.close().await.unwrap();
 }

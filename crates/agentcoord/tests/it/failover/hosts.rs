@@ -9,12 +9,12 @@ use agentcoord::{CoordinationClient, Error, FileLock};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::{Place, SHARED};
+use crate::place::{SHARED, TestEnv};
 
 /// How long sessions live without a heartbeat.
 const TTL: Duration = Duration::from_secs(3);
 
-pub(crate) async fn open_session(host: &Place, name: &str) -> CoordinationClient {
+pub(crate) async fn open_session(host: &TestEnv, name: &str) -> CoordinationClient {
     host.session(name)
         .ttl(TTL)
         .patience(Duration::from_secs(60))
@@ -53,7 +53,7 @@ pub(crate) async fn is_current(client: &CoordinationClient, lock: &FileLock) -> 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restart_starts_one_epoch_and_is_audited_once() {
     let mut server = RedisServer::start();
-    let hosts: Vec<Place> = (0..4).map(|_| Place::shared_at(&server.url())).collect();
+    let hosts: Vec<TestEnv> = (0..4).map(|_| TestEnv::shared_at(&server.url())).collect();
     let mut clients = Vec::new();
     for (number, host) in hosts.iter().enumerate() {
         clients.push(open_session(host, &format!("agent-{number}")).await);
@@ -64,7 +64,7 @@ async fn restart_starts_one_epoch_and_is_audited_once() {
     let (first, second) = tokio::join!(current_epoch(&clients[0]), current_epoch(&clients[1]));
     assert!(first > before && first == second, "{before}, {first}, {second}");
 
-    let newcomer = Place::shared_at(&server.url());
+    let newcomer = TestEnv::shared_at(&server.url());
     let late = open_session(&newcomer, "newcomer").await;
     for client in clients.iter().chain([&late]) {
         assert_eq!(current_epoch(client).await, first);
@@ -80,11 +80,9 @@ async fn restart_starts_one_epoch_and_is_audited_once() {
 /// Checks that one host's lock and another's wait survive `change`, and whether it starts a new epoch. The first call
 /// after the change comes from a third host.
 pub(crate) async fn assert_locks_survive(urls: [&str; 3], in_new_epoch: bool, change: impl AsyncFnOnce()) {
-    let hosts = urls.map(Place::shared_at);
-    let (one, two) = (
-        open_session(&hosts[0], "one").await,
-        open_session(&hosts[1], "two").await,
-    );
+    let hosts = urls.map(TestEnv::shared_at);
+    let one = open_session(&hosts[0], "one").await;
+    let two = open_session(&hosts[1], "two").await;
     let before = current_epoch(&one).await;
 
     let held = one.lock_file("a.rs").await.unwrap();
@@ -145,7 +143,8 @@ async fn locks_and_waits_survive_a_hang_longer_than_the_session_ttl() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tokens_keep_increasing_when_a_new_host_finds_redis_empty() {
     let server = RedisServer::start();
-    let (here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
+    let here = TestEnv::shared_at(&server.url());
+    let there = TestEnv::shared_at(&server.url());
     let one = open_session(&here, "one").await;
     let lost = one.lock_file("a.rs").await.unwrap();
 
@@ -164,8 +163,10 @@ async fn tokens_keep_increasing_when_a_new_host_finds_redis_empty() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silent_data_loss_starts_a_new_epoch() {
     let server = RedisServer::start();
-    let (here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
-    let (one, two) = (open_session(&here, "one").await, open_session(&there, "two").await);
+    let here = TestEnv::shared_at(&server.url());
+    let there = TestEnv::shared_at(&server.url());
+    let one = open_session(&here, "one").await;
+    let two = open_session(&there, "two").await;
     let before = current_epoch(&one).await;
 
     // Rolling the state back simulates a server that has lost its last changes.

@@ -22,7 +22,7 @@ use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_fs::{ModeLock, ModeRow, Namespace, StateDir};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// How long Redis must be healthy before the failback.
 const RETURN_AFTER: Duration = Duration::from_millis(300);
@@ -42,10 +42,10 @@ async fn active_backend(client: &CoordinationClient) -> EngineKind {
 }
 
 async fn wait_for_backend(client: &CoordinationClient, wanted: EngineKind) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while active_backend(client).await != wanted {
         assert!(
-            Instant::now() < give_up,
+            Instant::now() < deadline,
             "{wanted:?} never became active: {:?}",
             client.connection().condition().await
         );
@@ -55,7 +55,7 @@ async fn wait_for_backend(client: &CoordinationClient, wanted: EngineKind) {
 
 /// Waits until the log after `since` shows that one of `client`'s in-doubt requests was voided.
 pub(crate) async fn wait_until_voided(session: &CoordinationClient, since: Csn, client: &str) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         let store = session.store().await.unwrap();
         let events = store.engine().events(since, 500).await.unwrap();
@@ -67,14 +67,14 @@ pub(crate) async fn wait_until_voided(session: &CoordinationClient, since: Csn, 
             return;
         }
 
-        assert!(Instant::now() < give_up, "the request was not settled");
+        assert!(Instant::now() < deadline, "the request was not settled");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
 /// Opens a workspace's local state directly.
-fn open_namespace(place: &Place, connection: &Connection) -> Namespace {
-    let state_dir = StateDir::open(place.dir.path().join("state")).unwrap();
+fn open_namespace(env: &TestEnv, connection: &Connection) -> Namespace {
+    let state_dir = StateDir::open(env.dir.path().join("state")).unwrap();
     Namespace::open(&state_dir, connection.namespace()).unwrap()
 }
 
@@ -89,9 +89,9 @@ fn mark_replica_incomplete(namespace: &Namespace) {
 
 /// Waits until there's no leader that could still write.
 async fn wait_for_leader_exit(namespace: &Namespace) {
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while LeaderLock::try_take(namespace).is_none() {
-        assert!(Instant::now() < give_up, "the leader never exited");
+        assert!(Instant::now() < deadline, "the leader never exited");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

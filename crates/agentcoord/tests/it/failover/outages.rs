@@ -13,12 +13,12 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{active_backend, task_titles, wait_for_backend, with_short_timeouts};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// Two agents on a workspace with Redis.
 struct Fixture {
     server: RedisServer,
-    place: Place,
+    env: TestEnv,
     one: CoordinationClient,
     two: CoordinationClient,
 }
@@ -26,29 +26,23 @@ struct Fixture {
 impl Fixture {
     async fn new(args: &[&str]) -> Self {
         let server = RedisServer::start_with("redis-server", args);
-        let place = Place::on(&server.url());
-        let (one, two) = (
-            with_short_timeouts(place.session("one")).await.unwrap(),
-            with_short_timeouts(place.session("two")).await.unwrap(),
-        );
+        let env = TestEnv::with_redis_at(&server.url());
+        let one = with_short_timeouts(env.session("one")).await.unwrap();
+        let two = with_short_timeouts(env.session("two")).await.unwrap();
         assert!(one.connection().opened().await.unwrap().serving.protected);
-        Self {
-            server,
-            place,
-            one,
-            two,
-        }
+        Self { server, env, one, two }
     }
 
     /// Breaks Redis with `fail` and restores it with `heal`, checking the workspace after each.
     async fn assert_survives(self, fail: impl FnOnce(&mut RedisServer), heal: impl FnOnce(&mut RedisServer)) {
         let Self {
             mut server,
-            place,
+            env,
             one: first,
             two: second,
         } = self;
-        let (one, two) = (&first, &second);
+        let one = &first;
+        let two = &second;
 
         let lock = one.lock_file("a").await.unwrap();
         let mut task = NewTask::titled("first");
@@ -67,7 +61,7 @@ impl Fixture {
         let second_lock = one.lock_file("b").await.unwrap();
         assert!(second_lock.token() > lock.token());
 
-        let newcomer = with_short_timeouts(place.session("three")).await.unwrap();
+        let newcomer = with_short_timeouts(env.session("three")).await.unwrap();
         assert_eq!(
             active_backend(&newcomer).await,
             EngineKind::Files,
@@ -102,7 +96,7 @@ impl Fixture {
         assert_eq!(pending.len(), 1, "the approval is still pending");
         approval.cancel().await.unwrap();
 
-        let give_up = Instant::now() + TEST_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let log = AuditLog::read(&store, 0, 100).await.unwrap().items;
             // The failback is audited shortly afterwards. On a busy machine, there may also be another failover.
@@ -110,7 +104,7 @@ impl Fixture {
             if has("\"redis to files, epoch ") && has("\"files to redis, epoch ") {
                 break;
             }
-            assert!(Instant::now() < give_up, "each switch is audited: {log:?}");
+            assert!(Instant::now() < deadline, "each switch is audited: {log:?}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
 
@@ -173,7 +167,7 @@ async fn agents_continue_when_redis_comes_back_from_an_old_dump() {
 
     let Fixture {
         mut server,
-        place,
+        env,
         one,
         two,
     } = fixture;
@@ -185,7 +179,7 @@ async fn agents_continue_when_redis_comes_back_from_an_old_dump() {
 
     wait_for_backend(&one, EngineKind::Redis).await;
     assert_eq!(task_titles(&two).await, ["after", "more"]);
-    drop(place);
+    drop(env);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -219,12 +213,12 @@ async fn agents_continue_when_redis_cannot_save() {
     let fail = |server: &mut RedisServer| {
         save(server, "1 1");
         drop(server.command(&["BGSAVE"]));
-        let give_up = Instant::now() + TEST_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         while !server
             .command(&["SET", "somebody:elses", "refused"])
             .starts_with("-MISCONF")
         {
-            assert!(Instant::now() < give_up, "Redis never started refusing writes");
+            assert!(Instant::now() < deadline, "Redis never started refusing writes");
             std::thread::sleep(Duration::from_millis(20));
         }
     };
@@ -238,7 +232,7 @@ async fn agents_continue_when_redis_cannot_save() {
 async fn waiters_survive_a_failover_and_a_failback() {
     let Fixture {
         mut server,
-        place: _place,
+        env: _env,
         one,
         two,
     } = Fixture::new(&[]).await;

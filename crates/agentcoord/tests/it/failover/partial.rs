@@ -10,32 +10,32 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{RETURN_AFTER, active_backend, task_titles, wait_for_backend, wait_until_voided, with_short_timeouts};
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::support::find_task;
 
 /// Starts a client that reaches Redis directly, and one that reaches it through a proxy.
-async fn setup() -> (RedisServer, FaultProxy, Place, CoordinationClient, CoordinationClient) {
+async fn setup() -> (RedisServer, FaultProxy, TestEnv, CoordinationClient, CoordinationClient) {
     setup_with(|builder| builder).await
 }
 
 async fn setup_with(
     configure: impl FnOnce(SessionBuilder) -> SessionBuilder,
-) -> (RedisServer, FaultProxy, Place, CoordinationClient, CoordinationClient) {
+) -> (RedisServer, FaultProxy, TestEnv, CoordinationClient, CoordinationClient) {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let place = Place::on(&server.url());
+    let env = TestEnv::with_redis_at(&server.url());
 
     // The first client is the leader, which would start the failback.
-    let direct = with_short_timeouts(place.session("direct")).await.unwrap();
-    let proxied = configure(with_short_timeouts(place.session("far")).redis_url(proxy.url()))
+    let direct = with_short_timeouts(env.session("direct")).await.unwrap();
+    let proxied = configure(with_short_timeouts(env.session("far")).redis_url(proxy.url()))
         .await
         .unwrap();
-    (server, proxy, place, direct, proxied)
+    (server, proxy, env, direct, proxied)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn process_that_cannot_reach_redis_fails_the_whole_host_over() {
-    let (_server, proxy, _place, direct, proxied) = setup().await;
+    let (_server, proxy, _env, direct, proxied) = setup().await;
     let lock = direct.lock_file("a").await.unwrap();
 
     proxy.refuse();
@@ -55,7 +55,7 @@ async fn process_that_cannot_reach_redis_fails_the_whole_host_over() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_whose_response_is_lost_is_retried_and_applied_once() {
-    let (_server, proxy, _place, direct, proxied) = setup().await;
+    let (_server, proxy, _env, direct, proxied) = setup().await;
 
     for number in 0..5 {
         proxy.cut_replies(Requests::containing("task_create").times(1));
@@ -73,7 +73,7 @@ async fn request_whose_response_is_lost_is_retried_and_applied_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn broken_connection_does_not_cause_a_failover() {
-    let (_server, proxy, _place, direct, proxied) = setup().await;
+    let (_server, proxy, _env, direct, proxied) = setup().await;
 
     for number in 0..5 {
         proxy.cut_requests(Requests::containing("task_create").times(1));
@@ -91,7 +91,7 @@ async fn broken_connection_does_not_cause_a_failover() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn response_lost_with_redis_is_recovered_from_sqlite() {
-    let (mut server, proxy, _place, direct, proxied) = setup().await;
+    let (mut server, proxy, _env, direct, proxied) = setup().await;
 
     // Redis executes the request, the response is lost, and then the server is killed. The request is journaled because
     // the other client has read its effect.
@@ -116,7 +116,7 @@ async fn response_lost_with_redis_is_recovered_from_sqlite() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn black_hole_causes_a_failover_after_the_detection_window() {
-    let (_server, proxy, _place, direct, proxied) = setup().await;
+    let (_server, proxy, _env, direct, proxied) = setup().await;
 
     proxy.half_open();
     proxied.create_task(NewTask::titled("x")).await.unwrap();
@@ -130,11 +130,11 @@ async fn black_hole_causes_a_failover_after_the_detection_window() {
 /// Waits until the replica is complete.
 async fn wait_for_replica(client: &CoordinationClient) {
     let replica = async || client.connection().condition().await.unwrap().unwrap().replica.unwrap();
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while let (known, replica) = replica().await
         && replica < known
     {
-        assert!(Instant::now() < give_up, "{replica} of {known}");
+        assert!(Instant::now() < deadline, "{replica} of {known}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -144,7 +144,7 @@ async fn abandoned_request_is_voided_and_does_not_pin_the_journal() {
     const DESCRIPTION_BYTES: usize = 64 << 10;
     const TASKS: usize = 60;
 
-    let (_server, proxy, _place, direct, proxied) = setup().await;
+    let (_server, proxy, _env, direct, proxied) = setup().await;
     let since = direct.store().await.unwrap().state().await.unwrap().csn;
 
     proxy.hold_requests(Requests::containing("given up"));
@@ -192,7 +192,7 @@ fn only_redis(builder: SessionBuilder) -> SessionBuilder {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_doubt_request_stays_unknown_after_later_failures() {
-    let (_server, proxy, _place, direct, proxied) = setup_with(only_redis).await;
+    let (_server, proxy, _env, direct, proxied) = setup_with(only_redis).await;
 
     proxy.cut_replies(Requests::containing("lock_acquire"));
     let request = tokio::spawn(async move {
@@ -213,7 +213,7 @@ async fn in_doubt_request_stays_unknown_after_later_failures() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
-    let (_server, proxy, _place, direct, proxied) = setup_with(only_redis).await;
+    let (_server, proxy, _env, direct, proxied) = setup_with(only_redis).await;
     proxied.create_task(NewTask::titled("first")).await.unwrap();
     let second = proxied.create_task(NewTask::titled("second")).await.unwrap().key;
     let first = proxied.claim_task([]).await.unwrap().unwrap();
@@ -237,10 +237,10 @@ async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
         .await
         .unwrap();
 
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     let mut task = find_task(&direct, &second).await;
     while task.status != TaskStatus::Pending {
-        assert!(Instant::now() < give_up, "it stays claimed: {task:?}");
+        assert!(Instant::now() < deadline, "it stays claimed: {task:?}");
         task = find_task(&direct, &second).await;
     }
     assert_eq!(

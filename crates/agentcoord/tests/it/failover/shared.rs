@@ -19,26 +19,26 @@ use tokio::time::Instant;
 
 use super::{task_titles, with_short_timeouts};
 use crate::log::Log;
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const EVE: &str = "human:eve";
 
-async fn open_session(place: &Place) -> Result<CoordinationClient, Error> {
-    with_short_timeouts(place.session("one"))
+async fn open_session(env: &TestEnv) -> Result<CoordinationClient, Error> {
+    with_short_timeouts(env.session("one"))
         .namespace("shop")
         .patience(Duration::from_millis(500))
         .await
 }
 
 /// Creates a task in a new session.
-async fn create_task(place: &Place, title: &str) {
-    let client = open_session(place).await.unwrap();
+async fn create_task(env: &TestEnv, title: &str) {
+    let client = open_session(env).await.unwrap();
     client.create_task(NewTask::titled(title)).await.unwrap();
     client.close().await.unwrap();
 }
 
-async fn list_titles(place: &Place) -> Vec<String> {
-    let client = open_session(place).await.unwrap();
+async fn list_titles(env: &TestEnv) -> Vec<String> {
+    let client = open_session(env).await.unwrap();
     let found = task_titles(&client).await;
     client.close().await.unwrap();
     found
@@ -47,7 +47,8 @@ async fn list_titles(place: &Place) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lost_shared_namespace_is_recreated_for_all_hosts() {
     let server = RedisServer::start();
-    let (here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
+    let here = TestEnv::shared_at(&server.url());
+    let there = TestEnv::shared_at(&server.url());
     create_task(&here, "lost").await;
     create_task(&there, "lost, too").await;
 
@@ -60,7 +61,8 @@ async fn lost_shared_namespace_is_recreated_for_all_hosts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shared_namespace_switches_to_one_hosts_sqlite_and_back() {
     let server = RedisServer::start();
-    let (mut here, there) = (Place::shared_at(&server.url()), Place::shared_at(&server.url()));
+    let mut here = TestEnv::shared_at(&server.url());
+    let there = TestEnv::shared_at(&server.url());
     create_task(&there, "before").await;
 
     let operator = open_session(&here).await.unwrap();
@@ -87,7 +89,7 @@ async fn shared_namespace_switches_to_one_hosts_sqlite_and_back() {
 async fn call_overtaken_by_a_switch_continues_on_sqlite() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let here = Place::shared_at(&server.url());
+    let here = TestEnv::shared_at(&server.url());
     let operator = open_session(&here).await.unwrap();
     let connection = operator.connection().clone();
     operator.close().await.unwrap();
@@ -110,8 +112,8 @@ async fn call_overtaken_by_a_switch_continues_on_sqlite() {
 async fn waits_outlast_an_outage_and_keep_their_place() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let here = Place::shared_at(&proxy.url());
-    let there = Place::shared_at(&server.url());
+    let here = TestEnv::shared_at(&proxy.url());
+    let there = TestEnv::shared_at(&server.url());
     let mut log = Log::open();
     let agent = here
         .session("agent")
@@ -188,18 +190,20 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
 async fn worker_whose_session_was_in_doubt_records_its_result() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let place = Place::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url());
     // Heartbeats keep arriving even though their responses are lost, so the backend keeps the session alive.
-    let agent = place
+    let agent = env
         .session("agent")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(100));
     let agent = agent.ttl(Duration::from_secs(5)).await.unwrap();
     let key = agent.create_task(NewTask::titled("long")).await.unwrap().key;
 
-    let (client, handler_proxy) = (agent.clone(), Arc::clone(&proxy));
+    let client = agent.clone();
+    let handler_proxy = Arc::clone(&proxy);
     let worker = agent.worker([]).limit(1).run(move |task| {
-        let (client, handler_proxy) = (client.clone(), Arc::clone(&handler_proxy));
+        let client = client.clone();
+        let handler_proxy = Arc::clone(&handler_proxy);
         async move {
             let lock = task.lock_file("a").await?;
             let Acquire::Granted(grant) = client.run(AcquireLock::new(vec![LockPath::parse("b")?])).await? else {
@@ -236,9 +240,9 @@ async fn worker_whose_session_was_in_doubt_records_its_result() {
 async fn worker_stopped_during_an_outage_records_its_result_afterwards() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let place = Place::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url());
     let mut log = Log::open();
-    let agent = place
+    let agent = env
         .session("agent")
         .redis_url(proxy.url())
         .patience(Duration::from_millis(300))
@@ -261,8 +265,8 @@ async fn worker_stopped_during_an_outage_records_its_result_afterwards() {
         log.wait_for_line("still waiting").await;
         stop.send(()).unwrap();
     };
-    let (worked, ()) = tokio::join!(worker, stopping);
-    assert_eq!(worked.unwrap(), WorkerSummary::default());
+    let (summary, ()) = tokio::join!(worker, stopping);
+    assert_eq!(summary.unwrap(), WorkerSummary::default());
 
     proxy.heal();
     // A new lock request first waits for every dropped request to be settled.

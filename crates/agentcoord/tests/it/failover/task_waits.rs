@@ -8,12 +8,12 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{wait_for_backend, with_short_timeouts};
-use crate::place::Place;
+use crate::place::TestEnv;
 use crate::task_waits::{add_task, catch_up, complete, create_chain, outcome_names, prune, start_waiting};
 
 /// Acts as another agent while this thread is blocked, so that its waits can't keep up.
-fn run_while_blocked(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) + Send) {
-    let session = place.session("other");
+fn run_while_blocked(env: &TestEnv, act: impl AsyncFnOnce(&CoordinationClient) + Send) {
+    let session = env.session("other");
     let run = || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         runtime.block_on(async { act(&session.await.unwrap()).await });
@@ -24,8 +24,8 @@ fn run_while_blocked(place: &Place, act: impl AsyncFnOnce(&CoordinationClient) +
 #[tokio::test]
 async fn wait_follows_its_tasks_to_sqlite_and_back() {
     let mut server = RedisServer::start();
-    let place = Place::on(&server.url());
-    let coord = with_short_timeouts(place.session("planner")).await.unwrap();
+    let env = TestEnv::with_redis_at(&server.url());
+    let coord = with_short_timeouts(env.session("planner")).await.unwrap();
     let [first, second, third] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&first, &second, &third]).await;
     let during_outage = start_waiting(&coord, &[&second]).await;
@@ -48,15 +48,16 @@ async fn wait_follows_its_tasks_to_sqlite_and_back() {
 #[tokio::test]
 async fn outcomes_trimmed_from_the_log_are_found() {
     let server = RedisServer::start();
-    let place = Place::shared_at(&server.url());
-    let coord = place.session("planner").await.unwrap();
-    let (pruned, kept) = (add_task(&coord, "pruned").await, add_task(&coord, "kept").await);
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("planner").await.unwrap();
+    let pruned = add_task(&coord, "pruned").await;
+    let kept = add_task(&coord, "kept").await;
     let [lost, _, unreachable] = create_chain(&coord).await;
     let [done, reachable] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&pruned, &kept, &unreachable, &reachable]).await;
 
     let mut redis = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    run_while_blocked(&place, async |other| {
+    run_while_blocked(&env, async |other| {
         complete(other, &pruned, 1).await;
         complete(other, &done, 2).await;
         other.cancel_task(&lost, None).await.unwrap();
@@ -81,12 +82,12 @@ async fn outcomes_trimmed_from_the_log_are_found() {
 
 #[tokio::test]
 async fn result_pruned_before_it_is_read_is_reported_as_pruned() {
-    let place = Place::files();
-    let coord = place.session("planner").await.unwrap();
+    let env = TestEnv::sqlite();
+    let coord = env.session("planner").await.unwrap();
     let id = add_task(&coord, "short-lived").await;
     let wait = start_waiting(&coord, &[&id]).await;
 
-    run_while_blocked(&place, async |other| {
+    run_while_blocked(&env, async |other| {
         complete(other, &id, 1).await;
         prune(other).await;
     });
@@ -97,9 +98,10 @@ async fn result_pruned_before_it_is_read_is_reported_as_pruned() {
 #[tokio::test]
 async fn only_its_own_timeout_ends_a_wait_during_an_outage() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
-    let place = Place::shared_at(&server.url());
-    let impatient = place.session("planner").patience(Duration::from_millis(50));
-    let (coord, worker) = (impatient.await.unwrap(), place.session("worker").await.unwrap());
+    let env = TestEnv::shared_at(&server.url());
+    let impatient = env.session("planner").patience(Duration::from_millis(50));
+    let coord = impatient.await.unwrap();
+    let worker = env.session("worker").await.unwrap();
     let id = add_task(&coord, "slow").await;
     let endless = start_waiting(&coord, &[&id]).await;
     let limited = tokio::spawn(coord.wait_task(&id).timeout(Duration::from_millis(300)).into_future());

@@ -16,7 +16,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{SEED, print_row, soak_setting};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 /// How long Redis may be unresponsive before it counts as down.
 const DETECTION: Duration = Duration::from_millis(400);
@@ -39,7 +39,8 @@ const CYCLES_PER_EPISODE: u64 = 10;
 
 /// Returns each episode's seed and number of outages. There are `default` outages in total unless [`CYCLES`] is set.
 pub(super) fn episodes(default: u64) -> impl Iterator<Item = (u64, u64)> {
-    let (cycles, seed) = (soak_setting(CYCLES, default), soak_setting(SEED, 1));
+    let cycles = soak_setting(CYCLES, default);
+    let seed = soak_setting(SEED, 1);
     let starts = (0..cycles).step_by(usize::try_from(CYCLES_PER_EPISODE).unwrap());
     starts
         .zip(seed..)
@@ -87,8 +88,8 @@ pub(super) struct Outages {
 }
 
 impl Chaos {
-    pub(super) fn new(server: RedisServer, place: &Place, seed: u64, cycles: u64) -> Self {
-        let mut config = place.config();
+    pub(super) fn new(server: RedisServer, env: &TestEnv, seed: u64, cycles: u64) -> Self {
+        let mut config = env.config();
         shorten_timeouts(&mut config);
         Self {
             server,
@@ -101,7 +102,8 @@ impl Chaos {
 
     pub(super) fn start(self) -> Running {
         let is_finished = Arc::new(AtomicBool::new(false));
-        let (finished_flag, recovered_at) = (Arc::clone(&is_finished), Arc::clone(&self.recovered_at));
+        let finished_flag = Arc::clone(&is_finished);
+        let recovered_at = Arc::clone(&self.recovered_at);
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -121,7 +123,9 @@ impl Chaos {
 
     async fn run(mut self) -> Outages {
         let connection = Connection::unopened(self.config.clone(), ProcessLifetime::OneShot).unwrap();
-        let (mut counts, mut failovers, mut longest_ms) = (BTreeMap::new(), 0, 0);
+        let mut counts = BTreeMap::new();
+        let mut failovers = 0;
+        let mut longest_ms = 0;
         wait_for_redis(&connection).await;
 
         let is_shared = self.config.backend == BackendChoice::Redis;
@@ -201,7 +205,7 @@ async fn wait_for_redis(connection: &Connection) {
         return;
     }
 
-    let give_up = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         let condition = connection.condition().await.unwrap();
         if condition
@@ -210,7 +214,7 @@ async fn wait_for_redis(connection: &Connection) {
         {
             return;
         }
-        assert!(Instant::now() < give_up, "Redis never became active: {condition:?}");
+        assert!(Instant::now() < deadline, "Redis never became active: {condition:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

@@ -44,7 +44,8 @@ pub(super) fn save(test: &str, worker: &Worker, running: &[(Worker, Child)]) -> 
 /// Returns the locks, their waiters and the agents.
 async fn dump_state(worker: Worker) -> String {
     let store = worker.session().await.store().await.unwrap();
-    let (locks, agents) = (FileLocks::list(&store).await, AgentRegistry::list(&store, true).await);
+    let locks = FileLocks::list(&store).await;
+    let agents = AgentRegistry::list(&store, true).await;
     format!("{locks:#?}\n{agents:#?}\n")
 }
 
@@ -75,8 +76,8 @@ fn dump_stacks(pid: u32) -> String {
 
 #[test]
 fn evidence_includes_the_locks_and_the_histories() {
-    let place = crate::place::Place::files();
-    let pool = super::ProcessPool::new("saved", &place, 7, Duration::ZERO);
+    let env = crate::place::TestEnv::sqlite();
+    let pool = super::ProcessPool::new("saved", &env, 7, Duration::ZERO);
     let worker = pool.next.clone();
     fs::write(super::history_dir(&worker.dir).join("1"), "a history").unwrap();
     let child = Command::new("sleep").arg("1000").spawn().unwrap();

@@ -20,7 +20,7 @@ use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Outages, Running};
 use super::{PROCESSES, ProcessPool, SEED, Worker, history_dir, print_row, soak_setting};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const SECONDS: &str = "AGENTCOORD_SOAK_SECONDS";
 
@@ -38,12 +38,12 @@ const FILES: [&str; 3] = ["a", "b", "c"];
 
 #[test]
 fn locks_survive_races_and_kills_on_files() {
-    race("races::locks::locks_survive_races_and_kills_on_files", Place::files);
+    race("races::locks::locks_survive_races_and_kills_on_files", TestEnv::sqlite);
 }
 
 #[test]
 fn locks_survive_races_and_kills_on_redis() {
-    race("races::locks::locks_survive_races_and_kills_on_redis", Place::shared);
+    race("races::locks::locks_survive_races_and_kills_on_redis", TestEnv::shared);
 }
 
 #[test]
@@ -67,29 +67,30 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
     let processes = u32::try_from(soak_setting(PROCESSES, 4)).unwrap();
     for (index, (seed, cycles)) in chaos::episodes(size::pick(8, 12)).enumerate() {
         let server = RedisServer::start();
-        let mut place = Place::on(&server.url());
-        place.backend = backend;
-        let chaos = Chaos::new(server, &place, seed, cycles);
-        let (killed, report, outages) = run_episode(test, &place, seed, processes, None, Some(chaos));
+        let mut env = TestEnv::with_redis_at(&server.url());
+        env.backend = backend;
+        let chaos = Chaos::new(server, &env, seed, cycles);
+        let (killed, report, outages) = run_episode(test, &env, seed, processes, None, Some(chaos));
         outages
             .unwrap()
             .print(seed, processes, killed, report.calls, report.granted, index == 0);
     }
 }
 
-fn race(test: &'static str, place: fn() -> Place) {
+fn race(test: &'static str, env: fn() -> TestEnv) {
     if let Some(worker) = Worker::from_env() {
         return worker.work(work);
     }
 
-    let (mut seconds, mut seed) = (soak_setting(SECONDS, 4), soak_setting(SEED, 1));
+    let mut seconds = soak_setting(SECONDS, 4);
+    let mut seed = soak_setting(SEED, 1);
     let processes = u32::try_from(soak_setting(PROCESSES, 8)).unwrap();
     let mut is_first = true;
 
     while seconds > 0 {
         let length = seconds.min(EPISODE_SECONDS);
         let duration = Some(Duration::from_secs(length));
-        let (killed, report, _) = run_episode(test, &place(), seed, processes, duration, None);
+        let (killed, report, _) = run_episode(test, &env(), seed, processes, duration, None);
         assert!(report.granted > 0 && report.contended > 0, "nobody raced");
 
         let cells = [
@@ -118,15 +119,15 @@ fn race(test: &'static str, place: fn() -> Place) {
 /// report and the outage statistics.
 fn run_episode(
     test: &'static str,
-    place: &Place,
+    env: &TestEnv,
     seed: u64,
     processes: u32,
     length: Option<Duration>,
     chaos: Option<Chaos>,
 ) -> (usize, Report, Option<Outages>) {
-    let dir = place.dir.path();
+    let dir = env.dir.path();
     fs::create_dir_all(dir.join("counters")).unwrap();
-    let mut pool = ProcessPool::new(test, place, seed, length.unwrap_or(MAX_DURATION));
+    let mut pool = ProcessPool::new(test, env, seed, length.unwrap_or(MAX_DURATION));
     let mut recorder = Recorder::create(&history_dir(dir), 0);
     let first = pool.next.clone();
 

@@ -21,7 +21,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{disturbance, history};
 use serde::{Deserialize, Serialize};
 
-use crate::place::{Place, SHARED};
+use crate::place::{SHARED, TestEnv};
 
 /// The environment variable with the instructions for a process of a race.
 const WORKER: &str = "AGENTCOORD_SOAK_WORKER";
@@ -75,7 +75,8 @@ impl Worker {
     /// Returns the instructions for this process, if it belongs to a race.
     fn from_env() -> Option<Self> {
         let worker: Self = serde_json::from_str(&std::env::var(WORKER).ok()?).unwrap();
-        let (failure, default_hook) = (worker.failure_file(), std::panic::take_hook());
+        let failure = worker.failure_file();
+        let default_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             // Write this first: if the process is killed while printing its backtrace, its exit code is lost.
             drop(fs::write(&failure, panic.to_string()));
@@ -157,8 +158,8 @@ struct ProcessPool {
 
 impl ProcessPool {
     /// Prepares the processes for a test of the given length, without starting any.
-    fn new(test: &'static str, place: &Place, seed: u64, length: Duration) -> Self {
-        let dir = place.dir.path().to_owned();
+    fn new(test: &'static str, env: &TestEnv, seed: u64, length: Duration) -> Self {
+        let dir = env.dir.path().to_owned();
         fs::create_dir_all(history_dir(&dir)).unwrap();
 
         let started_at = history::now();
@@ -168,8 +169,8 @@ impl ProcessPool {
             slot: 0,
             seed,
             dir,
-            redis_url: place.redis_url.clone(),
-            falls_back: place.backend == BackendChoice::Auto,
+            redis_url: env.redis_url.clone(),
+            falls_back: env.backend == BackendChoice::Auto,
             started_at,
             until,
         };
@@ -208,7 +209,7 @@ impl ProcessPool {
 
     /// Waits for every process to exit successfully. Returns how many were killed earlier.
     fn wait(mut self) -> usize {
-        let give_up = history::now() + u64::try_from(TEST_TIMEOUT.as_nanos()).unwrap();
+        let deadline = history::now() + u64::try_from(TEST_TIMEOUT.as_nanos()).unwrap();
         while !self.running.is_empty() {
             self.running.retain_mut(|(worker, child)| {
                 let status = child.try_wait().unwrap();
@@ -217,7 +218,7 @@ impl ProcessPool {
                 status.is_none()
             });
 
-            if history::now() > give_up {
+            if history::now() > deadline {
                 let saved = evidence::save(self.test, &self.next, &self.running);
                 let remaining: Vec<u32> = self.running.iter().map(|(worker, _)| worker.process).collect();
                 panic!(

@@ -23,7 +23,7 @@ use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Running};
 use super::{PROCESSES, ProcessPool, SEED, Worker, history_dir, print_row, soak_setting};
-use crate::place::Place;
+use crate::place::TestEnv;
 
 const TASKS: &str = "AGENTCOORD_SOAK_TASKS";
 
@@ -42,7 +42,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 fn every_task_is_completed_once_when_processes_are_killed_on_files() {
     race(
         "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files",
-        Place::files,
+        TestEnv::sqlite,
     );
 }
 
@@ -50,7 +50,7 @@ fn every_task_is_completed_once_when_processes_are_killed_on_files() {
 fn every_task_is_completed_once_when_processes_are_killed_on_redis() {
     race(
         "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis",
-        Place::shared,
+        TestEnv::shared,
     );
 }
 
@@ -76,17 +76,17 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
     let processes = u32::try_from(soak_setting(PROCESSES, 4)).unwrap();
     for (index, (seed, cycles)) in chaos::episodes(size::pick(3, 8)).enumerate() {
         let server = RedisServer::start();
-        let mut place = Place::on(&server.url());
-        place.backend = backend;
-        let chaos = Chaos::new(server, &place, seed, cycles);
-        run_episode(test, &place, chaos, seed, processes, index == 0);
+        let mut env = TestEnv::with_redis_at(&server.url());
+        env.backend = backend;
+        let chaos = Chaos::new(server, &env, seed, cycles);
+        run_episode(test, &env, chaos, seed, processes, index == 0);
     }
 }
 
-fn run_episode(test: &'static str, place: &Place, chaos: Chaos, seed: u64, processes: u32, is_first: bool) {
-    let pool = ProcessPool::new(test, place, seed, Duration::from_secs(100_000));
+fn run_episode(test: &'static str, env: &TestEnv, chaos: Chaos, seed: u64, processes: u32, is_first: bool) {
+    let pool = ProcessPool::new(test, env, seed, Duration::from_secs(100_000));
     let supervisor = Supervisor {
-        place,
+        env,
         task_count: CHUNK,
         seed,
         done: done_file(&pool.next),
@@ -99,7 +99,7 @@ fn run_episode(test: &'static str, place: &Place, chaos: Chaos, seed: u64, proce
         .unwrap();
     let (killed, final_counts) = runtime.block_on(supervisor.run(pool, processes));
 
-    let verdict = check(&history::read(&history_dir(place.dir.path())));
+    let verdict = check(&history::read(&history_dir(env.dir.path())));
     let report: Report = verdict.unwrap_or_else(|error| panic!("seed {seed} with {processes} processes: {error}"));
     assert_eq!(
         report.tasks as u64,
@@ -114,20 +114,18 @@ fn run_episode(test: &'static str, place: &Place, chaos: Chaos, seed: u64, proce
         .print(seed, processes, killed, report.tasks, report.claimed, is_first);
 }
 
-fn race(test: &'static str, place: fn() -> Place) {
+fn race(test: &'static str, env: fn() -> TestEnv) {
     if let Some(worker) = Worker::from_env() {
         return worker.work(work);
     }
 
-    let (task_count, seed) = (
-        usize::try_from(soak_setting(TASKS, size::pick(400, 2_000))).unwrap(),
-        soak_setting(SEED, 1),
-    );
+    let task_count = usize::try_from(soak_setting(TASKS, size::pick(400, 2_000))).unwrap();
+    let seed = soak_setting(SEED, 1);
     let processes = u32::try_from(soak_setting(PROCESSES, 8)).unwrap();
-    let place = place();
-    let pool = ProcessPool::new(test, &place, seed, Duration::from_secs(100_000));
+    let env = env();
+    let pool = ProcessPool::new(test, &env, seed, Duration::from_secs(100_000));
     let supervisor = Supervisor {
-        place: &place,
+        env: &env,
         task_count,
         seed,
         done: done_file(&pool.next),
@@ -142,7 +140,7 @@ fn race(test: &'static str, place: fn() -> Place) {
     let (killed, final_counts) = runtime.block_on(supervisor.run(pool, processes));
     let seconds = (history::now() - start) / 1_000_000_000;
 
-    let verdict = check(&history::read(&history_dir(place.dir.path())));
+    let verdict = check(&history::read(&history_dir(env.dir.path())));
     let report: Report = verdict.unwrap_or_else(|error| panic!("seed {seed} with {processes} processes: {error}"));
     assert_eq!(report.tasks, task_count, "every task has a history");
 
@@ -171,7 +169,7 @@ fn done_file(worker: &Worker) -> PathBuf {
 }
 
 struct Supervisor<'a> {
-    place: &'a Place,
+    env: &'a TestEnv,
     task_count: usize,
     seed: u64,
     done: PathBuf,
@@ -183,10 +181,10 @@ impl Supervisor<'_> {
     /// Starts the workers, creates the tasks, kills workers while tasks remain, and checks that every task finishes
     /// once. Returns how many workers were killed, and how many tasks finished with each status.
     async fn run(&self, mut pool: ProcessPool, processes: u32) -> (usize, BTreeMap<&'static str, u64>) {
-        let mut recorder = Recorder::create(&history_dir(self.place.dir.path()), 0);
+        let mut recorder = Recorder::create(&history_dir(self.env.dir.path()), 0);
 
         // Don't open a session, so that the leader is one of the processes that get killed.
-        let mut config = self.place.config();
+        let mut config = self.env.config();
         if self.outages.is_some() {
             chaos::shorten_timeouts(&mut config);
         }
@@ -199,7 +197,8 @@ impl Supervisor<'_> {
 
         let mut random = Random::new(self.seed);
         let mut log = Log::default();
-        let (mut created, mut task_count) = (0, self.task_count);
+        let mut created = 0;
+        let mut task_count = self.task_count;
         let mut next_kill = history::now();
         let mut last_progress = history::now();
 
@@ -318,7 +317,8 @@ async fn read_reports(store: &Store) -> [BTreeSet<String>; 2] {
     let messages = Board::messages(store, thread, 0, usize::MAX).await.unwrap();
     assert_eq!(messages.len() as u64, thread.count, "a message is missing");
 
-    let (mut in_audit, mut read) = (BTreeSet::new(), 0);
+    let mut in_audit = BTreeSet::new();
+    let mut read = 0;
     loop {
         let entries = AuditLog::read(store, read, CHUNK).await.unwrap().items;
         let Some(last) = entries.last() else { break };
@@ -441,7 +441,8 @@ impl Claimant {
         let Some(task) = claimed.unwrap() else {
             return self.recorder.complete(call_id, Outcome::Nothing);
         };
-        let (key, token) = (task.id().to_owned(), task.token());
+        let key = task.id().to_owned();
+        let token = task.token();
         self.recorder.complete(call_id, Outcome::Claimed(key.clone(), token));
 
         if leased && self.random.one_in(2) {
