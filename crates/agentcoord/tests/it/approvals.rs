@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentcoord::{Ballot, CoordinationClient, Decision, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     restarted_requester_reattaches_by_id,

@@ -10,7 +10,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 
-use crate::place::{SHARED, TestEnv};
+use crate::test_env::{SHARED, TestEnv};
 
 /// A threshold that no agent reaches during a test.
 const NEVER: Duration = Duration::from_secs(3600);

@@ -8,7 +8,7 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::StreamExt;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// How long to wait for a wake-up. This is shorter than the five-second fallback poll.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(4);

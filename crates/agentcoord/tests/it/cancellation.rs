@@ -11,7 +11,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::FutureExt;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     approval_is_consumed_exactly_once,

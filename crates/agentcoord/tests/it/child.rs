@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord::{BackendChoice, CoordinationClient};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const NAME_VAR: &str = "AGENTCOORD_TEST_CHILD";
 const STATE_VAR: &str = "AGENTCOORD_TEST_STATE";

@@ -6,7 +6,7 @@ use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     closing_a_session_ends_its_waits,

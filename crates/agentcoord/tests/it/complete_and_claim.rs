@@ -10,8 +10,8 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
 use crate::support::find_task;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     finishing_a_task_claims_the_next,

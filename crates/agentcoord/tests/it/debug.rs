@@ -9,7 +9,7 @@ use agentcoord::purge::Purge;
 use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;

@@ -9,7 +9,7 @@ use agentcoord::core::op::{Actor, Op};
 use agentcoord::{EventStream, Store, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// How long to wait for an event. This is shorter than the five-second fallback poll.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(4);

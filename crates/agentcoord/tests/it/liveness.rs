@@ -13,7 +13,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use rustix::process::Signal;
 
 use crate::child::Process;
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Far longer than any test waits, so that no session expires.
 const LONG_TTL: Duration = Duration::from_secs(3_600);

@@ -12,7 +12,7 @@ use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
 use crate::log::Log;
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     two_tasks_of_one_client_exclude_each_other,

@@ -9,7 +9,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error};
 use tokio::task::JoinSet;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     holders_never_outnumber_permits,

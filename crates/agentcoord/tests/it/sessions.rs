@@ -10,7 +10,7 @@ use agentcoord::{Ballot, Decision, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     lock_passes_from_one_session_to_the_next,

@@ -9,7 +9,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const IS_ALONE: &str = "AGENTCOORD_TEST_ALONE";
 

@@ -11,8 +11,8 @@ use ring::digest::{SHA256, digest};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use ssh_key::{Algorithm, HashAlg, LineEnding, PublicKey, Signature, SshSig};
 
-use crate::people::SshKeys;
-use crate::place::TestEnv;
+use crate::ssh_keys::SshKeys;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     signed_votes_decide_an_approval,

@@ -487,7 +487,7 @@ async fn seals_survive_a_backend_switch() {
 
 #[tokio::test]
 async fn leader_seals_new_entries() {
-    let env = crate::place::TestEnv::sqlite();
+    let env = crate::test_env::TestEnv::sqlite();
     let one = env.session("one").await.unwrap();
     let seq = one.log_decision("design", "seals", "because").await.unwrap();
 

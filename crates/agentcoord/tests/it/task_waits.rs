@@ -9,7 +9,7 @@ use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, Outcom
 use agentcoord_testkit::{TEST_TIMEOUT, size};
 use tokio::task::JoinHandle;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     outcomes_come_back_in_input_order_and_only_result_fails,

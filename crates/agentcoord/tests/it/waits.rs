@@ -14,7 +14,7 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::task::JoinSet;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     long_wait_does_not_block_other_requests,

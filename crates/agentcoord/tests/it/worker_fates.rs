@@ -9,8 +9,8 @@ use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus}
 use agentcoord::{CoordinationClient, Failure, NewTask, Task, WorkerSummary};
 use tokio::sync::mpsc;
 
-use crate::place::TestEnv;
 use crate::support::show_task;
+use crate::test_env::TestEnv;
 use crate::worker::create_tasks;
 
 on_both_backends!(

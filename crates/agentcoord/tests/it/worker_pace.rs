@@ -9,8 +9,8 @@ use agentcoord::{Failure, NewTask};
 use tokio::sync::Barrier;
 
 use crate::log::Log;
-use crate::place::TestEnv;
 use crate::support::show_task;
+use crate::test_env::TestEnv;
 use crate::worker::create_tasks;
 
 on_both_backends!(

@@ -9,7 +9,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use super::process::{ChildConfig, Process, history_dir, start_all, with_test_timeouts};
 use crate::failover::wait_until_voided;
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// A title that occurs only in the request.
 const TITLE: &str = "late-packet";

@@ -10,7 +10,7 @@ use agentcoord::core::task::{CreateTasks, NewTask};
 use futures_util::StreamExt;
 
 use super::process::{Fault, FaultKind, READY};
-use super::scene::Scenario;
+use super::scenario::Scenario;
 
 /// How many cases run at the same time.
 const CONCURRENCY: usize = 2;

@@ -4,6 +4,6 @@
 mod late;
 mod matrix;
 mod process;
-mod scene;
+mod scenario;
 mod stopped;
 mod worker;

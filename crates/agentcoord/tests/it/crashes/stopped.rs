@@ -11,7 +11,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 
 use super::matrix::{Case, run_cases};
 use super::process::{Fault, FaultKind, READY};
-use super::scene::Scenario;
+use super::scenario::Scenario;
 
 fn suspend_at(failpoint: &'static str) -> Fault {
     let case = Case {

@@ -7,7 +7,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use redis::FromRedisValue;
 
 use crate::failover::hosts::assert_locks_survive;
-use crate::place::SHARED;
+use crate::test_env::SHARED;
 
 /// Starts three primaries that split the slots between them, each with `replicas` replicas.
 fn start_cluster(replicas: usize) -> Vec<RedisServer> {

@@ -2,10 +2,10 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::assert_refused;
+use super::misconfiguration::assert_refused;
 use crate::failover::hosts::open_session;
-use crate::place::TestEnv;
 use crate::support::lock_and_release;
+use crate::test_env::TestEnv;
 
 /// Starts a server with the file's command line, using `password` for `REDIS_PASSWORD`.
 fn start_server(password: &str) -> RedisServer {

@@ -2,7 +2,7 @@
 
 mod cluster;
 mod compose;
-mod mistakes;
+mod misconfiguration;
 mod sentinel;
 mod services;
 mod tls;

@@ -11,10 +11,10 @@ use agentcoord::core::table::Table;
 use agentcoord::core::task::TaskStatus;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::assert_refused;
+use super::misconfiguration::assert_refused;
 use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
-use crate::place::TestEnv;
 use crate::support::lock_and_release;
+use crate::test_env::TestEnv;
 
 /// Waits until the replica has caught up with the primary.
 async fn wait_for_replica(primary: &RedisServer, replica: &RedisServer) {

@@ -5,9 +5,9 @@ use agentcoord::{Error, Risk};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::assert_refused;
+use super::misconfiguration::assert_refused;
 use crate::failover::hosts::{current_epoch, is_current, open_session, restart_entries};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Hides the server's run ID from every reply.
 fn hide_run_id(proxy: &FaultProxy) {

@@ -4,9 +4,9 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::mistakes::assert_refused;
-use crate::place::TestEnv;
+use super::misconfiguration::assert_refused;
 use crate::support::lock_and_release;
+use crate::test_env::TestEnv;
 
 /// Returns a server's URL, including the certificates that a client needs.
 fn tls_url(server: &RedisServer, authority: &Authority) -> String {

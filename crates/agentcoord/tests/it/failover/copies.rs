@@ -16,7 +16,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
 use super::{wait_for_backend, with_short_timeouts};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Creates some records of every kind.
 async fn create_records(client: &CoordinationClient, round: u64) {

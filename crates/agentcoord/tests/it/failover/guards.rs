@@ -16,7 +16,7 @@ use super::{
     RETURN_AFTER, active_backend, mark_replica_incomplete, open_namespace, task_titles, wait_for_backend,
     wait_for_leader_exit, with_short_timeouts,
 };
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Creates a workspace on Redis, and closes its only session.
 async fn create_idle_workspace(env: &TestEnv) -> Namespace {

@@ -9,7 +9,7 @@ use agentcoord::{CoordinationClient, Error, FileLock};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::{SHARED, TestEnv};
+use crate::test_env::{SHARED, TestEnv};
 
 /// How long sessions live without a heartbeat.
 const TTL: Duration = Duration::from_secs(3);

@@ -1,9 +1,9 @@
 //! Redis fails and recovers while agents are working.
 
-mod by_hand;
 mod copies;
 mod guards;
 pub(crate) mod hosts;
+mod manual;
 mod outages;
 mod partial;
 mod shared;
@@ -22,7 +22,7 @@ use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_fs::{ModeLock, ModeRow, Namespace, StateDir};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// How long Redis must be healthy before the failback.
 const RETURN_AFTER: Duration = Duration::from_millis(300);

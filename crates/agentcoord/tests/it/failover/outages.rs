@@ -13,7 +13,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{active_backend, task_titles, wait_for_backend, with_short_timeouts};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Two agents on a workspace with Redis.
 struct Fixture {

@@ -10,8 +10,8 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{RETURN_AFTER, active_backend, task_titles, wait_for_backend, wait_until_voided, with_short_timeouts};
-use crate::place::TestEnv;
 use crate::support::find_task;
+use crate::test_env::TestEnv;
 
 /// Starts a client that reaches Redis directly, and one that reaches it through a proxy.
 async fn setup() -> (RedisServer, FaultProxy, TestEnv, CoordinationClient, CoordinationClient) {

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::{task_titles, with_short_timeouts};
 use crate::log::Log;
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const EVE: &str = "human:eve";
 

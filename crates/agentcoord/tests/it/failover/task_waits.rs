@@ -8,8 +8,8 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{wait_for_backend, with_short_timeouts};
-use crate::place::TestEnv;
 use crate::task_waits::{add_task, catch_up, complete, create_chain, outcome_names, prune, start_waiting};
+use crate::test_env::TestEnv;
 
 /// Acts as another agent while this thread is blocked, so that its waits can't keep up.
 fn run_while_blocked(env: &TestEnv, act: impl AsyncFnOnce(&CoordinationClient) + Send) {

@@ -16,7 +16,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::{SEED, print_row, soak_setting};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// How long Redis may be unresponsive before it counts as down.
 const DETECTION: Duration = Duration::from_millis(400);

@@ -76,7 +76,7 @@ fn dump_stacks(pid: u32) -> String {
 
 #[test]
 fn evidence_includes_the_locks_and_the_histories() {
-    let env = crate::place::TestEnv::sqlite();
+    let env = crate::test_env::TestEnv::sqlite();
     let pool = super::ProcessPool::new("saved", &env, 7, Duration::ZERO);
     let worker = pool.next.clone();
     fs::write(super::history_dir(&worker.dir).join("1"), "a history").unwrap();

@@ -21,7 +21,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{disturbance, history};
 use serde::{Deserialize, Serialize};
 
-use crate::place::{SHARED, TestEnv};
+use crate::test_env::{SHARED, TestEnv};
 
 /// The environment variable with the instructions for a process of a race.
 const WORKER: &str = "AGENTCOORD_SOAK_WORKER";

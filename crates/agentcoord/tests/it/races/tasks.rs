@@ -23,7 +23,7 @@ use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Running};
 use super::{PROCESSES, ProcessPool, SEED, Worker, history_dir, print_row, soak_setting};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const TASKS: &str = "AGENTCOORD_SOAK_TASKS";
 

@@ -6,7 +6,7 @@ use agentcoord::core::{ids::IdPrefix, store::Backend};
 use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 on_both_backends!(
     cancelling_a_task_notifies_its_holder,

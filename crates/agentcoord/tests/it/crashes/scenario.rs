@@ -18,7 +18,7 @@ use super::process::{
     ChildConfig, Fault, Process, history_dir, own_lock_path, start_all, stop_all, with_test_timeouts, write_redis_pid,
 };
 use super::worker::{lock, release};
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// The process numbers of the victim, the test itself and the first survivor.
 const VICTIM: u32 = 1;

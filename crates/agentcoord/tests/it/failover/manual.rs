@@ -17,7 +17,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use super::{
     RETURN_AFTER, mark_replica_incomplete, open_namespace, task_titles, wait_for_leader_exit, with_short_timeouts,
 };
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 const EVE: &str = "human:eve";
 

@@ -9,7 +9,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 /// Checks that a new workspace is refused with `reason` instead of waiting, whether or not it can fall back.
 pub(super) async fn assert_refused(url: &str, reason: &str) {

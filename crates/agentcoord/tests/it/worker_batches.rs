@@ -14,8 +14,8 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::Barrier;
 
-use crate::place::TestEnv;
 use crate::support::show_task;
+use crate::test_env::TestEnv;
 
 const SLOTS: usize = 6;
 

@@ -10,7 +10,7 @@ use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::place::TestEnv;
+use crate::test_env::TestEnv;
 
 async fn active_backend(client: &CoordinationClient) -> EngineKind {
     client.connection().opened().await.unwrap().serving.engine
