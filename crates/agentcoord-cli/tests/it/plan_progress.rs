@@ -1,4 +1,4 @@
-//! `tasks graph` and `tasks tick`, which show how far a plan has come.
+//! `tasks graph` and `tasks tick`, which show a plan's progress.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -12,7 +12,7 @@ use crate::terminal::{Repository, Terminal, Transcript};
 const PLAN: &str = "- [ ] T1 Design\r\n- [ ] T2 Read (depends on T1)\r\n- [ ] T3 Write (depends on T1)\r\n\
                     - [ ] T4 Ship (depends on T2, T3)\r\n";
 
-fn claim(agent: &Terminal) -> String {
+fn claim_task(agent: &Terminal) -> String {
     agent.data(&["tasks", "claim"])["task"]["id"]
         .as_str()
         .unwrap()
@@ -24,38 +24,40 @@ fn start_plan(repository: &Repository, file: &str) {
     let ann = repository.terminal().agent("ann");
     fs::write(repository.root().join(file), PLAN).unwrap();
     ann.data(&["tasks", "import", file]);
-    ann.data(&["tasks", "done", &claim(&ann)]);
+    ann.data(&["tasks", "done", &claim_task(&ann)]);
 }
 
 #[test]
 fn graph_shows_what_blocks_what() {
     let repository = Repository::new();
-    let (person, ann) = (repository.terminal(), repository.terminal().agent("ann"));
+    let person = repository.terminal();
+    let ann = repository.terminal().agent("ann");
     let mut transcript = Transcript::new(&repository);
     transcript.run("", &person, &["tasks", "graph"]);
     transcript.run("", &person, &["tasks", "graph", "--mermaid"]);
 
     start_plan(&repository, "PLAN.md");
-    let read = claim(&ann);
-    ann.data(&["tasks", "progress", &read, "--percent", "60"]);
+    let read_task = claim_task(&ann);
+    ann.data(&["tasks", "progress", &read_task, "--percent", "60"]);
     transcript.run("", &person, &["tasks", "graph"]);
-    transcript.run("", &person, &["tasks", "graph", &read]);
+    transcript.run("", &person, &["tasks", "graph", &read_task]);
     transcript.run("", &person, &["tasks", "graph", "--mermaid", "--limit", "3"]);
     transcript.run("", &person, &["tasks", "graph", "ffffffff"]);
 
     let graph = person.data(&["tasks", "graph"]);
-    assert_eq!(graph["items"][3]["depends_on"][0], read);
+    assert_eq!(graph["items"][3]["depends_on"][0], read_task);
     assert_eq!(graph["items"][1]["claimed_by"], "ann");
     assert_eq!(graph["progress"]["total"], 4);
 
-    ann.data(&["tasks", "fail", &read, "-m", "no", "--no-retry"]);
+    ann.data(&["tasks", "fail", &read_task, "-m", "no", "--no-retry"]);
     transcript.run("", &person, &["tasks", "graph"]);
     transcript.check("task_graph");
 }
 
 #[test]
 fn graph_of_a_long_chain_takes_few_round_trips() {
-    let (repository, server) = (Repository::new(), RedisServer::start());
+    let repository = Repository::new();
+    let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let terminal = repository.on_redis(&proxy.url());
 
@@ -82,7 +84,8 @@ fn graph_of_a_long_chain_takes_few_round_trips() {
 #[test]
 fn tick_finds_the_plan_and_respects_its_lock() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
     let plan = repository.root().join("PLAN.md");
     let mut transcript = Transcript::new(&repository);
     transcript.run("ann", &ann, &["tasks", "tick"]);
@@ -110,7 +113,8 @@ fn tick_finds_the_plan_and_respects_its_lock() {
 #[test]
 fn tick_keeps_symlinks_and_modes_and_leaves_read_only_plans_alone() {
     let repository = Repository::new();
-    let (link, target) = (repository.root().join("link.md"), repository.root().join("real.md"));
+    let link = repository.root().join("link.md");
+    let target = repository.root().join("real.md");
     symlink("real.md", &link).unwrap();
     start_plan(&repository, "link.md");
 
@@ -127,19 +131,19 @@ fn tick_keeps_symlinks_and_modes_and_leaves_read_only_plans_alone() {
 }
 
 #[test]
-fn tick_goes_on_after_a_plan_that_it_cannot_write() {
+fn tick_continues_after_an_unwritable_plan() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     for file in ["a.md", "b.md"] {
         fs::write(repository.root().join(file), "- [ ] Read\n").unwrap();
         ann.data(&["tasks", "import", file]);
-        ann.data(&["tasks", "done", &claim(&ann)]);
+        ann.data(&["tasks", "done", &claim_task(&ann)]);
     }
     fs::set_permissions(repository.root().join("a.md"), Permissions::from_mode(0o440)).unwrap();
 
-    let result = ann.run(&["tasks", "tick"]);
-    assert_eq!(result.exit, 1);
-    assert!(result.stdout.contains("ticked 1 item in b.md"), "{}", result.stdout);
-    assert!(result.stdout.contains("could not write a.md"), "{}", result.stdout);
+    let output = ann.run(&["tasks", "tick"]);
+    assert_eq!(output.exit, 1);
+    assert!(output.stdout.contains("ticked 1 item in b.md"), "{}", output.stdout);
+    assert!(output.stdout.contains("could not write a.md"), "{}", output.stdout);
     assert_eq!(fs::read(repository.root().join("b.md")).unwrap(), b"- [x] Read\n");
 }

@@ -1,4 +1,4 @@
-//! Living with a provider's limits from a shell: snoozing tasks, and sharing slots.
+//! Staying within a provider's rate limits by snoozing tasks and sharing slots.
 
 use std::io::{BufRead, BufReader};
 
@@ -15,8 +15,8 @@ fn add_task_with_one_attempt(terminal: &Terminal) -> String {
 /// Starts a command that prints its permit's number, and then holds the permit until `locks run` exits.
 fn start_holder(terminal: &Terminal, name: &str) -> Running {
     let script = "echo $AGENTCOORD_PERMIT; while kill -0 $PPID 2>/dev/null; do sleep 0.05; done";
-    let words = ["locks", "run", "@gpu", "--slots", "2", "--", "sh", "-c", script];
-    terminal.agent(name).start(&words)
+    let args = ["locks", "run", "@gpu", "--slots", "2", "--", "sh", "-c", script];
+    terminal.agent(name).start(&args)
 }
 
 fn read_permit(holder: &mut Running) -> String {
@@ -51,17 +51,17 @@ fn worker_snoozes_on_an_exit_code_and_waits_for_the_task_to_come_back() {
 
     let script = "echo >> calls; test $(wc -l < calls) -gt 2 || exit 75";
     let flags = ["--json", "--result", "--until-empty", "--snooze", "75=20ms"];
-    let said = terminal.run(&[&["tasks", "work"], &flags[..], &["--", "sh", "-c", script]].concat());
+    let output = terminal.run(&[&["tasks", "work"], &flags[..], &["--", "sh", "-c", script]].concat());
 
-    assert_eq!(said.exit, 0, "{}", said.stderr);
+    assert_eq!(output.exit, 0, "{}", output.stderr);
     assert_eq!(
-        serde_json::from_str::<Value>(&said.stdout).unwrap()["data"],
+        serde_json::from_str::<Value>(&output.stdout).unwrap()["data"],
         json!({"completed": 1, "retried": 0, "failed": 0, "released": 2, "lost": 0})
     );
 }
 
 #[test]
-fn unclear_limits_are_refused_before_anything_runs() {
+fn invalid_limits_are_refused_before_anything_runs() {
     let repository = Repository::new();
     let terminal = repository.terminal();
 
@@ -75,11 +75,11 @@ fn unclear_limits_are_refused_before_anything_runs() {
         ("locks run @gpu @disk --slots 2", "exactly one @name"),
         ("locks run @machine/build --slots 2", "whole machine"),
     ] {
-        let words: Vec<&str> = line.split(' ').chain(["--", "echo", "ran"]).collect();
-        let said = terminal.run(&words);
+        let args: Vec<&str> = line.split(' ').chain(["--", "echo", "ran"]).collect();
+        let output = terminal.run(&args);
 
-        assert_eq!((said.exit, said.stdout.as_str()), (2, ""), "{line}");
-        assert!(said.stderr.contains(hint), "{line}: {}", said.stderr);
+        assert_eq!((output.exit, output.stdout.as_str()), (2, ""), "{line}");
+        assert!(output.stderr.contains(hint), "{line}: {}", output.stderr);
     }
 }
 

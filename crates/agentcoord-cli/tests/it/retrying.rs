@@ -12,9 +12,9 @@ fn add_dead_task(agent: &Terminal, tag: &str) -> String {
     id.to_owned()
 }
 
-fn retry(agent: &Terminal, words: &[&str]) -> (i32, Vec<String>) {
-    let said = agent.run(&[&["-o", "id", "tasks", "retry"], words].concat());
-    (said.exit, said.stdout.lines().map(str::to_owned).collect())
+fn retry(agent: &Terminal, args: &[&str]) -> (i32, Vec<String>) {
+    let output = agent.run(&[&["-o", "id", "tasks", "retry"], args].concat());
+    (output.exit, output.stdout.lines().map(str::to_owned).collect())
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn dead_tasks_are_retried_by_id_or_by_tag() {
 }
 
 #[test]
-fn a_bad_id_among_several_fails_the_command() {
+fn one_bad_id_fails_the_command() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let [a, b] = ["a", "b"].map(|tag| add_dead_task(&ann, tag));
@@ -42,9 +42,9 @@ fn a_bad_id_among_several_fails_the_command() {
     assert_eq!(retry(&ann, &[&a, "0123456789"]).0, 3);
     assert_eq!(ann.run(&["tasks", "retry", &a]).stdout, format!("{a}  ready  a\n"));
 
-    let said = ann.run(&["--json", "tasks", "retry", &a, &b]);
-    let details = &serde_json::from_str::<Value>(&said.stderr).unwrap()["error"]["details"];
-    assert_eq!(said.exit, 5);
+    let output = ann.run(&["--json", "tasks", "retry", &a, &b]);
+    let details = &serde_json::from_str::<Value>(&output.stderr).unwrap()["error"]["details"];
+    assert_eq!(output.exit, 5);
     assert_eq!((&details["id"], &details["retried"]), (&json!(a), &json!([b])));
     assert_eq!(ann.data(&["tasks", "show", &b])["task"]["status"], "pending");
 }

@@ -1,4 +1,4 @@
-//! What people read about tasks: their histories, their labels and states, and the work that overlaps with them.
+//! How tasks are presented: their history, labels and states, and any overlapping work.
 
 use agentcoord::core::op::Actor;
 use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
@@ -13,7 +13,9 @@ const HOSTILE: &str = r"<script>alert(1)</script>\033]0;title\007";
 fn assert_in_order(text: &str, parts: &[&str]) {
     parts.iter().fold(text, |rest, part| {
         let found = rest.split_once(part);
-        found.unwrap_or_else(|| panic!("no `{part}` in its place:\n{text}")).1
+        found
+            .unwrap_or_else(|| panic!("`{part}` is missing or out of order:\n{text}"))
+            .1
     });
 }
 
@@ -25,7 +27,7 @@ fn find_link<'a>(page: &'a str, prefix: &str) -> &'a str {
 }
 
 #[test]
-fn task_tells_what_happened_to_it_in_the_terminal_and_the_dashboard() {
+fn task_history_is_shown_in_the_terminal_and_the_dashboard() {
     let agent = format!(
         "printf '{HOSTILE}\\n'
         case $turn in 1) echo 'QUESTION: Which color?';; 2) touch bad;; *) rm bad; echo teal > paint; echo painted;; esac"
@@ -99,7 +101,7 @@ fn task_tells_what_happened_to_it_in_the_terminal_and_the_dashboard() {
 }
 
 #[tokio::test]
-async fn logs_and_diffs_are_bounded_and_lead_to_no_other_file() {
+async fn logs_and_diffs_are_bounded_and_cannot_expose_other_files() {
     let project = Project::new("branch ann").with_check("true");
     let script = "mkdir many; (cd many; seq 5000 | xargs -n 500 sh -c 'for f; do echo $f > $f; done' -); save many
         agentcoord tasks add 'T1 Many' -o id; agentcoord tasks claim > /dev/null; land > /dev/null
@@ -150,7 +152,7 @@ async fn logs_and_diffs_are_bounded_and_lead_to_no_other_file() {
 }
 
 #[test]
-fn labels_work_wherever_ids_do_but_ids_come_first() {
+fn labels_work_wherever_ids_do_but_ids_take_precedence() {
     let project = Project::new("branch ann").with_check("true");
     let script = "agentcoord tasks add 'T001 Lay the base' > /dev/null
         agentcoord tasks add 'T2 Build on it (depends on T1)' --depends-on t1 > /dev/null
@@ -178,7 +180,7 @@ fn labels_work_wherever_ids_do_but_ids_come_first() {
 }
 
 #[test]
-fn queued_task_is_landing_everywhere_and_its_files_are_named() {
+fn queued_task_shows_as_landing_everywhere_with_its_files() {
     let project = Project::new("branch ann; branch bob").with_check(Gate::WAIT);
     let gate = Gate::new(&project);
     let script = "agentcoord tasks add 'T1 First'; agentcoord tasks add 'T2 Blocked' --depends-on T1
@@ -186,14 +188,14 @@ fn queued_task_is_landing_everywhere_and_its_files_are_named() {
     project.sh("ann", script);
     gate.wait_for_arrival();
 
-    let said = |command: &str| project.sh("bob", &format!("agentcoord {command} 2>&1 || true"));
-    assert_in_order(&said("tasks"), &["landing", "ready", "blocked"]);
+    let run_as_bob = |command: &str| project.sh("bob", &format!("agentcoord {command} 2>&1 || true"));
+    assert_in_order(&run_as_bob("tasks"), &["landing", "ready", "blocked"]);
     assert_in_order(
-        &said("status"),
+        &run_as_bob("status"),
         &["1 landing, 1 ready, 1 blocked", "landing ann (ann, checking", "): a"],
     );
-    assert_in_order(&said("queue"), &["ann", "checking", "T1 First"]);
-    assert!(said("tasks graph").contains("landing (ann)"));
+    assert_in_order(&run_as_bob("queue"), &["ann", "checking", "T1 First"]);
+    assert!(run_as_bob("tasks graph").contains("landing (ann)"));
     for (word, count) in [
         ("landing", 1),
         ("claimed", 1),
@@ -202,22 +204,22 @@ fn queued_task_is_landing_everywhere_and_its_files_are_named() {
         ("pending", 1),
     ] {
         assert_eq!(
-            said(&format!("tasks --status {word} -o id")).lines().count(),
+            run_as_bob(&format!("tasks --status {word} -o id")).lines().count(),
             count,
             "{word}"
         );
     }
 
-    assert!(said("tasks claim").contains("overlap on a: ann has ann in the merge queue"));
-    assert!(said("tasks claim").contains("\"T1 First\" is landing"));
+    assert!(run_as_bob("tasks claim").contains("overlap on a: ann has ann in the merge queue"));
+    assert!(run_as_bob("tasks claim").contains("\"T1 First\" is landing"));
     gate.open();
     project.land("ann", 0);
 
     project.expect("bob", 12, "change a other; land");
-    assert!(said("status").contains("bob (bob, conflict)"));
+    assert!(run_as_bob("status").contains("bob (bob, conflict)"));
 
     project.sh("bob", "agentcoord tasks cancel T3");
-    assert_eq!(said("queue"), "the merge queue is empty");
+    assert_eq!(run_as_bob("queue"), "the merge queue is empty");
 }
 
 #[test]
@@ -240,7 +242,7 @@ fn claim_names_running_tasks_and_locks_on_its_files() {
 }
 
 #[test]
-fn history_names_what_held_a_task_up_and_who_reassigned_it() {
+fn history_shows_what_blocked_a_task_and_who_reassigned_it() {
     let project = Project::new("branch ann; branch bob");
     project.sh("bob", "agentcoord lock @db");
     let script = "agentcoord tasks add 'T1 One'; agentcoord tasks claim; ! agentcoord lock @db

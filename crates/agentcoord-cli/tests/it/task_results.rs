@@ -6,31 +6,31 @@ use serde_json::{Value, json};
 
 use crate::terminal::{Repository, Running, Terminal};
 
-fn add(terminal: &Terminal, words: &[&str]) -> String {
-    let added = terminal.data(&[&["tasks", "add"], words].concat());
+fn add_task(terminal: &Terminal, args: &[&str]) -> String {
+    let added = terminal.data(&[&["tasks", "add"], args].concat());
     added["task"]["id"].as_str().unwrap().to_owned()
 }
 
-fn complete(agent: &Terminal, id: &str, result: &str) {
+fn complete_task(agent: &Terminal, id: &str, result: &str) {
     agent.data(&["tasks", "claim", id]);
     agent.data(&["tasks", "done", id, "--result", result]);
 }
 
 #[test]
-fn the_first_task_that_did_not_complete_determines_the_exit_code() {
+fn first_incomplete_task_determines_the_exit_code() {
     let repository = Repository::new();
     let person = repository.terminal();
     let ann = person.agent("ann");
-    let [done, open, cancelled] = ["done", "open", "cancelled"].map(|title| add(&ann, &[title]));
-    let failed = add(&ann, &["failed", "--max-attempts", "1"]);
-    let blocked = add(&ann, &["blocked", "--depends-on", &cancelled]);
-    complete(&ann, &done, r#"{"n": 1}"#);
+    let [done, open, cancelled] = ["done", "open", "cancelled"].map(|title| add_task(&ann, &[title]));
+    let failed = add_task(&ann, &["failed", "--max-attempts", "1"]);
+    let blocked = add_task(&ann, &["blocked", "--depends-on", &cancelled]);
+    complete_task(&ann, &done, r#"{"n": 1}"#);
     ann.data(&["tasks", "claim", &failed]);
     ann.data(&["tasks", "fail", &failed, "-m", "no luck"]);
     ann.data(&["tasks", "cancel", &cancelled]);
 
-    let wait = |words: &[&str]| person.run(&[&["tasks", "wait"], words].concat());
-    for (words, exit) in [
+    let wait = |args: &[&str]| person.run(&[&["tasks", "wait"], args].concat());
+    for (args, exit) in [
         (&[&*done, &done][..], 0),
         (&[&done, &cancelled, &failed], 11),
         (&[&failed, &cancelled], 8),
@@ -42,7 +42,7 @@ fn the_first_task_that_did_not_complete_determines_the_exit_code() {
         (&[&open, "no id"], 2),
         (&[], 2),
     ] {
-        assert_eq!(wait(words).exit, exit, "{words:?}");
+        assert_eq!(wait(args).exit, exit, "{args:?}");
     }
 
     let first = wait(&[&open, &done, "--any", "-o", "id"]);
@@ -57,40 +57,43 @@ fn the_first_task_that_did_not_complete_determines_the_exit_code() {
 }
 
 #[test]
-fn a_wait_needs_no_agent_and_survives_a_failover() {
+fn wait_needs_no_agent_and_survives_a_failover() {
     let mut server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let ann = terminal.agent("ann");
-    let id = add(&ann, &["slow"]);
+    let id = add_task(&ann, &["slow"]);
 
     let mut waits = ["ben", "cat"].map(|name| terminal.agent(name).start(&["tasks", "wait", &id]));
     for wait in &mut waits {
         wait.read_error_up_to("waiting for 1 task");
     }
-    let [interrupted, patient] = waits;
+    let [interrupted, remaining] = waits;
     interrupted.signal(Signal::INT);
     assert_eq!(interrupted.finish().exit, 130);
     assert_eq!(terminal.data(&["agents"])["items"].as_array().unwrap().len(), 1);
 
     server.kill9();
-    complete(&ann, &id, "at last");
-    let said = patient.finish();
-    assert_eq!((said.exit, said.stdout), (0, format!("{id}  done  slow\n  at last\n")));
+    complete_task(&ann, &id, "at last");
+    let output = remaining.finish();
+    assert_eq!(
+        (output.exit, output.stdout),
+        (0, format!("{id}  done  slow\n  at last\n"))
+    );
 }
 
 #[test]
-fn a_join_task_comes_with_the_results_of_its_dependencies() {
+fn join_task_comes_with_the_results_of_its_dependencies() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let [short, long] = ["short", "long"].map(|title| add(&ann, &[title]));
-    let join = add(
+    let [short, long] = ["short", "long"].map(|title| add_task(&ann, &[title]));
+    let join = add_task(
         &ann,
         &["join", "--depends-on", &long, "--depends-on", &short, "--payload", "7"],
     );
     let essay = "é".repeat(60_000);
-    complete(&ann, &short, "[1]");
-    complete(&ann, &long, &essay);
+    complete_task(&ann, &short, "[1]");
+    complete_task(&ann, &long, &essay);
 
     let results_in = |task: &Value| {
         let outcomes = task["dependency_results"].as_array().unwrap();
@@ -117,7 +120,7 @@ fn a_join_task_comes_with_the_results_of_its_dependencies() {
 
 /// Checks that a wait ends when the task's third worker is killed, although no other process is left to notice.
 fn check_wait_notices_dead_workers(person: &Terminal) {
-    let id = add(&person.agent("ann"), &["doomed"]);
+    let id = add_task(&person.agent("ann"), &["doomed"]);
     // The command exits once the worker has stopped reading its output.
     let script = "echo ready-to-die >&2; while echo >&2; do sleep 0.1; done";
     let start_worker = || {
@@ -144,12 +147,12 @@ fn check_wait_notices_dead_workers(person: &Terminal) {
 }
 
 #[test]
-fn a_wait_notices_dead_workers_on_sqlite() {
+fn wait_notices_dead_workers_on_sqlite() {
     check_wait_notices_dead_workers(&Repository::new().terminal());
 }
 
 #[test]
-fn a_wait_notices_dead_workers_on_redis() {
+fn wait_notices_dead_workers_on_redis() {
     let server = RedisServer::start();
     check_wait_notices_dead_workers(&Repository::new().on_redis(&server.url()));
 }

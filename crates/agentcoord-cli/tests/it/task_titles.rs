@@ -23,20 +23,20 @@ impl Scanner {
     }
 
     /// Runs a command that's expected to mention a task.
-    fn run(&mut self, terminal: &Terminal, words: &[&str]) {
-        self.scan(&words.join(" "), &terminal.run(words));
+    fn run(&mut self, terminal: &Terminal, args: &[&str]) {
+        self.scan(&args.join(" "), &terminal.run(args));
     }
 
-    fn scan(&mut self, command: &str, said: &Said) {
-        let output = format!("{}{}", said.stdout, said.stderr);
-        let mentions_a_task = self.tasks.iter().any(|(_, title)| output.contains(title));
-        assert!(mentions_a_task, "`{command}` names no task:\n{output}");
+    fn scan(&mut self, command: &str, output: &Said) {
+        let text = format!("{}{}", output.stdout, output.stderr);
+        let mentions_a_task = self.tasks.iter().any(|(_, title)| text.contains(title));
+        assert!(mentions_a_task, "`{command}` names no task:\n{text}");
 
-        for line in output.lines() {
+        for line in text.lines() {
             for (id, title) in self.tasks.iter().filter(|(id, _)| line.contains(id)) {
                 // An `id` field and a suggested command only need the title to be nearby.
                 let stands_alone = line.starts_with("id ") || line.ends_with(&format!("tasks show {id}"));
-                let surroundings = if stands_alone { &output } else { line };
+                let surroundings = if stands_alone { &text } else { line };
 
                 if !surroundings.contains(title) {
                     self.bare_ids.push(format!("{command}: {line}"));
@@ -50,7 +50,8 @@ impl Scanner {
 fn task_id_is_never_shown_without_its_title() {
     let repository = Repository::new();
     let person = repository.terminal();
-    let (ann, ben) = (person.agent("ann"), person.agent("ben"));
+    let ann = person.agent("ann");
+    let ben = person.agent("ben");
     let mut scanner = Scanner::default();
 
     let parse = scanner.add(&ann, "Parse dates", &[]);
@@ -76,8 +77,8 @@ fn task_id_is_never_shown_without_its_title() {
 
     for name in ["SessionStart", "Stop"] {
         let event = json!({"hook_event_name": name, "session_id": "s1", "cwd": repository.root()});
-        let said = hook(&ann, &["hook", "claude-code"], event.to_string().as_bytes());
-        scanner.scan(name, &said);
+        let output = hook(&ann, &["hook", "claude-code"], event.to_string().as_bytes());
+        scanner.scan(name, &output);
     }
 
     scanner.run(&ann, &["tasks", "release", &style]);
@@ -124,7 +125,7 @@ fn ambiguous_id_lists_its_candidates_by_title() {
 }
 
 #[test]
-fn tasks_whose_ids_share_nine_digits_are_told_apart() {
+fn tasks_whose_ids_share_nine_digits_are_distinguished() {
     let repository = Repository::new();
     let terminal = repository.terminal();
 

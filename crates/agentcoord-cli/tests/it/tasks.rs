@@ -1,18 +1,21 @@
-//! The queue from the command line: the states of a task, races, and imports.
+//! The task queue from the command line: a task's lifecycle, races and imports.
 
 use std::io::Write;
 use std::process::Stdio;
 
 use agentcoord_testkit::redis_server::RedisServer;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::terminal::{Repository, Running, Terminal, Transcript};
 
-fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
-    let (ann, ben) = (terminal.agent("ann"), terminal.agent("ben"));
+fn run_task_lifecycle(repository: &Repository, terminal: &Terminal) -> Transcript {
+    let ann = terminal.agent("ann");
+    let ben = terminal.agent("ben");
     let mut transcript = Transcript::new(repository);
+
     transcript.run("ann", &ann, &["tasks"]);
     transcript.run("ann", &ann, &["tasks", "claim"]);
+
     transcript.run(
         "ann",
         &ann,
@@ -35,6 +38,7 @@ fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
         &ann,
         &["tasks", "add", "Tidy up", "--payload", payload, "--requires", "rust"],
     );
+
     transcript.run("ben", &ben, &["tasks", "claim", "--tag", "frontend"]);
     transcript.run(
         "ben",
@@ -44,6 +48,7 @@ fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
     transcript.run("ann", &ann, &["tasks", "claim", &first]);
     transcript.run("ann", &ann, &["tasks", "done", &first]);
     transcript.run("ann", &ann, &["tasks", "done", &first, "--json"]);
+
     transcript.run("ben", &ben, &["tasks", "start", &first]);
     transcript.run(
         "ben",
@@ -52,12 +57,14 @@ fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
     );
     transcript.run("ben", &ben, &["tasks", "extend", &first, "3h"]);
     transcript.run("ann", &ann, &["tasks", "--by", "ben"]);
+
     transcript.run("ben", &ben, &["tasks", "release", &first]);
     transcript.run("ben", &ben, &["tasks", "claim"]);
     transcript.run("ben", &ben, &["tasks", "fail", &first, "-m", "no access"]);
     transcript.run("ben", &ben, &["tasks", "claim", &first, "--lease", "10m"]);
     transcript.run("ben", &ben, &["tasks", "done", &first, "--result", r#"{"keys":3}"#]);
     transcript.run("ben", &ben, &["tasks", "done", &first]);
+
     transcript.run("ann", &ann, &["tasks", "show", &first]);
     transcript.run("ben", &ben, &["tasks", "list", "--status", "pending", "--text", "TIDY"]);
     transcript.run("ben", &ben, &["tasks", "list", "--status", "completed", "-o", "id"]);
@@ -65,32 +72,34 @@ fn life_of_a_task(repository: &Repository, terminal: &Terminal) -> Transcript {
 }
 
 #[test]
-fn task_lives_from_add_to_done_on_files() {
+fn task_lifecycle_on_sqlite() {
     let repository = Repository::new();
-    life_of_a_task(&repository, &repository.terminal()).check("life_of_a_task");
+    run_task_lifecycle(&repository, &repository.terminal()).check("life_of_a_task");
 }
 
 #[test]
-fn task_lives_from_add_to_done_on_redis_with_the_same_words() {
+fn task_lifecycle_has_the_same_output_on_redis() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.on_redis(&server.url());
-    life_of_a_task(&repository, &terminal).check("life_of_a_task");
+    run_task_lifecycle(&repository, &terminal).check("life_of_a_task");
 }
 
 #[test]
-fn one_task_raced_for_by_many_processes_is_claimed_once() {
+fn only_one_of_many_racing_processes_claims_a_task() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = terminal.data(&["tasks", "add", "One for all"])["task"]["id"]
         .as_str()
         .unwrap()
         .to_owned();
+
     let names: Vec<String> = (0..6).map(|n| format!("racer-{n}")).collect();
     let racers: Vec<_> = names
         .iter()
         .map(|name| terminal.agent(name).start(&["tasks", "claim", &id]))
         .collect();
+
     let mut exits: Vec<i32> = racers.into_iter().map(|racer| racer.finish().exit).collect();
     exits.sort_unstable();
     assert_eq!(exits, [0, 4, 4, 4, 4, 4]);
@@ -103,6 +112,7 @@ fn agents_get_tasks_whose_files_are_free() {
     let terminal = repository.terminal();
     std::fs::create_dir_all(repository.root().join("src")).unwrap();
     std::fs::write(repository.root().join("src/time.rs"), "").unwrap();
+
     let plan = [
         json!({"title": "parse times", "touches": ["src/time.rs"]}),
         json!({"title": "print times", "touches": ["src/t*.rs"]}),
@@ -113,23 +123,26 @@ fn agents_get_tasks_whose_files_are_free() {
     std::fs::write(repository.root().join("plan.jsonl"), lines.join("\n")).unwrap();
     terminal.data(&["tasks", "import", "plan.jsonl"]);
     terminal.agent("eve").data(&["locks", "acquire", "docs/guide.md"]);
-    let claimed = |name: &str| terminal.agent(name).data(&["tasks", "claim"])["task"].clone();
-    assert_eq!(claimed("ann")["title"], "parse times");
-    let second = claimed("ben");
+
+    let claim_as = |name: &str| terminal.agent(name).data(&["tasks", "claim"])["task"].clone();
+    assert_eq!(claim_as("ann")["title"], "parse times");
+
+    let second = claim_as("ben");
     assert_eq!(
         (&second["title"], &second["touches"]),
         (&json!("parse numbers"), &json!(["src/number.rs"]))
     );
     assert_eq!(
-        claimed("eve")["title"],
+        claim_as("eve")["title"],
         "change locked files",
-        "her own lock is no reason to pass it over"
+        "an agent's own lock doesn't count as a conflict"
     );
     assert_eq!(
-        claimed("cat")["title"],
+        claim_as("cat")["title"],
         "print times",
-        "no task is kept from an agent without another one"
+        "an overlapping task is handed out if there's nothing else"
     );
+
     let outside = terminal.run(&["tasks", "add", "Elsewhere", "--touches", "../other/file"]);
     assert_eq!(outside.exit, 2, "{}", outside.stderr);
 }
@@ -139,28 +152,37 @@ fn waiting_claim_gets_a_task_that_is_added_later() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let ann = terminal.agent("ann");
+
     let waiting = ann.start(&["--json", "tasks", "claim", "--tag", "backend", "--wait", "30s"]);
     terminal.until(&["agents"], |data| data["items"][0]["waiting_for"] == "a task");
+
     terminal.data(&["tasks", "add", "Not this one", "--tag", "frontend"]);
     terminal.data(&["tasks", "add", "This one", "--tag", "backend"]);
-    let said = waiting.finish();
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
-    assert_eq!(answer["data"]["task"]["title"], "This one");
+
+    let output = waiting.finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+    let response: Value = serde_json::from_str(&output.stdout).unwrap();
+    assert_eq!(response["data"]["task"]["title"], "This one");
     assert!(
-        answer["data"]["task"]["deadline"].is_string(),
-        "a claim from a command line has an end"
+        response["data"]["task"]["deadline"].is_string(),
+        "a claim from the command line has a deadline"
     );
 }
 
 #[test]
-fn claim_that_waits_in_vain_says_so_and_leaves_the_queue() {
+fn claim_that_times_out_leaves_the_wait_queue() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let said = ann.run(&["--json", "tasks", "claim", "--wait", "50ms"]);
-    assert_eq!(said.exit, 6, "{}", said.stderr);
-    let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
-    assert_eq!((&answer["ok"], &answer["data"]["task"]), (&json!(true), &json!(null)));
+
+    let output = ann.run(&["--json", "tasks", "claim", "--wait", "50ms"]);
+    assert_eq!(output.exit, 6, "{}", output.stderr);
+
+    let response: Value = serde_json::from_str(&output.stdout).unwrap();
+    assert_eq!(
+        (&response["ok"], &response["data"]["task"]),
+        (&json!(true), &json!(null))
+    );
+
     let id = ann.data(&["tasks", "add", "Too late"])["task"]["id"].clone();
     assert_eq!(
         ann.data(&["tasks", "show", id.as_str().unwrap()])["task"]["status"],
@@ -169,39 +191,41 @@ fn claim_that_waits_in_vain_says_so_and_leaves_the_queue() {
 }
 
 #[test]
-fn token_of_an_earlier_claim_is_stale() {
+fn token_from_an_earlier_claim_is_stale() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     ann.data(&["tasks", "add", "Twice"]);
     let claim = ann.data(&["tasks", "claim"]);
-    let (id, token) = (
-        claim["task"]["id"].as_str().unwrap().to_owned(),
-        claim["task"]["token"].to_string(),
-    );
+    let id = claim["task"]["id"].as_str().unwrap().to_owned();
+    let token = claim["task"]["token"].to_string();
     ann.data(&["tasks", "release", &id]);
     ann.data(&["tasks", "claim", &id]);
-    let said = ann.run(&["tasks", "done", &id, "--token", &token]);
-    assert_eq!(said.exit, 9, "{}", said.stderr);
+
+    let output = ann.run(&["tasks", "done", &id, "--token", &token]);
+    assert_eq!(output.exit, 9, "{}", output.stderr);
     assert_eq!(ann.data(&["tasks", "show", &id])["task"]["status"], "claimed");
 }
 
 #[test]
-fn key_used_again_is_the_same_task_and_for_something_else_is_refused() {
+fn reused_key_returns_the_same_task_or_is_refused_if_it_differs() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let one = terminal.data(&["tasks", "add", "Nightly", "--key", "nightly-1"]);
-    let two = terminal.data(&["tasks", "add", "Nightly", "--key", "nightly-1"]);
-    assert_eq!(one["task"]["id"], two["task"]["id"]);
+
+    let first = terminal.data(&["tasks", "add", "Nightly", "--key", "nightly-1"]);
+    let second = terminal.data(&["tasks", "add", "Nightly", "--key", "nightly-1"]);
+    assert_eq!(first["task"]["id"], second["task"]["id"]);
+
     let other = terminal.run(&["tasks", "add", "Weekly", "--key", "nightly-1"]);
     assert_eq!(other.exit, 5, "{}", other.stderr);
 }
 
 #[test]
-fn long_texts_come_from_stdin_and_files() {
+fn long_values_can_come_from_stdin_and_files() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     std::fs::write(repository.root().join("payload.json"), r#"{"n":[1,2]}"#).unwrap();
-    let words = [
+    let args = [
         "--json",
         "tasks",
         "add",
@@ -211,17 +235,20 @@ fn long_texts_come_from_stdin_and_files() {
         "--payload",
         "@payload.json",
     ];
-    let mut child = terminal.command(&words).stdin(Stdio::piped()).spawn().unwrap();
+
+    let mut child = terminal.command(&args).stdin(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(b"two\nlines").unwrap();
+
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(answer["data"]["task"]["description"], "two\nlines");
-    assert_eq!(answer["data"]["task"]["payload"], json!({"n": [1, 2]}));
+
+    let response: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(response["data"]["task"]["description"], "two\nlines");
+    assert_eq!(response["data"]["task"]["payload"], json!({"n": [1, 2]}));
 }
 
 #[test]
-fn import_with_bad_lines_names_them_and_writes_nothing() {
+fn import_reports_bad_lines_and_writes_nothing() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let mut lines = vec![
@@ -237,34 +264,41 @@ fn import_with_bad_lines_names_them_and_writes_nothing() {
         r#"{"title":"x","key":"same"}"#.to_owned(),
         r#"["title"]"#.to_owned(),
     ];
+
     lines.extend((0..20).map(|n| format!(r#"{{"title":"x","tags":["{}"]}}"#, "t".repeat(200 + n))));
     std::fs::write(repository.root().join("tasks.jsonl"), lines.join("\n")).unwrap();
     let mut transcript = Transcript::new(&repository);
-    let said = transcript.run("ann", &terminal, &["tasks", "import", "tasks.jsonl"]);
-    assert_eq!(said.exit, 2);
-    let said = terminal.run(&["--json", "tasks", "import", "tasks.jsonl"]);
-    let error: serde_json::Value = serde_json::from_str(&said.stderr).unwrap();
+
+    let output = transcript.run("ann", &terminal, &["tasks", "import", "tasks.jsonl"]);
+    assert_eq!(output.exit, 2);
+
+    let output = terminal.run(&["--json", "tasks", "import", "tasks.jsonl"]);
+    let error: Value = serde_json::from_str(&output.stderr).unwrap();
     assert_eq!(error["error"]["details"]["bad"], 28);
     assert_eq!(error["error"]["details"]["lines"].as_array().unwrap().len(), 20);
+
     transcript.run("ann", &terminal, &["tasks", "import", "nowhere.jsonl"]);
     transcript.check("import_of_bad_lines");
     assert_eq!(terminal.data(&["tasks"])["items"], json!([]));
 }
 
 #[test]
-fn import_goes_on_where_it_stopped_and_makes_no_duplicates() {
+fn import_resumes_without_creating_duplicates() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let lines: Vec<String> = (0..250)
         .map(|n| format!(r#"{{"title":"task {}","tags":["t"]}}"#, n % 7))
         .collect();
     let file = repository.root().join("tasks.jsonl");
+
     // As if the first import had been interrupted after a chunk.
     std::fs::write(&file, lines[..100].join("\n")).unwrap();
     assert_eq!(terminal.data(&["tasks", "import", "tasks.jsonl"])["created"], 100);
+
     std::fs::write(&file, lines.join("\n")).unwrap();
     let second = terminal.data(&["tasks", "import", "tasks.jsonl"]);
     assert_eq!((&second["created"], &second["duplicates"]), (&json!(150), &json!(100)));
+
     let third = terminal.data(&["tasks", "import", "tasks.jsonl"]);
     assert_eq!((&third["created"], &third["duplicates"]), (&json!(0), &json!(250)));
     assert_eq!(second["items"], third["items"]);
@@ -272,38 +306,44 @@ fn import_goes_on_where_it_stopped_and_makes_no_duplicates() {
 }
 
 #[test]
-fn listing_goes_on_page_by_page_without_gaps() {
+fn pagination_leaves_no_gaps() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let lines: Vec<String> = (0..25).map(|n| format!(r#"{{"title":"task {n:02}"}}"#)).collect();
     std::fs::write(repository.root().join("tasks.jsonl"), lines.join("\n")).unwrap();
     terminal.data(&["tasks", "import", "tasks.jsonl"]);
     let mut titles: Vec<String> = Vec::new();
     let mut cursor: Option<String> = None;
+
     loop {
-        let mut words = vec!["tasks", "--limit", "10"];
-        words.extend(cursor.as_deref().into_iter().flat_map(|c| ["--cursor", c]));
-        let page = terminal.data(&words);
-        assert_eq!(page["total"], 25, "each page says how many there are");
+        let mut args = vec!["tasks", "--limit", "10"];
+        args.extend(cursor.as_deref().into_iter().flat_map(|cursor| ["--cursor", cursor]));
+
+        let page = terminal.data(&args);
+        assert_eq!(page["total"], 25, "each page includes the total");
         assert!(
             page["cursor"].as_str().is_none_or(|cursor| cursor.len() < 40),
             "{}",
             page["cursor"]
         );
+
         titles.extend(
             page["items"]
                 .as_array()
                 .unwrap()
                 .iter()
-                .map(|t| t["title"].as_str().unwrap().to_owned()),
+                .map(|task| task["title"].as_str().unwrap().to_owned()),
         );
         cursor = page["cursor"].as_str().map(str::to_owned);
         if cursor.is_none() {
             break;
         }
     }
+
     let expected: Vec<String> = (0..25).map(|n| format!("task {n:02}")).collect();
     assert_eq!(titles, expected);
+
     for (filter, total) in [
         (["--text", "task 1"], 10),
         (["--status", "pending"], 25),
@@ -315,15 +355,17 @@ fn listing_goes_on_page_by_page_without_gaps() {
             "{filter:?}"
         );
     }
-    let said = terminal.run(&["tasks", "--limit", "1"]).stdout;
-    assert!(said.contains("1 of 25   next page: --cursor "), "{said}");
+
+    let stdout = terminal.run(&["tasks", "--limit", "1"]).stdout;
+    assert!(stdout.contains("1 of 25   next page: --cursor "), "{stdout}");
 }
 
 #[test]
 fn task_is_found_by_a_unique_prefix_of_its_id() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    // With more ids than first digits, one digit is ambiguous.
+
+    // With 17 IDs and 16 hex digits, at least two IDs start with the same digit.
     let ids: Vec<String> = (0..17)
         .map(|n| {
             ann.data(&["tasks", "add", &format!("task {n}")])["task"]["id"]
@@ -332,40 +374,51 @@ fn task_is_found_by_a_unique_prefix_of_its_id() {
                 .to_owned()
         })
         .collect();
-    let unique = |id: &str| {
+    let unique_prefix = |id: &str| {
         let is_unique = |end: &usize| ids.iter().filter(|other| other.starts_with(&id[..*end])).count() == 1;
         id[..(1..=8).find(is_unique).unwrap()].to_owned()
     };
-    assert_eq!(ann.data(&["tasks", "claim", &unique(&ids[3])])["task"]["id"], ids[3]);
-    assert_eq!(ann.data(&["tasks", "done", &unique(&ids[3])])["task"]["id"], ids[3]);
+
     assert_eq!(
-        ann.data(&["tasks", "show", &unique(&ids[3])])["task"]["status"],
+        ann.data(&["tasks", "claim", &unique_prefix(&ids[3])])["task"]["id"],
+        ids[3]
+    );
+    assert_eq!(
+        ann.data(&["tasks", "done", &unique_prefix(&ids[3])])["task"]["id"],
+        ids[3]
+    );
+    assert_eq!(
+        ann.data(&["tasks", "show", &unique_prefix(&ids[3])])["task"]["status"],
         "completed"
     );
-    let twice = ids
+
+    let ambiguous = ids
         .iter()
         .find(|id| ids.iter().filter(|other| other[..1] == id[..1]).count() > 1)
         .unwrap();
-    let said = ann.run(&["tasks", "show", &twice[..1]]);
+    let output = ann.run(&["tasks", "show", &ambiguous[..1]]);
     assert!(
-        said.exit == 2 && said.stderr.contains("is ambiguous"),
+        output.exit == 2 && output.stderr.contains("is ambiguous"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn words_that_people_use_for_tasks_are_understood() {
+fn everyday_words_are_accepted_for_priority_status_and_result() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     let task = ann.data(&["tasks", "add", "Tidy up", "--tag", "docs", "--priority", "high"])["task"].take();
     assert_eq!(task["priority"], 5);
-    let said = ann.run(&["tasks", "claim", "docs"]);
+
+    let output = ann.run(&["tasks", "claim", "docs"]);
     assert!(
-        said.exit == 2 && said.stderr.contains("agentcoord tasks claim --tag docs"),
+        output.exit == 2 && output.stderr.contains("agentcoord tasks claim --tag docs"),
         "{}",
-        said.stderr
+        output.stderr
     );
+
     ann.data(&["tasks", "claim", "--tag", "docs"]);
     let id = task["id"].as_str().unwrap();
     ann.data(&["tasks", "done", id, "--result", "Fixed, see notes"]);
@@ -378,6 +431,7 @@ fn bad_task_input_is_refused_and_nothing_is_written() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let mut transcript = Transcript::new(&repository);
+
     let calls: [&[&str]; 21] = [
         &["tasks", "add", ""],
         &["tasks", "add", "x", "--priority", "0"],
@@ -402,10 +456,15 @@ fn bad_task_input_is_refused_and_nothing_is_written() {
         &["tasks", "done", "0123abcd", "--result", "{"],
     ];
     for call in calls {
-        let said = transcript.run("ann", &ann, call);
-        assert!(said.exit == 2 || said.exit == 3, "{call:?} exits with {}", said.exit);
-        assert_eq!(said.stdout, "", "{call:?}");
+        let output = transcript.run("ann", &ann, call);
+        assert!(
+            output.exit == 2 || output.exit == 3,
+            "{call:?} exits with {}",
+            output.exit
+        );
+        assert_eq!(output.stdout, "", "{call:?}");
     }
+
     let huge = "x".repeat(2_000);
     assert_eq!(ann.run(&["tasks", "add", &huge]).exit, 2);
     assert_eq!(ann.data(&["tasks"])["items"], json!([]));
@@ -413,7 +472,7 @@ fn bad_task_input_is_refused_and_nothing_is_written() {
 }
 
 #[test]
-fn edit_keeps_a_change_that_was_made_while_it_ran() {
+fn edit_preserves_a_concurrent_change() {
     let repository = Repository::new();
     let person = repository.terminal();
     let id = person.data(&["tasks", "add", "Old", "--tag", "db"])["task"]["id"].take();
@@ -422,9 +481,9 @@ fn edit_keeps_a_change_that_was_made_while_it_ran() {
     // This is more than a pipe holds, so once it's written, the command has read the task and is reading its input.
     let description = "x".repeat(200_000);
     let mut command = person.command(&["tasks", "edit", id, "--description", "-"]);
-    let mut slow = crate::terminal::Running(command.stdin(std::process::Stdio::piped()).spawn().unwrap());
+    let mut slow = Running(command.stdin(Stdio::piped()).spawn().unwrap());
     let mut input = slow.child().stdin.take().unwrap();
-    std::io::Write::write_all(&mut input, description.as_bytes()).unwrap();
+    input.write_all(description.as_bytes()).unwrap();
 
     person.data(&["tasks", "edit", id, "--title", "New"]);
     person.data(&["tasks", "edit", id, "--priority", "5"]);

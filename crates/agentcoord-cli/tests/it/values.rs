@@ -3,42 +3,52 @@
 use crate::terminal::{Repository, Terminal};
 
 /// Pretty-printed, with numbers that `serde_json::Value` would change or refuse.
-const GIVEN: &str = "{\n  \"z\": 3.10,\n  \"a\": [\n    8214e07,\n    123456789012345678901234,\n    1e999\n  ]\n}";
-const ONE_LINE: &str = r#"{"z":3.10,"a":[8214e07,123456789012345678901234,1e999]}"#;
+const PRETTY_JSON: &str =
+    "{\n  \"z\": 3.10,\n  \"a\": [\n    8214e07,\n    123456789012345678901234,\n    1e999\n  ]\n}";
+const COMPACT_JSON: &str = r#"{"z":3.10,"a":[8214e07,123456789012345678901234,1e999]}"#;
 
-fn output(terminal: &Terminal, words: &[&str]) -> String {
-    let said = terminal.run(words);
-    assert_eq!(said.stderr, "", "{words:?}");
-    said.stdout.trim_end().to_owned()
+fn stdout_of(terminal: &Terminal, args: &[&str]) -> String {
+    let output = terminal.run(args);
+    assert_eq!(output.stderr, "", "{args:?}");
+    output.stdout.trim_end().to_owned()
 }
 
 /// Checks that a command prints the value in the given field, in every format.
-fn assert_printed(terminal: &Terminal, words: &[&str], field: &str) {
+fn assert_printed(terminal: &Terminal, args: &[&str], field: &str) {
     for format in ["json", "jsonl"] {
-        let json = output(terminal, &[&["-o", format], words].concat());
-        assert!(json.contains(&format!("\"{field}\":{ONE_LINE}")), "{json}");
+        let json = stdout_of(terminal, &[&["-o", format], args].concat());
+        assert!(json.contains(&format!("\"{field}\":{COMPACT_JSON}")), "{json}");
         assert_eq!(json.lines().count(), 1, "{json}");
     }
 
-    let text = output(terminal, words).replace([' ', '\n'], "");
-    assert!(text.contains(ONE_LINE), "{text}");
+    let text = stdout_of(terminal, args).replace([' ', '\n'], "");
+    assert!(text.contains(COMPACT_JSON), "{text}");
 }
 
 #[test]
 fn json_keeps_its_digits_in_every_format() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let first = output(&ann, &["-o", "id", "tasks", "add", "first", "--payload", GIVEN]);
-    let join = output(&ann, &["-o", "id", "tasks", "add", "join", "--depends-on", &first]);
+    let first = stdout_of(&ann, &["-o", "id", "tasks", "add", "first", "--payload", PRETTY_JSON]);
+    let join = stdout_of(&ann, &["-o", "id", "tasks", "add", "join", "--depends-on", &first]);
     assert_printed(&ann, &["tasks", "show", &first], "payload");
 
-    assert!(output(&ann, &["--json", "tasks", "claim"]).contains(ONE_LINE));
-    output(&ann, &["tasks", "done", &first, "--result", GIVEN]);
+    assert!(stdout_of(&ann, &["--json", "tasks", "claim"]).contains(COMPACT_JSON));
+    stdout_of(&ann, &["tasks", "done", &first, "--result", PRETTY_JSON]);
     assert_printed(&ann, &["tasks", "show", &first], "result");
     assert_printed(&ann, &["tasks", "wait", &first], "result");
     assert_printed(&ann, &["tasks", "show", &join], "result");
 
-    let request = ["-o", "id", "approvals", "request", "pay", "it", "--payload", GIVEN];
+    let request = [
+        "-o",
+        "id",
+        "approvals",
+        "request",
+        "pay",
+        "it",
+        "--payload",
+        PRETTY_JSON,
+    ];
     let approval = ann.run(&request).stdout;
     assert_printed(&ann, &["approvals", "show", approval.trim()], "payload");
 }
@@ -54,7 +64,7 @@ fn imported_payloads_keep_their_digits() {
         std::fs::write(ann.cwd().join("tasks.json"), document).unwrap();
         ann.data(&["tasks", "import", "tasks.json"]);
 
-        let claimed = output(&ann, &["--json", "tasks", "claim"]);
+        let claimed = stdout_of(&ann, &["--json", "tasks", "claim"]);
         assert!(claimed.contains(payload), "{claimed}");
     }
 }

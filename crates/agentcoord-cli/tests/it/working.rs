@@ -1,7 +1,8 @@
-//! `tasks work`: the input of a command, what its exit means for its task, and the state after the worker's end.
+//! `tasks work`: a command's input, how its exit code settles the task, and what a worker leaves behind.
 
 use std::io::{BufRead, BufReader, Lines};
 use std::process::ChildStdout;
+use std::time::Instant;
 
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -26,48 +27,44 @@ pub(crate) fn show(terminal: &Terminal, id: &str) -> Value {
 
 /// Starts a worker that runs a shell script for each task.
 pub(crate) fn work(terminal: &Terminal, flags: &[&str], script: &str) -> Running {
-    let words: Vec<&str> = ["tasks", "work"]
-        .iter()
-        .chain(flags)
-        .chain(&["--", "sh", "-c", script])
-        .copied()
-        .collect();
-    terminal.start(&words)
+    terminal.start(&[&["tasks", "work"], flags, &["--", "sh", "-c", script]].concat())
 }
 
 pub(crate) fn lines(running: &mut Running) -> Lines<BufReader<ChildStdout>> {
     BufReader::new(running.child().stdout.take().unwrap()).lines()
 }
 
-/// Waits until a process has ended.
+/// Waits until a process has exited.
 pub(crate) fn until_gone(pid: &str) {
     let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
-    let deadline = std::time::Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while test_kill_process(pid).is_ok() {
-        assert!(std::time::Instant::now() < deadline, "process {pid:?} is still there");
+        assert!(Instant::now() < deadline, "process {pid:?} is still running");
         std::thread::yield_now();
     }
 }
 
-fn exit_codes_decide(terminal: &Terminal) {
+fn check_exit_codes_settle_tasks(terminal: &Terminal) {
     let ids: Vec<String> = ["good", "unlucky", "hopeless", "shot"]
         .iter()
         .map(|title| add(terminal, title))
         .collect();
-    // The task is a JSON text with random ids, in which a title of hex digits can occur.
+    // The task's JSON contains random IDs, so a title made of hex digits could match by accident.
     let script = r#"case "$AGENTCOORD_TASK" in
         *good*) echo '{"n":1}';;
         *unlucky*) echo first >&2; echo "no luck" >&2; exit 3;;
         *hopeless*) exit 65;;
         *shot*) kill -9 $$;;
     esac"#;
-    let said = work(terminal, &["--json", "--limit", "4", "--result"], script).finish();
-    assert_eq!(said.exit, 8, "{}", said.stderr);
-    let answer: Value = serde_json::from_str(&said.stdout).unwrap();
+
+    let output = work(terminal, &["--json", "--limit", "4", "--result"], script).finish();
+    assert_eq!(output.exit, 8, "{}", output.stderr);
+    let summary: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(
-        answer["data"],
+        summary["data"],
         json!({"completed": 1, "retried": 0, "failed": 3, "released": 0, "lost": 0})
     );
+
     let tasks: Vec<Value> = ids.iter().map(|id| show(terminal, id)).collect();
     assert_eq!(
         (&tasks[0]["status"], &tasks[0]["result"]),
@@ -76,78 +73,92 @@ fn exit_codes_decide(terminal: &Terminal) {
     assert_eq!(tasks[1]["error"], "exit code 3: no luck");
     assert_eq!(
         tasks[1]["status"], "dead",
-        "another attempt might have helped, but there is none"
+        "the failure is retryable, but no attempts are left"
     );
     assert_eq!(
         (&tasks[2]["status"], &tasks[2]["error"]),
         (&json!("failed"), &json!("exit code 65"))
     );
     assert_eq!(tasks[3]["error"], "ended by signal 9");
-    assert!(said.stderr.contains("no luck"), "what commands say is passed on");
+    assert!(
+        output.stderr.contains("no luck"),
+        "a command's stderr is passed through"
+    );
 }
 
 #[test]
-fn exit_code_of_the_command_decides_on_files() {
-    exit_codes_decide(&Repository::new().terminal());
+fn exit_code_settles_the_task_on_sqlite() {
+    check_exit_codes_settle_tasks(&Repository::new().terminal());
 }
 
 #[test]
-fn exit_code_of_the_command_decides_on_redis() {
+fn exit_code_settles_the_task_on_redis() {
     let server = RedisServer::start();
     let repository = Repository::new();
-    exit_codes_decide(&repository.on_redis(&server.url()));
+    check_exit_codes_settle_tasks(&repository.on_redis(&server.url()));
 }
 
 #[test]
-fn worker_until_empty_names_each_failure_and_ends_with_8_when_a_task_has_failed_for_good() {
+fn worker_reports_each_failure_and_exits_with_8_after_a_permanent_one() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let add = |title: &str, attempts: &str| {
-        let words = ["tasks", "add", title, "--max-attempts", attempts, "--backoff", "100ms"];
-        terminal.data(&words)["task"]["id"].as_str().unwrap().to_owned()
+        let args = ["tasks", "add", title, "--max-attempts", attempts, "--backoff", "100ms"];
+        terminal.data(&args)["task"]["id"].as_str().unwrap().to_owned()
     };
-    let mends = add("mends", "3");
+
+    let flaky = add("mends", "3");
     let script = r#"case "$AGENTCOORD_TASK" in *mends*) mkdir tried 2>/dev/null && exit 7;; *) exit 7;; esac; true"#;
-    let said = work(&terminal, &["--until-empty"], script).finish();
-    assert_eq!(said.exit, 0, "{}", said.stderr);
+
+    let output = work(&terminal, &["--until-empty"], script).finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
     assert_eq!(
-        said.stderr.replace(&format!("{mends} mends: "), ""),
+        output.stderr.replace(&format!("{flaky} mends: "), ""),
         "started\nexit code 7 (next attempt in about 0s)\nstarted\ndone\n1 done, 1 retried\n"
     );
+
     let bad = add("bad one", "2");
-    let said = work(&terminal, &["--until-empty", "--quiet"], script).finish();
-    assert_eq!(said.exit, 8, "{}", said.stderr);
-    let told =
+    let output = work(&terminal, &["--until-empty", "--quiet"], script).finish();
+    assert_eq!(output.exit, 8, "{}", output.stderr);
+
+    let expected =
         ["next attempt in about 0s", "won't be retried"].map(|fate| format!("{bad} bad one: exit code 7 ({fate})\n"));
-    assert_eq!(said.stderr, told.concat());
+    assert_eq!(output.stderr, expected.concat());
     assert_eq!(show(&terminal, &bad)["status"], "dead");
 }
 
 #[test]
-fn command_gets_the_whole_task_on_stdin_and_a_variable_that_the_system_takes() {
+fn command_gets_the_whole_task_on_stdin_and_a_size_limited_variable() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let payload = format!("\"{}\"", "x".repeat(1_000_000));
     std::fs::write(repository.root().join("payload.json"), &payload).unwrap();
     terminal.data(&["tasks", "add", "large", "--payload", "@payload.json"]);
     let small = add(&terminal, "small");
     let script = r#"cat > "stdin-$AGENTCOORD_TASK_ID"; printf %s "$AGENTCOORD_TASK" > "variable-$AGENTCOORD_TASK_ID"
         echo "$AGENTCOORD_FENCE""#;
-    let said = work(&terminal, &["--until-empty"], script).finish();
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert!(said.stderr.contains("2 done"), "{}", said.stderr);
+
+    let output = work(&terminal, &["--until-empty"], script).finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+    assert!(output.stderr.contains("2 done"), "{}", output.stderr);
+
     let read = |name: String| -> Value {
         serde_json::from_str(&std::fs::read_to_string(repository.root().join(name)).unwrap()).unwrap()
     };
+
     for task in terminal.data(&["tasks"])["items"].as_array().unwrap() {
         let id = task["id"].as_str().unwrap();
-        let (stdin, variable) = (read(format!("stdin-{id}")), read(format!("variable-{id}")));
+        let stdin = read(format!("stdin-{id}"));
+
+        let variable = read(format!("variable-{id}"));
         assert_eq!(stdin["id"], *id);
         assert_eq!(variable["title"], task["title"]);
         assert!(
-            said.stdout.contains(&stdin["token"].to_string()),
+            output.stdout.contains(&stdin["token"].to_string()),
             "the fence is the claim's token"
         );
+
         if id == small {
             assert_eq!(stdin, variable);
         } else {
@@ -158,21 +169,25 @@ fn command_gets_the_whole_task_on_stdin_and_a_variable_that_the_system_takes() {
 }
 
 #[test]
-fn command_acts_as_the_session_that_has_its_task() {
+fn command_runs_in_the_session_that_claimed_its_task() {
     let repository = Repository::new();
+
     for terminal in [repository.terminal(), repository.terminal().agent("ann")] {
         let id = add(&terminal, "talk about it");
         let script = format!("{BINARY} -q tasks progress $AGENTCOORD_TASK_ID -m halfway --percent 50 && exit 65");
-        let said = work(&terminal, &["--until-empty"], &script).finish();
-        assert_eq!(said.exit, 8, "{}", said.stderr);
+
+        let output = work(&terminal, &["--until-empty"], &script).finish();
+        assert_eq!(output.exit, 8, "{}", output.stderr);
+
         let task = show(&terminal, &id);
         assert_eq!(
             (&task["note"], &task["status"]),
             (&json!("halfway"), &json!("failed")),
             "{}",
-            said.stderr
+            output.stderr
         );
     }
+
     assert_eq!(
         repository.terminal().data(&["agents"])["items"]
             .as_array()
@@ -184,12 +199,12 @@ fn command_acts_as_the_session_that_has_its_task() {
 }
 
 #[test]
-fn command_of_a_worker_below_a_lock_writes_about_its_task() {
+fn worker_command_can_update_its_task_under_a_lock() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     let id = add(&ann, "half done");
     let script = format!("{BINARY} tasks progress $AGENTCOORD_TASK_ID -m halfway && exit 65");
-    let lock = [
+    let args = [
         "locks",
         "run",
         "src/a.rs",
@@ -203,99 +218,117 @@ fn command_of_a_worker_below_a_lock_writes_about_its_task() {
         "-c",
         &script,
     ];
-    let said = ann.run(&lock);
-    assert_eq!(said.exit, 8, "{}", said.stderr);
-    assert!(!said.stderr.contains("warning"), "{}", said.stderr);
+
+    let output = ann.run(&args);
+    assert_eq!(output.exit, 8, "{}", output.stderr);
+    assert!(!output.stderr.contains("warning"), "{}", output.stderr);
+
     let task = show(&ann, &id);
     assert_eq!(
         (&task["note"], &task["status"]),
         (&json!("halfway"), &json!("failed")),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn worker_that_asks_for_capabilities_in_an_agents_name_registers_no_agent() {
+fn capability_flag_is_refused_for_a_named_agent_without_registering_it() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let said = work(&ann, &["--capability", "gpu"], "true").finish();
+
+    let output = work(&ann, &["--capability", "gpu"], "true").finish();
     assert!(
-        said.exit == 2 && said.stderr.contains("agents register --capability"),
+        output.exit == 2 && output.stderr.contains("agents register --capability"),
         "{}",
-        said.stderr
+        output.stderr
     );
     assert_eq!(ann.data(&["agents", "list", "--all"])["items"], json!([]));
 }
 
 #[test]
-fn first_signal_finishes_what_runs_and_claims_no_more() {
+fn first_signal_finishes_running_tasks_and_stops_claiming() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (first, second) = (add(&terminal, "first"), add(&terminal, "second"));
+    let first = add(&terminal, "first");
+    let second = add(&terminal, "second");
     let script = "echo begun; while [ ! -e go ]; do sleep 0.01; done";
+
     let mut worker = work(&terminal, &[], script);
     assert_eq!(lines(&mut worker).next().unwrap().unwrap(), "begun");
+
     worker.signal(Signal::TERM);
     // The worker is still running, so the task is still claimed.
     assert_eq!(show(&terminal, &first)["status"], "claimed");
+
     std::fs::write(repository.root().join("go"), "").unwrap();
-    let said = worker.finish();
-    assert_eq!(said.exit, 143, "{}", said.stderr);
+    let output = worker.finish();
+    assert_eq!(output.exit, 143, "{}", output.stderr);
     assert_eq!(show(&terminal, &first)["status"], "completed");
     assert_eq!(show(&terminal, &second)["status"], "pending");
 }
 
 #[test]
-fn second_signal_reaches_the_commands_and_their_tasks_go_back() {
+fn second_signal_is_forwarded_to_commands_and_releases_their_tasks() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+
     let ids = [add(&terminal, "one"), add(&terminal, "two")];
     let script = "trap 'echo told; exit 1' INT TERM; echo begun; while :; do sleep 0.01; done";
     let mut worker = work(&terminal, &["--concurrency", "2"], script);
     let mut lines = lines(&mut worker);
+
     let mut next = || lines.next().unwrap().unwrap();
     assert_eq!((next(), next()), ("begun".to_owned(), "begun".to_owned()));
+
     // The system chooses the order of two signals that are sent at once.
     worker.signal(Signal::TERM);
     worker.signal(Signal::INT);
     assert_eq!((next(), next()), ("told".to_owned(), "told".to_owned()));
-    let said = worker.finish();
-    assert!([130, 143].contains(&said.exit), "{}: {}", said.exit, said.stderr);
+
+    let output = worker.finish();
+    assert!([130, 143].contains(&output.exit), "{}: {}", output.exit, output.stderr);
+
     for id in ids {
         let task = show(&terminal, &id);
         assert_eq!((&task["status"], &task["attempt"]), (&json!("pending"), &json!(0)));
     }
+
     assert_eq!(terminal.data(&["agents"])["items"], json!([]));
 }
 
 #[test]
-fn command_whose_claim_is_over_is_killed_with_all_that_it_started() {
+fn expired_claim_kills_the_command_and_its_children() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = add(&terminal, "hangs");
     let script = "sleep 600 & echo $!; echo $$; wait";
     let mut worker = work(&terminal, &["--lease", "300ms", "--limit", "1"], script);
+
     // On a very busy machine, the lease can expire before the script has printed both.
     let pids: Vec<String> = lines(&mut worker).take(2).map(Result::unwrap).collect();
-    let said = worker.finish();
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert!(said.stderr.contains("1 lost"), "{}", said.stderr);
+    let output = worker.finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+    assert!(output.stderr.contains("1 lost"), "{}", output.stderr);
+
     pids.iter().for_each(|pid| until_gone(pid));
     assert_eq!(show(&terminal, &id)["crashes"], 1);
 }
 
 #[test]
-fn task_of_a_killed_worker_runs_again_elsewhere_and_its_processes_are_killed() {
+fn killed_workers_task_is_retried_and_its_processes_are_killed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = add(&terminal, "survives");
+
     let mut doomed = work(&terminal, &[], "trap '' TERM; sleep 600 & echo $!; echo $$; wait");
     let pids: Vec<String> = lines(&mut doomed).take(2).map(Result::unwrap).collect();
+
     let other = work(&terminal, &["--limit", "1", "--result"], "echo rescued");
     doomed.signal(Signal::KILL);
-    let said = other.finish();
-    assert_eq!(said.exit, 0, "{}", said.stderr);
+    let output = other.finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+
     let task = show(&terminal, &id);
     assert_eq!(
         (&task["status"], &task["result"]),
@@ -306,16 +339,18 @@ fn task_of_a_killed_worker_runs_again_elsewhere_and_its_processes_are_killed() {
 }
 
 #[test]
-fn command_that_cannot_be_started_burns_no_task() {
+fn command_that_cannot_start_uses_up_no_attempt() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = add(&terminal, "waits for better times");
     std::fs::write(repository.root().join("plain"), "no program").unwrap();
+
     for (program, code) in [("no-such-command", 127), ("./plain", 126)] {
-        let said = terminal.run(&["tasks", "work", "--", program]);
-        assert_eq!(said.exit, code, "{}", said.stderr);
-        assert!(said.stderr.contains("could not start"), "{}", said.stderr);
+        let output = terminal.run(&["tasks", "work", "--", program]);
+        assert_eq!(output.exit, code, "{}", output.stderr);
+        assert!(output.stderr.contains("could not start"), "{}", output.stderr);
     }
+
     let task = show(&terminal, &id);
     assert_eq!((&task["status"], &task["attempt"]), (&json!("pending"), &json!(0)));
 }
@@ -344,7 +379,8 @@ fn result_is_stored_as_it_was_printed() {
 fn result_that_is_too_long_is_truncated_and_marked() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    // The second is only too long once it has been escaped, and the third only with its white space.
+
+    // The second is only too long once it has been escaped, and the third only with its whitespace.
     for script in [
         r"head -c 2000000 /dev/zero | tr '\0' 1",
         "head -c 200000 /dev/zero",

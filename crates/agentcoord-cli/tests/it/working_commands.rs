@@ -8,11 +8,11 @@ use serde_json::json;
 use crate::terminal::{Repository, Running};
 use crate::working::{BINARY, add, lines, show, until_gone, work};
 
-/// Says when it's ready, and when it gets SIGTERM.
-const CLEANS_UP: &str = "trap 'echo cleaned up; exit 1' TERM; echo $$; while :; do sleep 0.01; done";
+/// A script that prints a line when it's ready, and another when it gets SIGTERM.
+const CLEANUP_SCRIPT: &str = "trap 'echo cleaned up; exit 1' TERM; echo $$; while :; do sleep 0.01; done";
 
 #[test]
-fn command_that_settles_its_own_task_runs_to_its_end_and_is_counted() {
+fn command_that_settles_its_own_task_runs_to_completion_and_is_counted() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     for title in ["done", "fail -m broken", "release", "release --delay 1h"] {
@@ -25,18 +25,18 @@ fn command_that_settles_its_own_task_runs_to_its_end_and_is_counted() {
         {BINARY} -q tasks $verb $AGENTCOORD_TASK_ID > /dev/null; sleep 3; echo finished; exit 3"#
     );
 
-    let said = work(
+    let output = work(
         &terminal,
         &["--concurrency", "4", "--limit", "4", "--ttl", "3s"],
         &script,
     )
     .finish();
 
-    assert_eq!(said.stdout, "finished\n".repeat(4), "{}", said.stderr);
-    assert!(said.stderr.contains("broken (won't be retried)"), "{}", said.stderr);
+    assert_eq!(output.stdout, "finished\n".repeat(4), "{}", output.stderr);
+    assert!(output.stderr.contains("broken (won't be retried)"), "{}", output.stderr);
     let summary = "1 done, 1 failed, 2 returned to the queue\n";
-    assert!(said.stderr.ends_with(summary), "{}", said.stderr);
-    assert_eq!(said.exit, 8);
+    assert!(output.stderr.ends_with(summary), "{}", output.stderr);
+    assert_eq!(output.exit, 8);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn command_can_clean_up_when_its_task_is_cancelled_or_its_session_ends() {
 
     for is_cancelled in [true, false] {
         let id = add(&terminal, "interrupted");
-        let mut worker = work(&terminal, &["--limit", "1"], CLEANS_UP);
+        let mut worker = work(&terminal, &["--limit", "1"], CLEANUP_SCRIPT);
         let mut lines = lines(&mut worker);
         lines.next().unwrap().unwrap();
 
@@ -69,16 +69,16 @@ fn command_can_clean_up_when_its_task_is_cancelled_or_its_session_ends() {
 }
 
 #[test]
-fn what_a_command_leaves_behind_can_clean_up() {
+fn background_process_of_a_command_can_clean_up() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     add(&terminal, "starts a server");
     let script = "(trap 'sleep 0.1; echo cleaned up; exit' TERM; touch on; while :; do sleep 0.01; done) &
         until [ -e on ]; do sleep 0.01; done";
 
-    let said = work(&terminal, &["--until-empty"], script).finish();
+    let output = work(&terminal, &["--until-empty"], script).finish();
 
-    assert_eq!((said.exit, said.stdout.as_str()), (0, "cleaned up\n"));
+    assert_eq!((output.exit, output.stdout.as_str()), (0, "cleaned up\n"));
 }
 
 #[test]
@@ -127,9 +127,9 @@ fn worker_under_nohup_and_its_commands_ignore_sighup() {
 
     let mut nohup = terminal.program("nohup");
     nohup.args([BINARY, "tasks", "work", "--until-empty", "--", "sh", "-c", script]);
-    let said = Running(nohup.spawn().unwrap()).finish();
+    let output = Running(nohup.spawn().unwrap()).finish();
 
-    assert_eq!(said.exit, 0, "{}", said.stderr);
+    assert_eq!(output.exit, 0, "{}", output.stderr);
     assert_eq!(show(&terminal, &ids[1])["status"], "completed");
 }
 
@@ -138,7 +138,7 @@ fn command_that_prompts_on_the_terminal_fails() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let id = add(&terminal, "asks");
-    let words = [
+    let args = [
         "tasks",
         "work",
         "--until-empty",
@@ -148,7 +148,7 @@ fn command_that_prompts_on_the_terminal_fails() {
         "read answer < /dev/tty",
     ];
 
-    let (worker, mut screen) = terminal.on_screen((200, 20), &words);
+    let (worker, mut screen) = terminal.on_screen((200, 20), &args);
 
     screen.shows("0 done, 1 failed");
     assert_eq!(worker.finish().exit, 8);
@@ -161,7 +161,7 @@ fn parallel_output_is_labelled_on_a_terminal() {
     let terminal = repository.terminal();
     let ids = [add(&terminal, "one"), add(&terminal, "two")];
     let script = "printf hel; sleep 0.1; echo lo; printf unfinished >&2";
-    let words = [
+    let args = [
         "tasks",
         "work",
         "--until-empty",
@@ -173,7 +173,7 @@ fn parallel_output_is_labelled_on_a_terminal() {
         script,
     ];
 
-    let (_worker, mut screen) = terminal.on_screen((80, 20), &words);
+    let (_worker, mut screen) = terminal.on_screen((80, 20), &args);
 
     let text = screen.shows("2 done");
     for id in ids {
@@ -198,10 +198,16 @@ fn piped_output_is_unchanged_even_if_it_is_read_late() {
 
     // Longer than the worker waits for the output of a command that has exited.
     std::thread::sleep(std::time::Duration::from_millis(1_500));
-    let mut read = Vec::new();
-    worker.child().stdout.take().unwrap().read_to_end(&mut read).unwrap();
+    let mut received = Vec::new();
+    worker
+        .child()
+        .stdout
+        .take()
+        .unwrap()
+        .read_to_end(&mut received)
+        .unwrap();
 
-    assert!(read == bytes, "{} bytes arrived", read.len());
+    assert!(received == bytes, "{} bytes arrived", received.len());
 }
 
 #[test]
@@ -221,7 +227,7 @@ fn output_counts_as_progress() {
 }
 
 #[test]
-fn reason_is_the_last_thing_that_the_command_had_to_say() {
+fn failure_reason_comes_from_the_commands_last_output() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let cases = [
@@ -247,9 +253,9 @@ fn worker_exits_with_8_when_a_task_dies_of_expired_leases() {
     let terminal = repository.terminal();
     let id = add(&terminal, "hangs");
 
-    let said = work(&terminal, &["--until-empty", "--ttl", "100ms"], "exec sleep 600").finish();
+    let output = work(&terminal, &["--until-empty", "--ttl", "100ms"], "exec sleep 600").finish();
 
-    assert_eq!(said.exit, 8, "{}", said.stderr);
+    assert_eq!(output.exit, 8, "{}", output.stderr);
     assert_eq!(show(&terminal, &id)["status"], "dead");
 }
 
@@ -279,13 +285,13 @@ fn command_that_outlasts_its_claim_neither_overlaps_with_nor_settles_the_next_at
         {BINARY} tasks fail $AGENTCOORD_TASK_ID --no-retry -m stale > /dev/null 2>&1; echo "first: $?""#
     );
 
-    let said = work(&terminal, &["--until-empty", "--concurrency", "2"], &script).finish();
+    let output = work(&terminal, &["--until-empty", "--concurrency", "2"], &script).finish();
 
     assert_eq!(
-        (said.exit, said.stdout.as_str()),
+        (output.exit, output.stdout.as_str()),
         (0, "first: 9\nsecond\n"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
@@ -319,13 +325,13 @@ fn worker_exits_with_8_when_it_finds_that_a_task_has_lost_its_last_worker() {
         killed.child().wait().unwrap();
     }
 
-    let said = work(&terminal, &["--until-done"], "true").finish();
+    let output = work(&terminal, &["--until-done"], "true").finish();
 
-    assert_eq!(said.exit, 8, "{}", said.stderr);
+    assert_eq!(output.exit, 8, "{}", output.stderr);
     assert!(
-        said.stderr.contains("poison: dead after losing 3 workers"),
+        output.stderr.contains("poison: dead after losing 3 workers"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
@@ -376,7 +382,7 @@ fn worker_raises_the_limit_on_open_files_for_its_commands() {
         exec "$0" tasks work --until-empty --concurrency 20 -- sh -c '
             touch $AGENTCOORD_TASK_ID.on; until [ "$(ls *.on | wc -l)" -eq 20 ]; do sleep 0.1; done'"#;
 
-    let said = Running(terminal.program("sh").args(["-c", script, BINARY]).spawn().unwrap()).finish();
+    let output = Running(terminal.program("sh").args(["-c", script, BINARY]).spawn().unwrap()).finish();
 
-    assert!(said.stderr.ends_with("20 done\n"), "{}", said.stderr);
+    assert!(output.stderr.ends_with("20 done\n"), "{}", output.stderr);
 }
