@@ -1,7 +1,7 @@
 //! Tests of the README and the guides: the Rust block is an example that runs, and console blocks show the real output.
 //!
-//! The console blocks of a page are one session in one scratch repository, in order, once on files and once on Redis.
-//! Ids, tokens and ages differ between runs, so only their form is compared. A line `...` stands for any lines.
+//! The console blocks of a page run in order in one scratch repository, once on SQLite and once on Redis.
+//! IDs, tokens and ages differ between runs, so they're masked. A `...` line matches any number of lines.
 //! With `AGENTCOORD_UPDATE_DOCS=1`, the tests rewrite outdated output instead of failing.
 
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::process::Command;
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-fn repository() -> PathBuf {
+fn repo_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .ancestors()
         .nth(2)
@@ -35,23 +35,24 @@ const TUTORIAL: &str = "docs/getting-started/tutorial.md";
 /// The address of the server that `docker compose` starts. The tests put their own server in its place.
 const COMPOSE_URL: &str = "redis://127.0.0.1:6379";
 
-/// The guide for several hosts. Its console blocks need a server.
-const HOSTS: &str = "docs/guides/multiple-machines.md";
-const REDIS: &str = "docs/guides/redis.md";
+/// The guide to using multiple machines. Its console blocks need a server.
+const MULTIPLE_MACHINES_GUIDE: &str = "docs/guides/multiple-machines.md";
+const REDIS_GUIDE: &str = "docs/guides/redis.md";
 
-/// Returns the text of a file of the repository.
-fn text(path: &str) -> String {
-    std::fs::read_to_string(repository().join(path)).unwrap()
+/// Reads a file, given its path from the repository root.
+fn read_file(path: &str) -> String {
+    std::fs::read_to_string(repo_root().join(path)).unwrap()
 }
 
-/// Returns the fenced blocks of a language on a page.
-fn blocks(page: &str, language: &str) -> Vec<String> {
-    let text = text(page);
+/// Returns a page's fenced code blocks in the given language.
+fn code_blocks(page: &str, language: &str) -> Vec<String> {
+    let text = read_file(page);
     let mut blocks = Vec::new();
     let mut lines = text.lines();
+
     while let Some(line) = lines.next() {
-        if let Some(fence) = line.strip_prefix("```").filter(|l| !l.is_empty()) {
-            let body: Vec<&str> = lines.by_ref().take_while(|l| *l != "```").collect();
+        if let Some(fence) = line.strip_prefix("```").filter(|line| !line.is_empty()) {
+            let body: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
             if fence == language {
                 blocks.push(body.join("\n"));
             }
@@ -60,37 +61,40 @@ fn blocks(page: &str, language: &str) -> Vec<String> {
     blocks
 }
 
-/// A command of a console block, and its output.
-struct Turn {
+/// A command in a console block, and the output that the page shows for it.
+struct Step {
     command: String,
-    said: String,
+    expected: String,
 }
 
-fn turns(page: &str) -> Vec<Turn> {
-    let mut turns: Vec<Turn> = Vec::new();
-    for block in blocks(page, "console") {
+fn parse_steps(page: &str) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
+
+    for block in code_blocks(page, "console") {
         for line in block.lines() {
-            match (line.strip_prefix("$ "), turns.last_mut()) {
-                (Some(command), _) => turns.push(Turn {
+            match (line.strip_prefix("$ "), steps.last_mut()) {
+                (Some(command), _) => steps.push(Step {
                     command: command.to_owned(),
-                    said: String::new(),
+                    expected: String::new(),
                 }),
-                (None, Some(turn)) if turn.command.ends_with('\\') => {
-                    turn.command.pop();
-                    turn.command.push_str(line.trim_start());
+                (None, Some(step)) if step.command.ends_with('\\') => {
+                    step.command.pop();
+                    step.command.push_str(line.trim_start());
                 }
-                (None, Some(turn)) => turn.said.push_str(&format!("{line}\n")),
-                (None, None) => panic!("a console block begins with a command: {line}"),
+                (None, Some(step)) => step.expected.push_str(&format!("{line}\n")),
+                (None, None) => panic!("a console block must begin with a command: {line}"),
             }
         }
     }
-    turns
+
+    steps
 }
 
-const MARK: &str = "--- said ---";
+/// Printed after each command's output, followed by its exit code.
+const EXIT_MARKER: &str = "--- exit ---";
 
 /// Runs all commands in one shell, and returns the output of each.
-fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
+fn run_steps(page: &str, steps: &[Step], variables: &[(&str, &str)]) -> Vec<String> {
     let dir = tempfile::tempdir().unwrap();
     let repo = dir.path().join("shop");
     let git = Command::new("git")
@@ -99,17 +103,24 @@ fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
         .status()
         .unwrap();
     assert!(git.success());
-    let typed = |turn: &Turn| match turn.command.as_str() {
-        // The command needs a terminal, where it asks a person.
+
+    let shell_command = |step: &Step| match step.command.as_str() {
+        // This command asks for confirmation, so it needs a terminal.
         "agentcoord trust" => "echo y | script -qec 'agentcoord trust' /dev/null | tr -d '\\r'".to_owned(),
         command => command.replace(COMPOSE_URL, "$TEST_SERVER"),
     };
-    let script: String = turns
+    let script: String = steps
         .iter()
-        .map(|t| format!("{{ {}\n}} 2>&1; code=$?; echo; echo '{MARK}'$code\n", typed(t)))
+        .map(|step| {
+            format!(
+                "{{ {}\n}} 2>&1; code=$?; echo; echo '{EXIT_MARKER}'$code\n",
+                shell_command(step)
+            )
+        })
         .collect();
-    let binary = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
-    let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
+
+    let bin_dir = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
+    let path = format!("{}:{}", bin_dir.display(), std::env::var("PATH").unwrap());
     let output = Command::new("sh")
         .arg("-c")
         .arg(script)
@@ -124,22 +135,27 @@ fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
         .envs(variables.iter().copied())
         .output()
         .unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    let mut said = Vec::new();
+
+    split_outputs(&String::from_utf8(output.stdout).unwrap())
+}
+
+/// Splits the shell's output at the exit markers. A command that failed gets an `[exit N]` line.
+fn split_outputs(stdout: &str) -> Vec<String> {
+    let mut outputs = Vec::new();
     let mut current = String::new();
-    for line in text.lines() {
-        match line.strip_prefix(MARK) {
+
+    for line in stdout.lines() {
+        match line.strip_prefix(EXIT_MARKER) {
             Some(code) => {
-                let text = current.trim_end();
-                let mut text = if text.is_empty() {
-                    String::new()
-                } else {
-                    format!("{text}\n")
-                };
-                if code != "0" {
-                    text.push_str(&format!("[exit {code}]\n"));
+                let mut output = current.trim_end().to_owned();
+                if !output.is_empty() {
+                    output.push('\n');
                 }
-                said.push(text);
+                if code != "0" {
+                    output.push_str(&format!("[exit {code}]\n"));
+                }
+
+                outputs.push(output);
                 current.clear();
             }
             // `land` only shows its progress if it takes a while.
@@ -147,64 +163,67 @@ fn run(page: &str, turns: &[Turn], variables: &[(&str, &str)]) -> Vec<String> {
             None => current.push_str(&format!("{line}\n")),
         }
     }
-    said
+    outputs
 }
 
-/// Returns a line without the parts that differ between runs or engines.
-fn form(line: &str) -> String {
-    let word = |w: &str| {
-        let hex = matches!(w.len(), 7 | 8 | 64) && w.bytes().all(|b| b.is_ascii_hexdigit());
-        let number = w.len() >= 12 && w.bytes().all(|b| b.is_ascii_digit());
-        let age = w.len() > 1 && w[..w.len() - 1].bytes().all(|b| b.is_ascii_digit()) && w.ends_with('s');
-        match (hex, number, age) {
-            (true, _, _) => "<id>".to_owned(),
-            (_, true, _) => "<token>".to_owned(),
-            (_, _, true) => "<age>".to_owned(),
-            _ => w.to_owned(),
-        }
-    };
+/// Masks the parts of a line that differ between runs or backends.
+fn normalize_line(line: &str) -> String {
     if line.starts_with("backend ") {
         return "backend <backend>".to_owned();
     }
-    let mut out = String::new();
-    let mut current = String::new();
+
+    let mut normalized = String::new();
+    let mut word = String::new();
     for c in line.replace("just now", "0s ago").chars().chain([' ']) {
         if c.is_ascii_alphanumeric() {
-            current.push(c);
+            word.push(c);
         } else {
-            out.push_str(&word(&current));
-            current.clear();
-            out.push(c);
+            normalized.push_str(mask_word(&word));
+            normalized.push(c);
+            word.clear();
         }
     }
+
     // Columns are as wide as their widest cell, which may be an age.
-    out.split_whitespace().collect::<Vec<_>>().join(" ")
+    normalized.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn agrees(written: &str, said: &str) -> bool {
-    let (written, said): (Vec<String>, Vec<String>) =
-        (written.lines().map(form).collect(), said.lines().map(form).collect());
-    fn fits(written: &[String], said: &[String]) -> bool {
-        match written.split_first() {
-            None => said.is_empty(),
-            Some((first, rest)) if first == "..." => (0..=said.len()).any(|skip| fits(rest, &said[skip..])),
-            Some((first, rest)) => said
-                .split_first()
-                .is_some_and(|(s, others)| s == first && fits(rest, others)),
-        }
+fn mask_word(word: &str) -> &str {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+
+    if matches!(word.len(), 7 | 8 | 64) && word.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        "<id>"
+    } else if word.len() >= 12 && is_number(word) {
+        "<token>"
+    } else if word.strip_suffix('s').is_some_and(is_number) {
+        "<age>"
+    } else {
+        word
     }
-    fits(&written, &said)
+}
+
+fn output_matches(expected: &str, actual: &str) -> bool {
+    let normalize = |text: &str| -> Vec<String> { text.trim_end().lines().map(normalize_line).collect() };
+    lines_match(&normalize(expected), &normalize(actual))
+}
+
+fn lines_match(expected: &[String], actual: &[String]) -> bool {
+    match expected.split_first() {
+        None => actual.is_empty(),
+        Some((first, rest)) if first == "..." => (0..=actual.len()).any(|skip| lines_match(rest, &actual[skip..])),
+        Some((first, rest)) => actual.first() == Some(first) && lines_match(rest, &actual[1..]),
+    }
 }
 
 /// Replaces the output that's out of date. Output that's abridged with `...` has to be updated by hand.
-fn update(page: &str, turns: &[Turn], outputs: &[String]) {
-    let old = text(page);
+fn update_page(page: &str, steps: &[Step], outputs: &[String]) {
+    let old = read_file(page);
     let mut new = String::new();
     let mut rest = old.as_str();
 
-    for (turn, output) in turns.iter().zip(outputs) {
+    for (step, output) in steps.iter().zip(outputs) {
         // Skip to the end of the command, which may continue over several lines.
-        let first_word = turn.command.split(' ').next().unwrap();
+        let first_word = step.command.split(' ').next().unwrap();
         let mut end = rest.find(&format!("\n$ {first_word}")).unwrap() + 1;
         loop {
             end += rest[end..].find('\n').unwrap();
@@ -216,81 +235,86 @@ fn update(page: &str, turns: &[Turn], outputs: &[String]) {
         new.push_str(&rest[..end]);
         rest = &rest[end..];
 
-        if !agrees(turn.said.trim_end(), output.trim_end()) {
-            if turn.said.lines().any(|line| line == "...") {
+        if !output_matches(&step.expected, output) {
+            if step.expected.lines().any(|line| line == "...") {
                 continue;
             }
             new.push('\n');
             new.push_str(output);
             new.pop();
-            rest = &rest[turn.said.len()..];
+            rest = &rest[step.expected.len()..];
         }
     }
 
     new.push_str(rest);
-    std::fs::write(repository().join(page), new).unwrap();
+    std::fs::write(repo_root().join(page), new).unwrap();
 }
 
 /// Runs the console blocks of a page, and compares their output with the page.
-fn check(page: &str, variables: &[(&str, &str)]) {
-    let turns = turns(page);
-    assert!(turns.len() > 3, "{page}: no commands were found");
-    let said = run(page, &turns, variables);
-    assert_eq!(said.len(), turns.len());
+fn check_page(page: &str, variables: &[(&str, &str)]) {
+    let steps = parse_steps(page);
+    assert!(
+        steps.len() > 3,
+        "{page}: expected more than 3 commands in console blocks, found {}",
+        steps.len()
+    );
+
+    let outputs = run_steps(page, &steps, variables);
+    assert_eq!(outputs.len(), steps.len());
     if std::env::var_os("AGENTCOORD_UPDATE_DOCS").is_some() {
-        return update(page, &turns, &said);
+        return update_page(page, &steps, &outputs);
     }
 
-    for (turn, said) in turns.iter().zip(&said) {
+    for (step, output) in steps.iter().zip(&outputs) {
         assert!(
-            agrees(turn.said.trim_end(), said.trim_end()),
-            "$ {}\n--- {page} says\n{}\n--- it said\n{said}",
-            turn.command,
-            turn.said
+            output_matches(&step.expected, output),
+            "$ {}\n--- {page} says\n{}\n--- actual output\n{output}",
+            step.command,
+            step.expected
         );
     }
 }
 
 #[test]
-fn console_blocks_say_what_happens_on_files() {
+fn console_blocks_match_the_output_on_sqlite() {
     for page in PAGES {
-        check(page, &[("AGENTCOORD_BACKEND", "files")]);
+        check_page(page, &[("AGENTCOORD_BACKEND", "files")]);
     }
 }
 
 #[test]
-fn console_blocks_say_what_happens_on_redis() {
+fn console_blocks_match_the_output_on_redis() {
     let server = RedisServer::start();
-    for page in PAGES.into_iter().chain([HOSTS]) {
-        check(page, &[("AGENTCOORD_REDIS_URL", &server.url())]);
+    for page in PAGES.into_iter().chain([MULTIPLE_MACHINES_GUIDE]) {
+        check_page(page, &[("AGENTCOORD_REDIS_URL", &server.url())]);
     }
 }
 
 #[test]
 fn readme_works_for_a_new_user() {
     let server = RedisServer::start();
-    check(README, &[("TEST_SERVER", &server.url())]);
+    check_page(README, &[("TEST_SERVER", &server.url())]);
 }
 
 #[test]
 fn tutorial_works_for_a_new_user() {
-    check(TUTORIAL, &[]);
+    check_page(TUTORIAL, &[]);
 }
 
 #[test]
 fn rust_block_is_the_quick_start_example() {
-    let example = text("examples/quick_start.rs");
+    let example = read_file("examples/quick_start.rs");
     let (_, code) = example.split_once("\n\n").unwrap();
-    let (code, _its_test) = code.split_once("#[cfg(test)]").unwrap();
-    assert_eq!(blocks("README.md", "rust"), [code.trim_end()]);
+    let (code, _tests) = code.split_once("#[cfg(test)]").unwrap();
+    assert_eq!(code_blocks("README.md", "rust"), [code.trim_end()]);
 }
 
 #[test]
 fn python_block_is_the_quick_start_example() {
-    // The tests of the Python package run it.
+    // The Python package's tests run the example.
     assert_eq!(
-        blocks("README.md", "python"),
-        [text("examples/quick_start.py").trim_end()]
+        code_blocks("README.md", "python"),
+        [read_file("examples/quick_start.py").trim_end()]
     );
 }
 
@@ -299,7 +323,7 @@ fn shell_blocks_are_known() {
     // Running these here would start cargo from a test. The demo has its own tests, `.ci/run` runs the test command,
     // and the `packages` stage installs from source. The tutorial and the guides run the `agentcoord` commands.
     let install = "cargo install --locked --path crates/agentcoord-cli";
-    let script = blocks(README, "sh").join("\n");
+    let script = code_blocks(README, "sh").join("\n");
     let commands: Vec<_> = script
         .lines()
         .map(|line| line.split('#').next().unwrap().trim())
@@ -320,52 +344,55 @@ fn shell_blocks_are_known() {
             "docker compose up -d --wait",
         ]
     );
-    assert_eq!(blocks(TUTORIAL, "sh"), [install]);
+    assert_eq!(code_blocks(TUTORIAL, "sh"), [install]);
 
     // `cargo xtask tidy` checks the compose file.
-    assert_eq!(blocks(REDIS, "sh"), ["docker compose up -d --wait"]);
+    assert_eq!(code_blocks(REDIS_GUIDE, "sh"), ["docker compose up -d --wait"]);
     for page in PAGES {
         assert!(
-            blocks(page, "sh").is_empty(),
+            code_blocks(page, "sh").is_empty(),
             "{page}: use a console block, which is tested"
         );
     }
 }
 
 #[test]
-fn toml_block_names_a_crate_that_is_here() {
-    let blocks = blocks("README.md", "toml");
+fn toml_block_points_to_an_existing_crate() {
+    let blocks = code_blocks("README.md", "toml");
     assert_eq!(blocks.len(), 1);
     let manifest: toml::Table = blocks[0].parse().unwrap();
     let path = manifest["dependencies"]["agentcoord"]["path"].as_str().unwrap();
-    let inside = path.strip_prefix("../agentcoord/").unwrap();
-    assert!(repository().join(inside).join("Cargo.toml").is_file(), "{path}");
+    let relative_path = path.strip_prefix("../agentcoord/").unwrap();
+    assert!(repo_root().join(relative_path).join("Cargo.toml").is_file(), "{path}");
 }
 
 #[test]
-fn redis_user_with_the_permissions_of_the_guide_can_do_everything() {
-    let guide = text(REDIS);
+fn redis_acl_from_the_guide_allows_every_command() {
+    let guide = read_file(REDIS_GUIDE);
     let rules = guide
         .split('`')
         .find(|code| code.starts_with("~ac:"))
         .expect("the permissions");
+
     let server = RedisServer::start();
-    let user: Vec<&str> = ["ACL", "SETUSER", "ann", "on", ">secret"]
+    let set_user: Vec<&str> = ["ACL", "SETUSER", "ann", "on", ">secret"]
         .into_iter()
         .chain(rules.split(' '))
         .collect();
-    assert_eq!(server.command(&user).trim(), "+OK");
+    assert_eq!(server.command(&set_user).trim(), "+OK");
+
     let url = server.url().replace("redis://", "redis://ann:secret@");
-    for page in PAGES.into_iter().chain([HOSTS]) {
-        check(page, &[("AGENTCOORD_REDIS_URL", &url)]);
+    for page in PAGES.into_iter().chain([MULTIPLE_MACHINES_GUIDE]) {
+        check_page(page, &[("AGENTCOORD_REDIS_URL", &url)]);
     }
 }
 
 #[test]
-fn every_tampering_of_the_audit_guide_has_its_test() {
-    let tests = text("crates/agentcoord/tests/it/tampering.rs");
-    let guide = text("docs/internals/security-tests.md");
+fn every_documented_tampering_has_a_test() {
+    let tests = read_file("crates/agentcoord/tests/it/tampering.rs");
+    let guide = read_file("docs/internals/security-tests.md");
     let (_, table) = guide.split_once("| `audit verify` says | Test |").unwrap();
+
     let rows: Vec<&str> = table
         .lines()
         .skip(2)
@@ -373,10 +400,11 @@ fn every_tampering_of_the_audit_guide_has_its_test() {
         .take_while(|line| line.starts_with('|'))
         .collect();
     assert!(rows.len() > 5, "{rows:?}");
+
     for row in rows {
-        let named: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
-        assert!(!named.is_empty(), "{row}");
-        for name in named {
+        let test_names: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
+        assert!(!test_names.is_empty(), "{row}");
+        for name in test_names {
             assert!(tests.contains(&format!("async fn {name}(")), "{name}");
         }
     }
