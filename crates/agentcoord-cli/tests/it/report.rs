@@ -70,7 +70,7 @@ async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: i
 }
 
 #[tokio::test]
-async fn report_tells_the_story_as_text_markdown_and_json() {
+async fn report_is_available_as_text_markdown_and_json() {
     let repository = Repository::new();
     let person = repository.terminal();
     let ada = person.agent("ada");
@@ -98,7 +98,7 @@ async fn report_tells_the_story_as_text_markdown_and_json() {
 }
 
 #[test]
-fn report_of_an_empty_workspace_says_so_and_registers_nobody() {
+fn empty_workspace_has_an_empty_report_and_registers_no_agent() {
     let repository = Repository::new();
     let ada = repository.terminal().agent("ada");
 
@@ -106,28 +106,28 @@ fn report_of_an_empty_workspace_says_so_and_registers_nobody() {
     assert_eq!(ada.data(&["report"])["complete_since"], Value::Null);
     assert_eq!(repository.terminal().data(&["agents", "--all"])["items"], json!([]));
 
-    for (arguments, complaint) in [
+    for (arguments, error) in [
         (["--since", "2999-01-01"], "must be in the past"),
         (["--since", "lunch"], "a time such as"),
         (["--markdown", "--json"], "can't be combined"),
     ] {
-        let said = ada.run(&[&["report"], &arguments[..]].concat());
-        assert_eq!(said.exit, 2, "{arguments:?}");
-        assert!(said.stderr.contains(complaint), "{}", said.stderr);
+        let output = ada.run(&[&["report"], &arguments[..]].concat());
+        assert_eq!(output.exit, 2, "{arguments:?}");
+        assert!(output.stderr.contains(error), "{}", output.stderr);
     }
 }
 
 #[test]
-fn coding_agent_works_during_its_turn_and_not_after_it() {
+fn coding_agent_only_counts_as_working_during_its_turn() {
     let repository = Repository::new();
-    let coding = Conversation::new(&repository, "claude-code", "one");
-    coding.fire("UserPromptSubmit");
-    coding.write("src/a.rs", "fn b() {}\n");
-    coding.fire("Stop");
+    let conversation = Conversation::new(&repository, "claude-code", "one");
+    conversation.fire("UserPromptSubmit");
+    conversation.write("src/a.rs", "fn b() {}\n");
+    conversation.fire("Stop");
 
     let agents = || repository.terminal().data(&["report"])["agents"].take();
     let after_turn = agents();
-    assert_eq!(column(&after_turn, "name"), [coding.name()]);
+    assert_eq!(column(&after_turn, "name"), [conversation.name()]);
     assert!(after_turn[0]["working_ms"].as_u64() > Some(0));
     assert_eq!(agents(), after_turn);
 }
@@ -147,9 +147,9 @@ async fn hostile_text_is_only_ever_shown_as_text() {
     .await;
 
     let [text, markdown, json] = [&[][..], &["--markdown"], &["--json"]].map(|flags| {
-        let said = person.run(&[&["report"], flags].concat());
-        assert_eq!(said.exit, 0, "{}", said.stderr);
-        said.stdout
+        let output = person.run(&[&["report"], flags].concat());
+        assert_eq!(output.exit, 0, "{}", output.stderr);
+        output.stdout
     });
     for output in [&text, &markdown, &json] {
         assert!(!output.contains(['\u{1b}', '\u{202e}']), "{output}");
@@ -173,7 +173,7 @@ async fn hostile_text_is_only_ever_shown_as_text() {
 }
 
 #[tokio::test]
-async fn long_lists_are_only_cut_in_text() {
+async fn long_lists_are_only_truncated_in_text() {
     let repository = Repository::new();
     let builder = CoordinationClient::session("ada").dir(repository.root());
     let ada = builder.backend(BackendChoice::Files).await.unwrap();
@@ -192,7 +192,8 @@ async fn long_lists_are_only_cut_in_text() {
 
 #[test]
 fn report_says_when_its_range_has_been_pruned() {
-    let (server, repository) = (RedisServer::start(), Repository::new());
+    let server = RedisServer::start();
+    let repository = Repository::new();
     let person = repository.on_redis(&server.url());
     finish_task(&person.agent("ada"), "Pruned");
     server.command(&["XTRIM", "ac:{shared}:1:events", "MAXLEN", "0"]);
@@ -210,7 +211,7 @@ fn report_says_when_its_range_has_been_pruned() {
 }
 
 /// Logs more events than a failback copies to Redis.
-async fn outgrow_the_copied_log(repository: &Repository, url: &str) {
+async fn overflow_copied_log(repository: &Repository, url: &str) {
     let builder = CoordinationClient::session("builder").dir(repository.root());
     let session = builder.redis_url(url).namespace("shared").await.unwrap();
 
@@ -225,14 +226,15 @@ async fn outgrow_the_copied_log(repository: &Repository, url: &str) {
 }
 
 /// Has the same effect on Redis as a log that was too long to copy, but takes no time.
-fn drop_the_copied_log(server: &RedisServer) {
+fn truncate_copied_log(server: &RedisServer) {
     let script = "for _, key in ipairs(redis.call('KEYS', '*:events')) do redis.call('XTRIM', key, 'MAXLEN', 1) end";
     server.command(&["EVAL", script, "0"]);
 }
 
 #[tokio::test]
-async fn history_survives_failovers_and_failbacks_on_the_machine_that_has_the_replica() {
-    let (mut server, repository) = (RedisServer::start(), Repository::new());
+async fn history_survives_failover_and_failback_on_the_machine_with_the_replica() {
+    let mut server = RedisServer::start();
+    let repository = Repository::new();
     let person = repository
         .bare()
         .variable("AGENTCOORD_REDIS_URL", &server.url())
@@ -244,13 +246,13 @@ async fn history_survives_failovers_and_failbacks_on_the_machine_that_has_the_re
     server.kill9();
     finish_task(&ada, "On SQLite");
     if size::is_full() {
-        outgrow_the_copied_log(&repository, &server.url()).await;
+        overflow_copied_log(&repository, &server.url()).await;
     }
 
     let fail_back = |server: &RedisServer| {
         person.data(&["store", "use", "redis"]);
         if !size::is_full() {
-            drop_the_copied_log(server);
+            truncate_copied_log(server);
         }
     };
     server.restart_empty();

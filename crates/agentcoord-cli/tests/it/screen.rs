@@ -1,4 +1,4 @@
-//! The screen of a command, as a terminal emulator shows it.
+//! Runs a command in a terminal emulator, to see what a user would see.
 
 use std::io::{Read, Write};
 use std::time::Instant;
@@ -14,93 +14,101 @@ use crate::terminal::{Running, Terminal};
 /// Columns and rows.
 pub(crate) type Dimensions = (u16, u16);
 
-/// A terminal with a command, which is its session.
+/// A pseudo-terminal whose session leader is the command under test.
 pub(crate) struct Screen {
-    person: Pty,
-    emulator: vt100::Parser<Picture>,
+    pty: Pty,
+    emulator: vt100::Parser<FrameTracker>,
 }
 
-/// Whether a picture is being drawn. A terminal shows it when it is complete.
+/// Tracks synchronized output (mode 2026), during which a terminal hides the unfinished frame.
 #[derive(Default)]
-struct Picture {
-    is_begun: bool,
+struct FrameTracker {
+    is_drawing: bool,
 }
 
-impl vt100::Callbacks for Picture {
+impl vt100::Callbacks for FrameTracker {
     fn set_window_title(&mut self, _: &mut vt100::Screen, title: &[u8]) {
-        panic!("the command sets the title of the window to {}", title.escape_ascii());
+        panic!("the command set the window title to {}", title.escape_ascii());
     }
 
-    fn unhandled_csi(&mut self, _: &mut vt100::Screen, first: Option<u8>, _: Option<u8>, what: &[&[u16]], end: char) {
-        if first == Some(b'?') && what == [[2026]] {
-            self.is_begun = end == 'h';
+    fn unhandled_csi(
+        &mut self,
+        _: &mut vt100::Screen,
+        prefix: Option<u8>,
+        _: Option<u8>,
+        params: &[&[u16]],
+        action: char,
+    ) {
+        if prefix == Some(b'?') && params == [[2026]] {
+            self.is_drawing = action == 'h';
         }
     }
 }
 
 impl Terminal {
     /// Starts a command on a terminal of this size.
-    pub(crate) fn on_screen(&self, (columns, rows): Dimensions, words: &[&str]) -> (Running, Screen) {
-        let (person, device) = pty_process::blocking::open().unwrap();
-        person.resize(Size::new(rows, columns)).unwrap();
-        let running = Running(Command::from(self.command(words)).spawn(device).unwrap());
-        let (columns, rows) = (columns.try_into().unwrap(), rows.try_into().unwrap());
-        (
-            running,
-            Screen {
-                person,
-                emulator: vt100::Parser::new_with_callbacks(rows, columns, 0, Picture::default()),
-            },
-        )
+    pub(crate) fn on_screen(&self, (columns, rows): Dimensions, args: &[&str]) -> (Running, Screen) {
+        let (pty, pts) = pty_process::blocking::open().unwrap();
+        pty.resize(Size::new(rows, columns)).unwrap();
+        let running = Running(Command::from(self.command(args)).spawn(pts).unwrap());
+
+        let emulator = vt100::Parser::new_with_callbacks(
+            rows.try_into().unwrap(),
+            columns.try_into().unwrap(),
+            0,
+            FrameTracker::default(),
+        );
+        (running, Screen { pty, emulator })
     }
 }
 
 impl Screen {
-    /// Changes the size of the window. The kernel tells the command.
+    /// Resizes the window, which sends SIGWINCH to the command.
     pub(crate) fn resize(&mut self, (columns, rows): Dimensions) {
-        let size = (rows.try_into().unwrap(), columns.try_into().unwrap());
-        self.emulator.screen_mut().set_size(size.0, size.1);
-        self.person.resize(Size::new(rows, columns)).unwrap();
+        let screen = self.emulator.screen_mut();
+        screen.set_size(rows.try_into().unwrap(), columns.try_into().unwrap());
+        self.pty.resize(Size::new(rows, columns)).unwrap();
     }
 
     pub(crate) fn press(&mut self, keys: &str) {
-        self.person.write_all(keys.as_bytes()).unwrap();
+        self.pty.write_all(keys.as_bytes()).unwrap();
     }
 
-    /// Waits until the screen fulfils a condition, and returns its text.
+    /// Waits until the screen satisfies a condition, and returns its text.
     pub(crate) fn until(&mut self, condition: impl Fn(&str) -> bool) -> String {
         let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let text = self.text();
-            if !self.emulator.callbacks().is_begun && condition(&text) {
+            if !self.emulator.callbacks().is_drawing && condition(&text) {
                 return text;
             }
-            let left = Timespec::try_from(deadline.saturating_duration_since(Instant::now())).unwrap();
-            let ready = poll(&mut [PollFd::new(&self.person, PollFlags::IN)], Some(&left)).unwrap();
+
+            let timeout = Timespec::try_from(deadline.saturating_duration_since(Instant::now())).unwrap();
+            let ready = poll(&mut [PollFd::new(&self.pty, PollFlags::IN)], Some(&timeout)).unwrap();
             assert!(
                 ready > 0 && self.read(),
-                "the screen stayed like this, or the command has ended:\n{text}"
+                "timed out, or the command exited, with this on screen:\n{text}"
             );
         }
     }
 
-    /// Waits until the screen shows a text, and returns all of it.
-    pub(crate) fn shows(&mut self, wanted: &str) -> String {
-        self.until(|text| text.contains(wanted))
+    /// Waits until the screen contains `expected`, and returns its full text.
+    pub(crate) fn shows(&mut self, expected: &str) -> String {
+        self.until(|text| text.contains(expected))
     }
 
-    /// Reads what the command still writes, until it has ended.
+    /// Reads the remaining output until the command exits, and returns the screen's text.
     pub(crate) fn drain(&mut self) -> String {
         while self.read() {}
         self.text()
     }
 
-    /// Returns whether the terminal is as a shell expects it: the normal screen, a cursor, and lines instead of keys.
+    /// Returns whether the terminal is as a shell expects it: main screen, visible cursor and cooked mode.
     pub(crate) fn is_restored(&self) -> bool {
         let screen = self.emulator.screen();
-        let modes = tcgetattr(&self.person).unwrap().local_modes;
-        let lines = modes.contains(LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG);
-        lines && !screen.alternate_screen() && !screen.hide_cursor() && !screen.bracketed_paste()
+        let modes = tcgetattr(&self.pty).unwrap().local_modes;
+        let is_cooked = modes.contains(LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG);
+        is_cooked && !screen.alternate_screen() && !screen.hide_cursor() && !screen.bracketed_paste()
     }
 
     fn text(&self) -> String {
@@ -112,13 +120,13 @@ impl Screen {
             .collect()
     }
 
-    /// Returns false when no process uses the terminal any more.
+    /// Feeds output to the emulator. Returns false once every process has closed the terminal.
     fn read(&mut self) -> bool {
         let mut bytes = [0; 4096];
-        let Ok(read @ 1..) = self.person.read(&mut bytes) else {
+        let Ok(length @ 1..) = self.pty.read(&mut bytes) else {
             return false;
         };
-        self.emulator.process(&bytes[..read]);
+        self.emulator.process(&bytes[..length]);
         true
     }
 }

@@ -1,4 +1,4 @@
-//! The web page, asked by a client that keeps to no rule of browsers.
+//! The dashboard's HTTP server, tested with a raw client that doesn't follow browser rules.
 
 use std::io::BufRead;
 use std::net::TcpListener;
@@ -10,12 +10,12 @@ use crate::crowd;
 use crate::http::{JSON, Reply, Server, bearer, open};
 use crate::terminal::{Repository, Terminal};
 
-/// Makes an agent request an approval, and returns its id and digest.
-fn request(terminal: &Terminal, what: &str) -> (String, String) {
-    let said = terminal
+/// Makes an agent request an approval, and returns its ID and digest.
+fn request_approval(terminal: &Terminal, description: &str) -> (String, String) {
+    let output = terminal
         .agent("ann")
-        .run(&["-o", "id", "approvals", "request", "deploy", what]);
-    let id = said.stdout.trim().to_owned();
+        .run(&["-o", "id", "approvals", "request", "deploy", description]);
+    let id = output.stdout.trim().to_owned();
     let digest = terminal.data(&["approvals", "show", &id])["approval"]["digest"]
         .as_str()
         .unwrap()
@@ -29,9 +29,11 @@ fn requests_with_the_wrong_host_header_are_refused() {
     let server = Server::start(&repository.terminal(), &[]);
     let port = server.address.split_once(':').unwrap().1;
     let status = |host: &str| server.send("GET /", &[&format!("Host: {host}"), &bearer()], "").status;
+
     for host in ["127.0.0.1", "localhost", "[::1]"] {
         assert_eq!(status(&format!("{host}:{port}")), 200, "{host}");
     }
+
     for host in [
         format!("evil.example:{port}"),
         "127.0.0.1".to_owned(),
@@ -40,10 +42,11 @@ fn requests_with_the_wrong_host_header_are_refused() {
     ] {
         assert_eq!(status(&host), 403, "{host}");
     }
+
     assert_eq!(
         server.send("GET /page.css", &["Host: evil.example"], "").status,
         403,
-        "files without data too"
+        "even for static files"
     );
 }
 
@@ -51,22 +54,23 @@ fn requests_with_the_wrong_host_header_are_refused() {
 fn cross_origin_requests_are_refused() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), &[]);
-    let from = |origin: &str, kind: &str| {
+    let is_allowed = |origin: &str, header: &str| {
         let origin = format!("Origin: {origin}");
         let mut connection = open(
             &server.address,
             "GET /",
-            &[&server.host(), &bearer(), &origin, kind],
+            &[&server.host(), &bearer(), &origin, header],
             "",
         );
         let mut line = String::new();
         connection.read_line(&mut line).unwrap();
         line.contains(" 200 ")
     };
-    for kind in ["X: y", "If-None-Match: 1"] {
-        assert!(from(&format!("http://{}", server.address), kind));
+
+    for header in ["X: y", "If-None-Match: 1"] {
+        assert!(is_allowed(&format!("http://{}", server.address), header));
         for other in ["http://evil.example", "null", "http://127.0.0.1:1", "http://localhost"] {
-            assert!(!from(other, kind), "{other}, {kind}");
+            assert!(!is_allowed(other, header), "{other}, {header}");
         }
     }
 }
@@ -78,6 +82,7 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
     terminal.run(&["tasks", "add", "secret-title"]);
     let mut server = Server::start(&terminal, &[]);
     let host = server.host();
+
     for path in [
         "/",
         "/tasks",
@@ -102,6 +107,7 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
             );
         }
     }
+
     let code = server.code.clone();
     assert_eq!(server.enter("0").status, 403);
     let welcome = server.enter(&code);
@@ -115,6 +121,7 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
         cookie.contains("httponly") && cookie.contains("samesite=strict"),
         "{cookie}"
     );
+
     let cookie = format!("Cookie: other=1; {}", cookie.split(';').next().unwrap());
     let page = server.send("GET /tasks", &[&host, &cookie], "");
     assert!(page.status == 200 && page.body.contains("secret-title"), "{page:?}");
@@ -122,6 +129,7 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
     assert_eq!(server.enter(&code).status, 403, "a code works once");
     let audit = terminal.data(&["audit"]);
     assert_eq!(audit["items"][0]["decision_type"], "security", "{audit}");
+
     server.read_up_to("://");
     assert_ne!(server.code, code, "the terminal shows the code for another browser");
     assert_eq!(server.enter(&server.code).status, 200);
@@ -131,23 +139,26 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
 fn changes_require_a_post_with_a_small_json_body() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (id, digest) = request(&terminal, "v2");
+    let (id, digest) = request_approval(&terminal, "v2");
     let server = Server::start(&terminal, &[]);
-    let (host, path) = (server.host(), format!("/approvals/{id}"));
+    let host = server.host();
+    let path = format!("/approvals/{id}");
     let vote = json!({"action": "approve", "digest": digest}).to_string();
-    for kind in [
+
+    for content_type in [
         "X: y",
         "Content-Type: text/plain",
         "Content-Type: application/x-www-form-urlencoded",
     ] {
         assert_eq!(
             server
-                .send(&format!("POST {path}"), &[&host, &bearer(), kind], &vote)
+                .send(&format!("POST {path}"), &[&host, &bearer(), content_type], &vote)
                 .status,
             415,
-            "{kind}"
+            "{content_type}"
         );
     }
+
     for method in ["PUT", "DELETE", "OPTIONS"] {
         let reply = server.send(&format!("{method} {path}"), &[&host, &bearer(), JSON], &vote);
         assert!(
@@ -155,17 +166,19 @@ fn changes_require_a_post_with_a_small_json_body() {
             "{method}: {reply:?}"
         );
     }
-    let long = json!({"action": "reject", "digest": digest, "text": "x".repeat(100_000)});
-    assert_eq!(server.post(&path, &long).status, 413);
+
+    let oversized = json!({"action": "reject", "digest": digest, "text": "x".repeat(100_000)});
+    assert_eq!(server.post(&path, &oversized).status, 413);
     assert_eq!(
         server.post(&path, &json!({"action": "purge"})).status,
         409,
-        "only the actions of the page"
+        "only the dashboard's own actions are allowed"
     );
     assert_eq!(
         terminal.data(&["approvals", "show", &id])["approval"]["status"],
         "pending"
     );
+
     assert_eq!(
         server
             .send(&format!("POST {path}"), &[&host, &bearer(), JSON], &vote)
@@ -183,6 +196,7 @@ fn responses_forbid_third_party_scripts_and_caching() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), &[]);
     let refused = server.send("GET /", &["Host: evil.example"], "");
+
     for reply in [server.get("/"), refused] {
         for header in [
             "default-src 'none'; script-src 'self'",
@@ -197,25 +211,31 @@ fn responses_forbid_third_party_scripts_and_caching() {
 }
 
 #[test]
-fn vote_counts_for_the_action_that_was_shown() {
+fn vote_must_match_the_action_that_was_shown() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
-    let (id, digest) = request(&terminal, "v2");
+    let (id, digest) = request_approval(&terminal, "v2");
     let server = Server::start(&terminal, &[]);
     let path = format!("/approvals/{id}");
-    let shown = server.get(&format!("/?open={id}")).body;
+
+    let page = server.get(&format!("/?open={id}")).body;
     assert!(
-        shown.contains(&format!("agentcoord approve {id} --digest={}", &digest[..24])),
-        "{shown}"
+        page.contains(&format!("agentcoord approve {id} --digest={}", &digest[..24])),
+        "{page}"
     );
 
-    let without = server.post(&path, &json!({"action": "approve"}));
-    assert!(without.status == 409 && without.body.contains("digest"), "{without:?}");
-    let other = server.post(&path, &json!({"action": "approve", "digest": "0".repeat(24)}));
+    let no_digest = server.post(&path, &json!({"action": "approve"}));
     assert!(
-        other.status == 409 && other.body.contains("review it again"),
-        "{other:?}"
+        no_digest.status == 409 && no_digest.body.contains("digest"),
+        "{no_digest:?}"
     );
+
+    let wrong_digest = server.post(&path, &json!({"action": "approve", "digest": "0".repeat(24)}));
+    assert!(
+        wrong_digest.status == 409 && wrong_digest.body.contains("review it again"),
+        "{wrong_digest:?}"
+    );
+
     assert_eq!(
         server
             .post(&path, &json!({"action": "reject", "digest": digest, "text": "-1"}))
@@ -231,10 +251,11 @@ fn vote_counts_for_the_action_that_was_shown() {
 }
 
 #[test]
-fn agent_that_serves_the_page_cannot_vote_with_it() {
+fn dashboard_started_by_an_agent_cannot_vote() {
     let repository = Repository::new();
-    let (id, digest) = request(&repository.terminal(), "v2");
+    let (id, digest) = request_approval(&repository.terminal(), "v2");
     let server = Server::start(&repository.terminal().variable("CODEX_THREAD_ID", "1"), &[]);
+
     let reply = server.post(
         &format!("/approvals/{id}"),
         &json!({"action": "approve", "digest": digest}),
@@ -243,48 +264,56 @@ fn agent_that_serves_the_page_cannot_vote_with_it() {
 }
 
 #[test]
-fn page_that_other_machines_can_open_changes_nothing_unless_told_otherwise() {
+fn remote_dashboard_is_read_only_by_default() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let (id, digest) = request(&terminal, "v2");
-    let (path, vote) = (
-        format!("/approvals/{id}"),
-        json!({"action": "approve", "digest": digest}),
-    );
-    // The page says this before it shows an address that can be opened without a proxy.
+    let (id, digest) = request_approval(&terminal, "v2");
+    let path = format!("/approvals/{id}");
+    let vote = json!({"action": "approve", "digest": digest});
+
+    // The server warns before it prints an address that's reachable without a proxy.
     let mut server = Server::start(&terminal, &["--host", "http://desk.example"]);
     assert!(server.read_up_to("warning").contains("not encrypted"));
 
-    let server = Behind::proxy(&terminal, &[]);
+    let server = ProxiedServer::start(&terminal, &[]);
     let page = server.get(&path);
     assert!(page.status == 200 && !page.body.contains("<form"), "{page:?}");
+
     let refused = server.post(&path, &vote);
     assert!(
         refused.status == 409 && refused.body.contains("--allow-changes"),
         "{refused:?}"
     );
     assert_eq!(
-        Behind::proxy(&terminal, &["--allow-changes"]).post(&path, &vote).status,
+        ProxiedServer::start(&terminal, &["--allow-changes"])
+            .post(&path, &vote)
+            .status,
         200
     );
 
-    let said = terminal.run(&["serve", "--address", "0.0.0.0:0"]);
-    assert!(said.exit == 2 && said.stderr.contains("--host NAME"), "{}", said.stderr);
+    let output = terminal.run(&["serve", "--address", "0.0.0.0:0"]);
+    assert!(
+        output.exit == 2 && output.stderr.contains("--host NAME"),
+        "{}",
+        output.stderr
+    );
 }
 
-/// A server behind a proxy for `https://desk.example`, which names the server as nginx does if it is told nothing else.
-struct Behind(Server);
+/// A server behind a proxy for `https://desk.example`, which sets the `Host` header as nginx does by default.
+struct ProxiedServer(Server);
 
-impl Behind {
-    fn proxy(terminal: &Terminal, flags: &[&str]) -> Self {
+impl ProxiedServer {
+    fn start(terminal: &Terminal, flags: &[&str]) -> Self {
         let address = TcpListener::bind("127.0.0.1:0")
             .unwrap()
             .local_addr()
             .unwrap()
             .to_string();
-        let words = [&["serve", "--address", &address, "--host", "desk.example"], flags].concat();
-        let mut server = Server::run(terminal, &words);
+        let args = [&["serve", "--address", &address, "--host", "desk.example"], flags].concat();
+
+        let mut server = Server::run(terminal, &args);
         assert_eq!(server.address, "desk.example", "the proxy has its own port");
+
         server.address = address;
         Self(server)
     }
@@ -304,24 +333,28 @@ impl Behind {
 }
 
 #[test]
-fn each_repository_gets_a_port_of_its_own() {
-    let (first, second) = (Repository::new(), Repository::new());
+fn each_repository_gets_its_own_port() {
+    let first = Repository::new();
+    let second = Repository::new();
     let mut servers = [&first, &second].map(|repository| Server::run(&repository.terminal(), &["serve"]));
     assert_ne!(servers[0].address, servers[1].address);
     assert!(servers.iter_mut().all(|server| server.get("/").status == 200));
+
     let taken = second.terminal().run(&["serve", "--address", &servers[0].address]);
     assert!(taken.exit == 2 && taken.stderr.contains("in use"), "{}", taken.stderr);
 }
 
 #[test]
-fn prometheus_reads_the_numbers_of_the_workspace() {
+fn metrics_describe_the_workspace() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    request(&terminal, "v2");
+
+    request_approval(&terminal, "v2");
     terminal.run(&["tasks", "add", "one"]);
     terminal.agent("ann").run(&["locks", "acquire", "a.rs"]);
     let server = Server::start(&terminal, &[]);
     let metrics = server.get("/metrics").body;
+
     for line in [
         "agentcoord_agents{state=\"active\"} 1",
         "agentcoord_locks{state=\"held\"} 1",
@@ -330,12 +363,12 @@ fn prometheus_reads_the_numbers_of_the_workspace() {
         "agentcoord_engine_info{engine=\"files\"} 1",
         "agentcoord_degraded 0",
     ] {
-        assert!(metrics.lines().any(|known| known == line), "{line}\n{metrics}");
+        assert!(metrics.lines().any(|metric| metric == line), "{line}\n{metrics}");
     }
 }
 
 #[test]
-fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere() {
+fn pages_with_two_hundred_agents_are_small_and_self_contained() {
     let repository = Repository::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -343,11 +376,14 @@ fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere(
         .unwrap();
     runtime.block_on(crowd::fill(&repository)).unwrap();
     let server = Server::start(&repository.terminal(), &[]);
+
     let files = ["/agents", "/", "/page.css", "/page.js"].map(|path| server.get(path).body);
     assert!(files[0].contains("agent-000") && files[0].contains("agent-199"));
     assert!(files[1].contains("agent-000") && files[1].contains("180 more"));
+
     let size: usize = files.iter().map(String::len).sum();
     assert!(size <= 100_000, "{size} bytes");
+
     let charts = ["/charts.css", "/charts.js", "/story.css"].map(|path| server.get(path).body);
     assert!(charts.concat().len() <= 25_000);
     assert!(
@@ -359,51 +395,69 @@ fn first_page_with_two_hundred_agents_is_small_and_loads_nothing_from_elsewhere(
     );
 }
 
-/// Returns the mark of the form that a page shows.
-fn mark(page: &str) -> &str {
+/// Returns the ETag that's embedded in a page.
+fn find_etag(page: &str) -> &str {
     page.split_once("data-shown=\"").unwrap().1.split_once('"').unwrap().0
 }
 
 #[test]
-fn open_pages_hear_of_changes_however_many_there_are() {
+fn any_number_of_open_pages_see_changes() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let server = Server::start(&terminal, &[]);
+
     let page = server.get("/tasks").body;
     assert!(page.contains("no tasks"), "{page}");
-    let known = format!("If-None-Match: {}", mark(&page));
-    let ask = || open(&server.address, "GET /tasks", &[&server.host(), &bearer(), &known], "").lines();
-    let mut pages: Vec<_> = (0..8).map(|_| ask()).collect();
-    // Those that found no place to wait have their answer, and ask again.
+
+    let if_none_match = format!("If-None-Match: {}", find_etag(&page));
+    let long_poll = || {
+        open(
+            &server.address,
+            "GET /tasks",
+            &[&server.host(), &bearer(), &if_none_match],
+            "",
+        )
+        .lines()
+    };
+
+    let mut pages: Vec<_> = (0..8).map(|_| long_poll()).collect();
+    // Requests beyond the limit on long polls get an immediate response, and have to poll again.
     let mut answered = 0;
     for page in &mut pages[3..] {
         answered += usize::from(page.next().unwrap().unwrap().contains("304"));
     }
     assert_eq!(answered, 5);
+
     terminal.run(&["tasks", "add", "new-task"]);
-    for mut page in pages.into_iter().take(3).chain([ask()]) {
+
+    for mut page in pages.into_iter().take(3).chain([long_poll()]) {
         assert!(page.any(|line| line.unwrap().contains("new-task")));
     }
 }
 
 #[test]
-fn outage_is_shown_above_the_last_answer() {
-    let (mut redis, repository) = (RedisServer::start(), Repository::new());
+fn outage_is_shown_above_the_last_known_state() {
+    let mut redis = RedisServer::start();
+    let repository = Repository::new();
     let terminal = repository.on_redis(&redis.url());
     terminal.agent("ann").data(&["agents", "register"]);
     let server = Server::start(&terminal, &[]);
     let mut page = server.get("/agents").body;
+
     redis.kill9();
     while !page.contains("role=\"alert\"") {
-        let known = format!("If-None-Match: {}", mark(&page));
-        let next = server.send("GET /agents", &[&server.host(), &bearer(), &known], "");
-        page = if next.status == 304 { page } else { next.body };
+        let if_none_match = format!("If-None-Match: {}", find_etag(&page));
+        let next = server.send("GET /agents", &[&server.host(), &bearer(), &if_none_match], "");
+        if next.status != 304 {
+            page = next.body;
+        }
     }
+
     assert!(page.contains("ann</span>"), "{page}");
 }
 
 #[test]
-fn search_finds_rows_by_all_their_words() {
+fn search_matches_rows_that_contain_every_word() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     for title in ["Rotate the keys", "Fix the login"] {
@@ -413,15 +467,18 @@ fn search_finds_rows_by_all_their_words() {
         .agent("ann")
         .run(&["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "rotation"]);
     let server = Server::start(&terminal, &[]);
+
     let found = server.get("/tasks?find=KEYS%20shop").body;
     assert!(
         found.contains("Rotate the keys") && !found.contains("Fix the login"),
         "{found}"
     );
     assert!(server.get("/tasks?find=nobody").body.contains("nothing found"));
+
     let found = server.get("/locks?find=b.rs").body;
     assert!(found.contains("b.rs") && found.contains("1 file<"), "{found}");
     assert!(server.get("/locks").body.contains("2 files"));
+
     let log = server.get("/log?find=login").body;
     assert!(log.contains("Fix the login") && !log.contains("Rotate"), "{log}");
 }
@@ -473,7 +530,7 @@ fn task_can_be_added_unless_the_dashboard_is_read_only() {
     }
     assert_eq!(add(" ", ""), 409);
 
-    let read_only = Behind::proxy(&terminal, &[]);
+    let read_only = ProxiedServer::start(&terminal, &[]);
     assert!(server.get("/tasks").body.contains("add task"));
     assert!(!read_only.get("/tasks").body.contains("add task"));
     assert_eq!(
@@ -490,11 +547,11 @@ fn backticks_are_shown_as_code_except_in_what_a_person_approves() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let text = "Run `<b>` now";
-    let create = |words: &[&str]| terminal.agent("ann").run(&[&["-o", "id"], words].concat()).stdout;
-    let task = create(&["tasks", "add", text]);
-    let thread = create(&["board", "post", "Question", text]);
-    create(&["locks", "acquire", "a.rs", "-m", text]);
-    let (approval, _) = request(&terminal, "rm `ls`");
+    let run_as_ann = |args: &[&str]| terminal.agent("ann").run(&[&["-o", "id"], args].concat()).stdout;
+    let task = run_as_ann(&["tasks", "add", text]);
+    let thread = run_as_ann(&["board", "post", "Question", text]);
+    run_as_ann(&["locks", "acquire", "a.rs", "-m", text]);
+    let (approval, _) = request_approval(&terminal, "rm `ls`");
     let server = Server::start(&terminal, &[]);
 
     for path in [
@@ -510,6 +567,7 @@ fn backticks_are_shown_as_code_except_in_what_a_person_approves() {
             "{path}: {body}"
         );
     }
+
     for path in ["/", &format!("/approvals/{approval}")] {
         let body = server.get(path).body;
         assert!(

@@ -21,15 +21,18 @@ fn wait_for_timeline(server: &Server, text: &str) {
 
     while !page.contains(text) {
         let etag = page.split_once("data-shown=\"").unwrap().1.split_once('"').unwrap().0;
-        let known = format!("If-None-Match: {etag}");
-        let next = server.send("GET /timeline", &[&server.host(), &bearer(), &known], "");
-        page = if next.status == 304 { page } else { next.body };
+        let if_none_match = format!("If-None-Match: {etag}");
+        let next = server.send("GET /timeline", &[&server.host(), &bearer(), &if_none_match], "");
+        if next.status != 304 {
+            page = next.body;
+        }
     }
 }
 
 #[test]
 fn history_is_read_once_and_only_for_a_page_that_shows_it() {
-    let (redis, repository) = (RedisServer::start(), Repository::new());
+    let redis = RedisServer::start();
+    let repository = Repository::new();
     let recorder = Recorder::open_with(&repository.root(), |config| {
         config.backend = BackendChoice::Redis;
         config.redis_url = Some(redis.url());
@@ -64,7 +67,8 @@ fn history_is_read_once_and_only_for_a_page_that_shows_it() {
 
 #[test]
 fn failover_is_marked_and_earlier_work_stays() {
-    let (mut redis, repository) = (RedisServer::start(), Repository::new());
+    let mut redis = RedisServer::start();
+    let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &redis.url());
     terminal.data(&["tasks", "add", "Rotate the keys"]);
     terminal.agent("ann").data(&["tasks", "claim"]);

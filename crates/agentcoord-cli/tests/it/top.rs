@@ -10,21 +10,22 @@ use crate::terminal::{Repository, Running, Terminal, check_snapshot};
 const SMALL: (u16, u16) = (80, 24);
 const LARGE: (u16, u16) = (160, 50);
 
-/// Starts `top` when an agent waits for approval.
-fn with_request() -> (Repository, Running, Running, Screen) {
+/// Starts an agent that waits for approval, and then `top`.
+fn start_top_with_request() -> (Repository, Running, Running, Screen) {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let agent = terminal
         .agent("ann")
         .start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
+
     let (top, mut screen) = terminal.on_screen(SMALL, &["top"]);
     screen.shows("deploy: v2");
     (repository, agent, top, screen)
 }
 
-fn ask(terminal: &Terminal, agent: &str, words: &[&str]) {
-    let words: Vec<&str> = ["approvals", "request"].iter().chain(words).copied().collect();
-    assert_eq!(terminal.agent(agent).run(&words).exit, 6);
+fn request_approval(terminal: &Terminal, agent: &str, args: &[&str]) {
+    let args = [&["approvals", "request"], args].concat();
+    assert_eq!(terminal.agent(agent).run(&args).exit, 6);
 }
 
 fn quit(top: Running, mut screen: Screen) {
@@ -35,7 +36,7 @@ fn quit(top: Running, mut screen: Screen) {
 }
 
 #[test]
-fn what_needs_a_person_comes_first_with_four_agents() {
+fn items_that_need_a_person_come_first() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let diff = format!(
@@ -43,6 +44,7 @@ fn what_needs_a_person_comes_first_with_four_agents() {
         "+a new line\n".repeat(60)
     );
     std::fs::write(repository.root().join("key.diff"), diff).unwrap();
+
     terminal
         .agent("dull-gecko")
         .data(&["agents", "register", "--role", "Reviewer"]);
@@ -52,16 +54,17 @@ fn what_needs_a_person_comes_first_with_four_agents() {
     terminal
         .agent("amber-otter")
         .data(&["locks", "acquire", "src/token.rs", "-m", "rotate keys"]);
-    ask(
+    request_approval(
         &terminal,
         "brave-heron",
         &["migration", "Run migration 42 on staging", "--diff", "@key.diff"],
     );
+
     let sizes = [("top_80", SMALL, "backend"), ("top_160", LARGE, "more lines below")];
-    // All start at once, so that all show the same ages.
-    let started = sizes.map(|(name, size, last)| (name, terminal.on_screen(size, &["top"]), last));
-    for (name, (top, mut screen), last) in started {
-        check_snapshot(name, &screen.shows(last), &repository.root().display().to_string());
+    // Start both at once, so that they show the same ages.
+    let started = sizes.map(|(name, size, last_text)| (name, terminal.on_screen(size, &["top"]), last_text));
+    for (name, (top, mut screen), last_text) in started {
+        check_snapshot(name, &screen.shows(last_text), &repository.root().display().to_string());
         quit(top, screen);
     }
 }
@@ -70,15 +73,21 @@ fn what_needs_a_person_comes_first_with_four_agents() {
 fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
     let repository = crowd();
     let sizes = [("top_crowd_80", SMALL, "backend"), ("top_crowd_160", LARGE, "host  ")];
-    let started = sizes.map(|(name, size, last)| (name, repository.terminal().on_screen(size, &["top"]), last));
-    for (name, (top, mut screen), last) in started {
+    let started =
+        sizes.map(|(name, size, last_text)| (name, repository.terminal().on_screen(size, &["top"]), last_text));
+
+    for (name, (top, mut screen), last_text) in started {
         // How long ago the agents were registered depends on the speed of the machine.
-        let text = screen.shows(last).replace("started    just now", "started    [age]");
+        let text = screen
+            .shows(last_text)
+            .replace("started    just now", "started    [age]");
         check_snapshot(name, &text, &repository.root().display().to_string());
+
         screen.press("/AGENT-17");
         screen.until(|text| text.contains("agent-179") && !text.contains("agent-169"));
         screen.press("\r");
         screen.shows("q quit");
+
         screen.press("4");
         screen.shows("module_000");
         screen.press("G");
@@ -88,11 +97,17 @@ fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
 }
 
 #[test]
-fn key_approves_what_was_shown_while_the_agent_waits() {
-    let (_repository, agent, top, mut screen) = with_request();
+fn approve_key_unblocks_the_waiting_agent() {
+    let (_repository, agent, top, mut screen) = start_top_with_request();
+
     screen.press("a");
-    let asked = screen.shows("enter run it");
-    assert!(asked.contains("votes  ") && asked.contains("agentcoord approve ") && asked.contains("--digest="));
+    let confirmation = screen.shows("enter run it");
+    assert!(
+        confirmation.contains("votes  ")
+            && confirmation.contains("agentcoord approve ")
+            && confirmation.contains("--digest=")
+    );
+
     screen.press("\r");
     screen.shows("done: agentcoord approve");
     assert_eq!(agent.finish().exit, 0);
@@ -101,34 +116,39 @@ fn key_approves_what_was_shown_while_the_agent_waits() {
 }
 
 #[test]
-fn reason_of_a_rejection_reaches_the_agent() {
-    let (_repository, agent, top, mut screen) = with_request();
+fn rejection_reason_reaches_the_agent() {
+    let (_repository, agent, top, mut screen) = start_top_with_request();
+
     screen.press("r");
     screen.shows("reason: _");
-    // Without a reason, Enter does nothing. Pasted text presses no keys.
+
+    // Without a reason, Enter does nothing. Pasted text isn't treated as key presses.
     screen.press("\r\u{1b}[200~- not\rnow\u{1b}[201~");
     screen.shows("'-m=- not now'");
     screen.press("\r");
     screen.shows("done: agentcoord reject");
-    let said = agent.finish();
+
+    let output = agent.finish();
     assert!(
-        said.exit == 5 && said.stdout.contains("not now"),
+        output.exit == 5 && output.stdout.contains("not now"),
         "{} {}",
-        said.stdout,
-        said.stderr
+        output.stdout,
+        output.stderr
     );
     quit(top, screen);
 }
 
 #[test]
 fn marked_rows_are_approved_together() {
-    let (repository, agent, top, mut screen) = with_request();
-    ask(&repository.terminal(), "ben", &["deploy", "v3"]);
+    let (repository, agent, top, mut screen) = start_top_with_request();
+    request_approval(&repository.terminal(), "ben", &["deploy", "v3"]);
     screen.shows("deploy: v3");
+
     screen.press("  a");
     screen.shows("enter run it");
     screen.press("\r");
     screen.shows("done: agentcoord approve");
+
     assert_eq!(agent.finish().exit, 0);
     assert_eq!(
         repository.terminal().data(&["approvals"])["items"]
@@ -141,22 +161,25 @@ fn marked_rows_are_approved_together() {
 }
 
 #[test]
-fn approval_that_was_decided_meanwhile_is_refused() {
-    let (repository, agent, top, mut screen) = with_request();
+fn approval_decided_in_the_meantime_is_refused() {
+    let (repository, agent, top, mut screen) = start_top_with_request();
     screen.press("a");
     screen.shows("enter run it");
+
     let id = repository.terminal().run(&["-o", "id", "approvals"]).stdout;
     repository.terminal().data(&["reject", id.trim(), "-m", "no"]);
     assert_eq!(agent.finish().exit, 5);
+
     screen.press("\r");
     screen.until(|text| text.contains("error: ") && text.contains("rejected"));
     quit(top, screen);
 }
 
 #[test]
-fn nothing_can_be_changed_read_only_or_by_an_agent() {
-    let (repository, _agent, top, screen) = with_request();
+fn nothing_can_be_changed_in_read_only_mode_or_by_an_agent() {
+    let (repository, _agent, top, screen) = start_top_with_request();
     quit(top, screen);
+
     let terminal = repository.terminal();
     let (top, mut screen) = terminal.on_screen(SMALL, &["top", "--read-only"]);
     screen.shows("deploy: v2");
@@ -165,6 +188,7 @@ fn nothing_can_be_changed_read_only_or_by_an_agent() {
     screen.press("a\r?");
     screen.shows("Actions are disabled");
     quit(top, screen);
+
     let (top, mut screen) = terminal.agent("eve").on_screen(SMALL, &["top"]);
     screen.shows("deploy: v2");
     screen.press("a");
@@ -172,11 +196,12 @@ fn nothing_can_be_changed_read_only_or_by_an_agent() {
     screen.press("\r");
     screen.shows("is for people only");
     quit(top, screen);
+
     assert_eq!(terminal.data(&["approvals"])["items"].as_array().unwrap().len(), 1);
 }
 
 #[test]
-fn foreign_text_cannot_control_the_terminal() {
+fn untrusted_text_cannot_control_the_terminal() {
     let evil = "\u{1b}]0;owned\u{7}\u{1b}[2J\r\u{202e}txt\u{9b}31m 日本語 e\u{301}";
     let repository = Repository::new();
     let terminal = repository.terminal();
@@ -184,16 +209,18 @@ fn foreign_text_cannot_control_the_terminal() {
     std::fs::write(repository.root().join("evil.diff"), long).unwrap();
     terminal.agent("ann").data(&["locks", "acquire", "a", "-m", evil]);
     terminal.agent("ann").data(&["agents", "update", "--working-on", evil]);
-    ask(&terminal, "ann", &["deploy", evil, "--diff", "@evil.diff"]);
+    request_approval(&terminal, "ann", &["deploy", evil, "--diff", "@evil.diff"]);
+
     let (top, mut screen) = terminal.on_screen(LARGE, &["top"]);
-    for (keys, wanted) in [
+    for (keys, expected) in [
         ("", r"deploy: \u{1b}]0;owned"),
         ("\r", "more lines below"),
         ("G", "日本語 e\u{301}"),
     ] {
         screen.press(keys);
-        screen.shows(wanted);
+        screen.shows(expected);
     }
+
     for pane in ["2", "3", "4", "7"] {
         screen.press(pane);
         screen.shows(r"\u{1b}");
@@ -202,38 +229,45 @@ fn foreign_text_cannot_control_the_terminal() {
 }
 
 #[test]
-fn terminal_is_restored_after_a_signal_and_top_ends_with_its_terminal() {
-    let (_repository, _agent, top, mut screen) = with_request();
+fn top_restores_the_terminal_on_sigterm_and_exits_on_hangup() {
+    let (_repository, _agent, top, mut screen) = start_top_with_request();
     top.signal(Signal::TERM);
     screen.drain();
     assert!(screen.is_restored());
     assert_eq!(top.finish().exit, 143);
-    let (_repository, _agent, top, screen) = with_request();
+
+    let (_repository, _agent, top, screen) = start_top_with_request();
     drop(screen);
     assert!([0, 1, 129].contains(&top.finish().exit));
 }
 
 #[test]
-fn size_of_the_window_is_followed() {
-    let (_repository, _agent, top, mut screen) = with_request();
+fn layout_follows_the_window_size() {
+    let (_repository, _agent, top, mut screen) = start_top_with_request();
+
     screen.resize(LARGE);
     screen.shows("votes  ");
+
     screen.resize((30, 6));
     screen.until(|text| text.contains("1 Status") && !text.contains("votes"));
+
     screen.resize((2, 1));
     quit(top, screen);
 }
 
 #[test]
-fn outage_is_shown_above_the_last_answer() {
-    let (mut server, repository) = (RedisServer::start(), Repository::new());
+fn outage_is_shown_above_the_last_known_state() {
+    let mut server = RedisServer::start();
+    let repository = Repository::new();
     let terminal = repository.on_redis(&server.url());
     terminal.agent("ann").data(&["agents", "register"]);
     let (top, mut screen) = terminal.on_screen(SMALL, &["top"]);
     screen.shows("ann ");
+
     server.kill9();
-    let away = screen.until(|text| text.lines().nth(1).is_some_and(|bar| bar.contains("edis")));
-    assert!(away.contains("ann "), "{away}");
+    let during_outage = screen.until(|text| text.lines().nth(1).is_some_and(|bar| bar.contains("edis")));
+    assert!(during_outage.contains("ann "), "{during_outage}");
+
     screen.resize((2, 1));
     screen.resize(SMALL);
     server.restart();
@@ -242,11 +276,11 @@ fn outage_is_shown_above_the_last_answer() {
 }
 
 #[test]
-fn top_without_a_terminal_names_another_command() {
-    let said = Repository::new().terminal().run(&["top"]);
+fn top_without_a_terminal_suggests_status() {
+    let output = Repository::new().terminal().run(&["top"]);
     assert!(
-        said.exit == 2 && said.stderr.contains("agentcoord status"),
+        output.exit == 2 && output.stderr.contains("agentcoord status"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }

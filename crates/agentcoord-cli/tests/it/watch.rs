@@ -1,4 +1,4 @@
-//! `watch` and `status --watch`: every event once and in order, after restarts and gaps, and the end with the reader.
+//! `watch` and `status --watch`: events arrive once and in order, even across restarts and gaps.
 
 use std::io::{BufRead, BufReader, Lines};
 use std::process::ChildStdout;
@@ -15,203 +15,215 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn start(terminal: &Terminal, words: &[&str]) -> Self {
-        let mut running = terminal.start(words);
+    fn start(terminal: &Terminal, args: &[&str]) -> Self {
+        let mut running = terminal.start(args);
         let lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
         Self { running, lines }
     }
 
-    fn line(&mut self) -> String {
-        self.lines.next().expect("it goes on").unwrap()
+    fn read_line(&mut self) -> String {
+        self.lines.next().expect("the watch exited early").unwrap()
     }
 
-    fn object(&mut self) -> Value {
-        serde_json::from_str(&self.line()).unwrap()
+    fn read_json(&mut self) -> Value {
+        serde_json::from_str(&self.read_line()).unwrap()
     }
 
-    /// Returns the numbers and texts of all events up to the first one with a word.
-    fn up_to(&mut self, word: &str) -> Vec<(u64, String)> {
-        let mut seen = Vec::new();
+    /// Reads events until one contains `word`, and returns their sequence numbers and text.
+    fn read_until(&mut self, word: &str) -> Vec<(u64, String)> {
+        let mut events = Vec::new();
         loop {
-            let event = self.object();
+            let event = self.read_json();
             let text = event["text"]
                 .as_str()
-                .unwrap_or_else(|| panic!("no event: {event}"))
+                .unwrap_or_else(|| panic!("not an event: {event}"))
                 .to_owned();
             let found = text.contains(word);
-            seen.push((event["csn"].as_u64().unwrap(), text));
+            events.push((event["csn"].as_u64().unwrap(), text));
             if found {
-                return seen;
+                return events;
             }
         }
     }
 }
 
-fn persistent() -> RedisServer {
+fn start_persistent_redis() -> RedisServer {
     RedisServer::start_with(
         &RedisServer::binaries()[0],
         &["--appendonly", "yes", "--appendfsync", "always"],
     )
 }
 
-fn contiguous(seen: &[(u64, String)]) {
-    assert!(seen.windows(2).all(|pair| pair[1].0 == pair[0].0 + 1), "{seen:?}");
+fn assert_contiguous(events: &[(u64, String)]) {
+    assert!(events.windows(2).all(|pair| pair[1].0 == pair[0].0 + 1), "{events:?}");
 }
 
-fn log(terminal: &Terminal, what: &str) {
-    terminal.data(&["audit", "log", "test", what, "because"]);
+fn log_event(terminal: &Terminal, subject: &str) {
+    terminal.data(&["audit", "log", "test", subject, "because"]);
 }
 
-fn no_event_is_lost_or_told_twice(terminal: &Terminal) {
-    log(terminal, "first");
+fn check_events_arrive_exactly_once(terminal: &Terminal) {
+    log_event(terminal, "first");
     let mut watcher = Watcher::start(terminal, &["watch", "--since", "0", "-o", "jsonl"]);
+
     let writers: Vec<_> = (0..4)
         .map(|writer| {
             let terminal = terminal.clone();
-            std::thread::spawn(move || (0..6).for_each(|turn| log(&terminal, &format!("no. {writer}/{turn}"))))
+            std::thread::spawn(move || (0..6).for_each(|entry| log_event(&terminal, &format!("no. {writer}/{entry}"))))
         })
         .collect();
     writers.into_iter().for_each(|writer| writer.join().unwrap());
-    log(terminal, "the end");
-    let seen = watcher.up_to("the end");
-    contiguous(&seen);
-    assert_eq!(seen[0].0, 1);
-    for (writer, turn) in (0..4).flat_map(|writer| (0..6).map(move |turn| (writer, turn))) {
-        let word = format!("no. {writer}/{turn}");
+    log_event(terminal, "the end");
+
+    let events = watcher.read_until("the end");
+    assert_contiguous(&events);
+    assert_eq!(events[0].0, 1);
+
+    for (writer, entry) in (0..4).flat_map(|writer| (0..6).map(move |entry| (writer, entry))) {
+        let word = format!("no. {writer}/{entry}");
         assert_eq!(
-            seen.iter().filter(|(_, text)| text.ends_with(&word)).count(),
+            events.iter().filter(|(_, text)| text.ends_with(&word)).count(),
             1,
             "{word}"
         );
     }
-    // A watch from the middle on shows the same events.
-    let (middle, end) = (seen[seen.len() / 2].0, seen[seen.len() - 1].0);
-    let mut again = Watcher::start(terminal, &["watch", "--since", &middle.to_string(), "-o", "id"]);
+
+    // A watch that starts in the middle shows the same events.
+    let middle = events[events.len() / 2].0;
+    let end = events[events.len() - 1].0;
+    let mut resumed = Watcher::start(terminal, &["watch", "--since", &middle.to_string(), "-o", "id"]);
     for expected in middle + 1..=end {
-        assert_eq!(again.line(), expected.to_string());
+        assert_eq!(resumed.read_line(), expected.to_string());
     }
 }
 
 #[test]
-fn no_event_is_lost_or_told_twice_on_files() {
+fn events_arrive_exactly_once_on_sqlite() {
     let repository = Repository::new();
-    no_event_is_lost_or_told_twice(&repository.terminal());
+    check_events_arrive_exactly_once(&repository.terminal());
 }
 
 #[test]
-fn no_event_is_lost_or_told_twice_on_redis() {
-    let (server, repository) = (RedisServer::start(), Repository::new());
-    no_event_is_lost_or_told_twice(&repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url()));
+fn events_arrive_exactly_once_on_redis() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    check_events_arrive_exactly_once(&repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url()));
 }
 
 #[test]
-fn watch_goes_on_after_a_restart_of_redis() {
-    let (mut server, repository) = (persistent(), Repository::new());
+fn watch_continues_after_redis_restarts() {
+    let mut server = start_persistent_redis();
+    let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    log(&terminal, "before");
+
+    log_event(&terminal, "before");
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
-    let mut seen = watcher.up_to("before");
+    let mut events = watcher.read_until("before");
+
     server.kill9();
     server.restart();
-    log(&terminal, "after");
-    seen.extend(watcher.up_to("after"));
-    contiguous(&seen);
+    log_event(&terminal, "after");
+
+    events.extend(watcher.read_until("after"));
+    assert_contiguous(&events);
 }
 
 #[test]
-fn command_that_waits_brings_redis_back() {
-    let (mut server, repository) = (persistent(), Repository::new());
+fn long_running_command_fails_back_to_redis() {
+    let mut server = start_persistent_redis();
+    let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let terminal = terminal.variable("AGENTCOORD_RETURN_AFTER", "200ms");
-    log(&terminal, "before");
+    log_event(&terminal, "before");
+
     server.kill9();
-    log(&terminal, "on files");
+    log_event(&terminal, "on files");
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
-    watcher.up_to("on files");
+    watcher.read_until("on files");
+
     server.restart();
-    watcher.up_to("files to redis");
+    watcher.read_until("files to redis");
 }
 
 #[test]
-fn events_that_the_log_no_longer_keeps_are_shown_as_a_gap() {
-    let (server, repository) = (RedisServer::start(), Repository::new());
+fn pruned_events_are_shown_as_a_gap() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
     let terminal = repository
         .bare()
         .variable("AGENTCOORD_REDIS_URL", &server.url())
         .flag("--namespace")
         .flag("shop");
-    log(&terminal, "first");
-    log(&terminal, "second");
+
+    log_event(&terminal, "first");
+    log_event(&terminal, "second");
     // As if the log had dropped its oldest event.
     assert_eq!(server.command(&["XTRIM", "ac:{shop}:1:events", "MINID", "2-0"]), ":1");
+
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
-    let gap = watcher.object();
+    let gap = watcher.read_json();
     assert_eq!(
         (&gap["gap"]["from"], &gap["gap"]["to"]),
         (&1.into(), &1.into()),
         "{gap}"
     );
-    assert_eq!(watcher.up_to("second")[0].0, 2);
+    assert_eq!(watcher.read_until("second")[0].0, 2);
 }
 
 #[test]
-fn watch_goes_along_when_a_workspace_moves() {
-    let (server, repository) = (RedisServer::start(), Repository::new());
+fn watch_follows_a_backend_switch() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    log(&terminal, "on redis");
+
+    log_event(&terminal, "on redis");
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
-    let mut seen = watcher.up_to("on redis");
+    let mut events = watcher.read_until("on redis");
+
     terminal.data(&["store", "use", "files"]);
-    log(&terminal, "on files");
-    seen.extend(watcher.up_to("on files"));
+    log_event(&terminal, "on files");
+    events.extend(watcher.read_until("on files"));
+
     terminal.data(&["store", "use", "redis"]);
-    log(&terminal, "on redis again");
-    seen.extend(watcher.up_to("on redis again"));
-    contiguous(&seen);
+    log_event(&terminal, "on redis again");
+    events.extend(watcher.read_until("on redis again"));
+
+    assert_contiguous(&events);
 }
 
 #[test]
-fn reader_that_goes_away_is_no_failure() {
+fn watch_exits_successfully_when_its_reader_is_gone() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    log(&terminal, "x");
+    log_event(&terminal, "x");
     let mut watcher = Watcher::start(&terminal, &["watch", "--since", "0"]);
-    watcher.line();
-    // The watch ends although there are no further events.
+    watcher.read_line();
+
+    // The watch exits even though it has no further events to write.
     drop(watcher.lines);
-    let said = watcher.running.finish();
-    assert_eq!((said.exit, said.stderr.as_str()), (0, ""));
+    let output = watcher.running.finish();
+    assert_eq!((output.exit, output.stderr.as_str()), (0, ""));
 }
 
 #[test]
-fn signal_ends_a_watch() {
+fn signal_stops_a_watch() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    log(&terminal, "x");
+    log_event(&terminal, "x");
     let mut watcher = Watcher::start(&terminal, &["watch", "--since", "0"]);
-    watcher.line();
+    watcher.read_line();
+
     watcher.running.signal(rustix::process::Signal::INT);
     assert_eq!(watcher.running.finish().exit, 130);
 }
 
 #[test]
-fn events_are_told_in_words_and_escaped() {
+fn events_are_described_in_words_and_escaped() {
     let repository = Repository::new();
-    let (ann, eve) = (
-        repository.terminal().agent("ann"),
-        repository.terminal().variable("LOGNAME", "eve"),
-    );
+    let ann = repository.terminal().agent("ann");
+    let eve = repository.terminal().variable("LOGNAME", "eve");
     let mut watcher = Watcher::start(&eve, &["watch", "--since", "0"]);
-    let mut said = Vec::new();
-    let mut next = |watcher: &mut Watcher| {
-        let line = watcher.line();
-        said.push(
-            line.splitn(3, "  ")
-                .nth(2)
-                .unwrap_or_else(|| panic!("{line}"))
-                .to_owned(),
-        );
-    };
+
     ann.data(&["locks", "acquire", "src/a.rs", "-m", "evil \u{1b}[2J"]);
     ann.data(&["locks", "release", "src/a.rs"]);
     ann.data(&["tasks", "add", "Do it"]);
@@ -221,10 +233,15 @@ fn events_are_told_in_words_and_escaped() {
         .as_str()
         .unwrap()
         .to_owned();
-    log(&eve, "the end");
+    log_event(&eve, "the end");
+
+    let mut descriptions = Vec::new();
     for _ in 0..8 {
-        next(&mut watcher);
+        let line = watcher.read_line();
+        let description = line.splitn(3, "  ").nth(2).unwrap_or_else(|| panic!("{line}"));
+        descriptions.push(description.to_owned());
     }
+
     let expected = [
         "ann registered (agent)".to_owned(),
         r"ann locked src/a.rs: evil \u{1b}[2J".to_owned(),
@@ -235,36 +252,41 @@ fn events_are_told_in_words_and_escaped() {
         format!("human:eve opened {thread} Hello"),
         "human:eve logged test: the end".to_owned(),
     ];
-    assert_eq!(said, expected);
+    assert_eq!(descriptions, expected);
 }
 
 #[test]
-fn status_is_told_again_whenever_something_happens() {
+fn status_is_printed_again_after_every_change() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let mut watcher = Watcher::start(&terminal, &["status", "--watch", "-o", "jsonl"]);
-    assert_eq!(watcher.object()["tasks"]["pending"], 0);
+    assert_eq!(watcher.read_json()["tasks"]["pending"], 0);
+
     terminal.data(&["tasks", "add", "Do it"]);
-    while watcher.object()["tasks"]["pending"] != 1 {}
+    while watcher.read_json()["tasks"]["pending"] != 1 {}
+
     drop(watcher.lines);
     assert_eq!(watcher.running.finish().exit, 0);
 }
 
 #[test]
-fn number_beyond_the_log_is_said_to_be_none_of_its_events() {
+fn since_beyond_the_end_of_the_log_is_reported() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    log(&terminal, "first");
+    log_event(&terminal, "first");
     let mut watcher = Watcher::start(&terminal, &["watch", "--since", "2000", "-o", "jsonl"]);
-    let ahead = watcher.object();
+
+    let ahead = watcher.read_json();
     assert_eq!(ahead["ahead"]["since"], 2000);
-    log(&terminal, "second");
+
+    log_event(&terminal, "second");
     assert_eq!(
-        watcher.up_to("second")[0].0,
+        watcher.read_until("second")[0].0,
         ahead["ahead"]["last"].as_u64().unwrap() + 1
     );
+
     let mut watcher = Watcher::start(&terminal, &["watch", "--since", "2000"]);
-    let line = watcher.line();
+    let line = watcher.read_line();
     assert!(
         line.starts_with("event 2000 is not in the log, which ends with event "),
         "{line}"
@@ -272,7 +294,7 @@ fn number_beyond_the_log_is_said_to_be_none_of_its_events() {
 }
 
 #[test]
-fn status_on_a_screen_follows_its_size_and_ends_with_q() {
+fn status_screen_follows_the_window_size_and_quits_on_q() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("COLUMNS", "");
     terminal.agent("ann").data(&[
@@ -281,28 +303,36 @@ fn status_on_a_screen_follows_its_size_and_ends_with_q() {
         "--working-on",
         "a long text that only a wide screen shows",
     ]);
+
     let (running, mut screen) = terminal.on_screen((100, 40), &["status", "--watch"]);
     screen.shows("only a wide screen shows");
+
     screen.resize((60, 40));
     screen.shows("…");
+
     screen.press("q");
     assert_eq!(running.finish().exit, 0);
 }
 
 #[test]
-fn status_on_a_screen_outlives_an_outage() {
-    let (mut server, repository) = (persistent(), Repository::new());
+fn status_screen_survives_an_outage() {
+    let mut server = start_persistent_redis();
+    let repository = Repository::new();
     let terminal = repository.on_redis(&server.url()).variable("COLUMNS", "");
     let (running, mut screen) = terminal.on_screen((200, 40), &["status", "--watch"]);
     screen.shows("tasks   none");
+
     server.kill9();
     screen.shows("; waiting");
-    // A new size needs a new overview at once, which there is not.
+
+    // A resize triggers an immediate refresh, which fails too.
     screen.resize((199, 40));
     screen.until(|text| text.matches("; waiting").count() == 2);
+
     server.restart();
     terminal.data(&["tasks", "add", "Do it"]);
     screen.shows("tasks   1 ready");
+
     screen.press("q");
     assert_eq!(running.finish().exit, 0);
 }

@@ -19,7 +19,8 @@ fn refused_agent_is_blocked_until_the_file_is_free() {
         holder.fire("Stop");
         refused(&waiter.edit("src/a.rs"));
         waiter.fire("Stop");
-        let (holder_name, name) = (holder.name(), waiter.name());
+        let holder_name = holder.name();
+        let name = waiter.name();
 
         let status = person.run(&["status"]).stdout;
         assert!(
@@ -44,11 +45,14 @@ fn refused_agent_is_blocked_until_the_file_is_free() {
 
         let status = person.data(&["status"]);
         assert_eq!(status["locks"], json!({"held": 1, "waiting": 0, "blocked": 1}));
-        let need = &person.data(&["inbox"])["items"][0];
-        assert_eq!(need["blocked_agents"], json!([name]));
+        let inbox_item = &person.data(&["inbox"])["items"][0];
+        assert_eq!(inbox_item["blocked_agents"], json!([name]));
         assert!(
-            need["what"].as_str().unwrap().contains(&format!("blocking {name}")),
-            "{need}"
+            inbox_item["what"]
+                .as_str()
+                .unwrap()
+                .contains(&format!("blocking {name}")),
+            "{inbox_item}"
         );
 
         holder.fire("SessionEnd");
@@ -60,7 +64,8 @@ fn refused_agent_is_blocked_until_the_file_is_free() {
 fn agent_that_has_moved_on_is_not_blocked() {
     let repository = Repository::new();
     let person = repository.terminal();
-    let (raven, wren) = (person.agent("raven"), person.agent("wren"));
+    let raven = person.agent("raven");
+    let wren = person.agent("wren");
     raven.data(&["locks", "acquire", "a.rs", "b.rs"]);
     raven.data(&["tasks", "add", "Something else"]);
     let get_blocked = || {
@@ -92,7 +97,7 @@ fn agent_that_has_moved_on_is_not_blocked() {
 }
 
 #[test]
-fn agent_that_goes_back_to_a_file_it_holds_is_not_blocked() {
+fn agent_that_returns_to_a_file_it_holds_is_not_blocked() {
     let repository = Repository::new();
     let person = repository.terminal();
     let holder = coding_agent(&repository, &person, "one");

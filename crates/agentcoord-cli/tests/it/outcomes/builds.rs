@@ -7,7 +7,7 @@ use crate::protection::Scene;
 use crate::terminal::{Repository, hook};
 
 #[test]
-fn checks_are_told_without_their_locks_and_sessions() {
+fn checks_are_logged_without_their_locks_and_sessions() {
     let scene = Scene::new();
     let person = scene.terminal.clone().variable("LOGNAME", "ada");
     std::fs::write(scene.path("a.rs"), "new\n").unwrap();
@@ -79,9 +79,9 @@ fn build_creates_no_workspace() {
     let count_git_files = || std::fs::read_dir(repository.root().join(".git")).unwrap().count();
     let before = count_git_files();
 
-    let said = repository
+    let output = repository
         .terminal()
         .run(&["locks", "run", "@machine/build", "--", "true"]);
 
-    assert_eq!((said.exit, count_git_files()), (0, before), "{}", said.stderr);
+    assert_eq!((output.exit, count_git_files()), (0, before), "{}", output.stderr);
 }

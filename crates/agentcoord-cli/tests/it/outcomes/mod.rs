@@ -1,4 +1,4 @@
-//! Refusals, checks and builds: how they're recorded, how `log` tells them, and how blocked agents are shown.
+//! Refusals, checks and builds: how they're recorded, how `log` describes them, and how blocked agents are shown.
 
 mod blocked;
 mod builds;

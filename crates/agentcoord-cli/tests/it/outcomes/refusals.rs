@@ -64,7 +64,8 @@ fn refused_commands_are_recorded_without_their_secrets() {
     }
 
     let entries = search_log(&scene.terminal, "was blocked from running `");
-    let (ann, bob) = (ann.name(), bob.name());
+    let ann = ann.name();
+    let bob = bob.name();
     assert_eq!(entries.len(), 3, "{entries:?}");
     for (entry, command) in entries.iter().zip(["git stash", "git reset", "KEY=*** rm"]) {
         assert!(
@@ -83,7 +84,7 @@ fn commands_record_refusals_under_whoever_ran_them() {
     std::fs::write(scene.path("a.rs"), "new\n").unwrap();
     scene.git(".", &["add", "a.rs"]);
 
-    for (terminal, words) in [
+    for (terminal, args) in [
         (
             person.agent("ann"),
             &["locks", "run", "a.rs", "--wait", "0", "--", "true"][..],
@@ -92,7 +93,7 @@ fn commands_record_refusals_under_whoever_ran_them() {
         (person.agent("cat"), &["commit", "-m", "Mine", "a.rs"]),
         (person.clone(), &["commit", "--check"]),
     ] {
-        assert_eq!(terminal.run(words).exit, 4, "{words:?}");
+        assert_eq!(terminal.run(args).exit, 4, "{args:?}");
     }
 
     assert_eq!(
@@ -112,8 +113,9 @@ fn commands_record_refusals_under_whoever_ran_them() {
 }
 
 #[test]
-fn only_a_refusal_is_recorded_and_it_stands_even_if_recording_hangs() {
-    let (repository, server) = (Repository::new(), RedisServer::start());
+fn only_refusals_are_recorded_and_they_apply_even_if_recording_hangs() {
+    let repository = Repository::new();
+    let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let person = repository.on_redis(&proxy.url());
     let coder = coding_agent(&repository, &person, "one");

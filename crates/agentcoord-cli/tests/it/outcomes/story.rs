@@ -1,4 +1,4 @@
-//! What `log` and `watch` say, and about whom.
+//! How `log` and `watch` describe events, and which agent they attribute them to.
 
 use std::io::{BufRead, BufReader};
 
@@ -22,7 +22,8 @@ fn watch_until(terminal: &Terminal, options: &[&str], last: &str) -> Vec<String>
 fn log_of_an_agent_includes_what_happened_to_it() {
     let repository = Repository::new();
     let person = repository.terminal().variable("LOGNAME", "ada");
-    let (raven, wren) = (person.agent("raven"), person.agent("wren"));
+    let raven = person.agent("raven");
+    let wren = person.agent("wren");
     raven.data(&["locks", "acquire", "a.rs", "b.rs"]);
     raven.data(&["locks", "release", "b.rs"]);
     wren.data(&["locks", "acquire", "c.rs"]);
@@ -54,7 +55,8 @@ fn log_shows_what_a_worker_finished() {
                 .trim()
                 .to_owned()
         };
-        let (good, bad) = (add("Good"), add("Bad"));
+        let good = add("Good");
+        let bad = add("Bad");
 
         let script = format!("test \"$AGENTCOORD_TASK_ID\" = {good}");
         person
@@ -109,14 +111,14 @@ fn hostile_text_in_a_refusal_is_escaped() {
         coder.edit(file);
         coder.shell("PreToolUse", "rm src/a.rs \u{1b}[2J\necho forged");
 
-        for words in [
+        for args in [
             &["log"][..],
             &["log", "src/"],
             &["status"],
             &["agents", "show", &coder.name()],
         ] {
-            let output = person.run(words).stdout;
-            assert!(output.contains("blocked"), "{words:?}: {output}");
+            let output = person.run(args).stdout;
+            assert!(output.contains("blocked"), "{args:?}: {output}");
             assert!(
                 !output.contains(['\u{1b}', '\u{202e}']) && !output.contains("\necho"),
                 "{output}"
