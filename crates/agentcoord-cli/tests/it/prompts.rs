@@ -1,4 +1,4 @@
-//! Permission prompts of coding agents as approvals, with the events that the real programs have sent.
+//! Permission prompts as approvals, tested with events recorded from real coding agents.
 
 use std::io::Write;
 use std::os::unix::process::CommandExt;
@@ -13,36 +13,43 @@ use crate::secrets::files_containing;
 use crate::signatures::Project;
 use crate::terminal::{Repository, Running, Said, Terminal, configure, hook};
 
-const SWITCH: &str = "AGENTCOORD_HOOKS_PERMISSION_PROMPTS";
+const PROMPTS_VARIABLE: &str = "AGENTCOORD_HOOKS_PERMISSION_PROMPTS";
 const EDIT: &str = "claude-PermissionRequest-Edit";
 
-/// A hook that waits for a person.
+/// A hook that's waiting for a person's decision.
 struct Prompt {
     hook: Running,
     approval: Value,
 }
 
 impl Prompt {
-    /// Calls the hook as the programs do, in a shell with a process group of its own.
+    /// Calls the hook as coding agents do, from a shell in its own process group.
     fn new(repository: &Repository, terminal: &Terminal, event: &Value) -> Self {
-        let program = if event.get("turn_id").is_some() {
+        let coding_agent = if event.get("turn_id").is_some() {
             "codex"
         } else {
             "claude-code"
         };
-        let mut shell = terminal.clone().variable(SWITCH, "1h").program("sh");
-        let call = format!("{} hook {program} || exit 0", env!("CARGO_BIN_EXE_agentcoord"));
+
+        let mut shell = terminal.clone().variable(PROMPTS_VARIABLE, "1h").program("sh");
+        let script = format!("{} hook {coding_agent} || exit 0", env!("CARGO_BIN_EXE_agentcoord"));
         let mut child = shell
-            .args(["-c", &call])
+            .args(["-c", &script])
             .process_group(0)
             .stdin(Stdio::piped())
             .spawn()
             .unwrap();
-        child.stdin.take().unwrap().write_all(&text(repository, event)).unwrap();
-        let asked = terminal.until(&["approvals"], |asked| asked["items"][0].is_object());
+        child
+            .stdin
+            .take()
+            .unwrap()
+            .write_all(&encode_event(repository, event))
+            .unwrap();
+
+        let approvals = terminal.until(&["approvals"], |approvals| approvals["items"][0].is_object());
         Self {
             hook: Running::from(child),
-            approval: asked["items"][0].clone(),
+            approval: approvals["items"][0].clone(),
         }
     }
 
@@ -50,42 +57,44 @@ impl Prompt {
         self.approval["id"].as_str().unwrap()
     }
 
-    /// Returns what the program reads; null when the hook says nothing.
+    /// Waits for the hook to exit, and returns its decision, or null if it printed nothing.
     fn decision(self) -> Value {
         let Said { stdout, stderr, exit } = self.hook.finish();
         assert_eq!((exit, stderr.as_str()), (0, ""));
         if stdout.is_empty() {
             return Value::Null;
         }
-        let mut answer: Value = serde_json::from_str(&stdout).unwrap();
-        assert_eq!(answer["hookSpecificOutput"]["hookEventName"], "PermissionRequest");
-        answer["hookSpecificOutput"]["decision"].take()
+
+        let mut response: Value = serde_json::from_str(&stdout).unwrap();
+        assert_eq!(response["hookSpecificOutput"]["hookEventName"], "PermissionRequest");
+        response["hookSpecificOutput"]["decision"].take()
     }
 }
 
-/// Returns an event as a program in this repository sends it.
-fn text(repository: &Repository, event: &Value) -> Vec<u8> {
+/// Serializes an event as if it came from a coding agent in this repository.
+fn encode_event(repository: &Repository, event: &Value) -> Vec<u8> {
     event
         .to_string()
         .replace(PLACE, repository.root().to_str().unwrap())
         .into_bytes()
 }
 
-/// Returns the answer to a prompt that must not wait.
-fn silent(repository: &Repository, terminal: &Terminal, event: &Value) {
-    let said = hook(terminal, &["hook", "claude-code"], &text(repository, event));
+/// Checks that the hook exits successfully without printing a decision.
+fn assert_hook_is_silent(repository: &Repository, terminal: &Terminal, event: &Value) {
+    let output = hook(terminal, &["hook", "claude-code"], &encode_event(repository, event));
     assert_eq!(
-        (said.exit, said.stdout.as_str(), said.stderr.as_str()),
+        (output.exit, output.stdout.as_str(), output.stderr.as_str()),
         (0, "", ""),
         "{event}"
     );
 }
 
 #[test]
-fn answer_of_a_person_is_the_answer_to_the_prompt() {
-    let (repository, server) = (Repository::new(), RedisServer::start());
+fn approval_decision_answers_the_prompt() {
+    let repository = Repository::new();
+    let server = RedisServer::start();
     for terminal in [repository.terminal(), repository.on_redis(&server.url())] {
-        for (event, what, shown) in [
+        for (event, description, expected_details) in [
             (
                 "claude-PermissionRequest-Bash",
                 "Bash: touch /w/made",
@@ -106,10 +115,12 @@ fn answer_of_a_person_is_the_answer_to_the_prompt() {
             let prompt = Prompt::new(&repository, &terminal, &recorded(event));
             assert_eq!(
                 (&prompt.approval["action_type"], &prompt.approval["description"]),
-                (&json!("permission"), &json!(what))
+                (&json!("permission"), &json!(description))
             );
+
             let details = terminal.run(&["approvals", "show", prompt.id()]).stdout;
-            assert!(details.contains(shown), "{details}");
+            assert!(details.contains(expected_details), "{details}");
+
             terminal.data(&["approve", prompt.id(), "--by", "ada"]);
             assert_eq!(prompt.decision(), json!({"behavior": "allow"}));
 
@@ -124,22 +135,29 @@ fn answer_of_a_person_is_the_answer_to_the_prompt() {
 }
 
 #[test]
-fn prompt_without_an_answer_in_time_is_left_to_the_program() {
+fn unanswered_prompt_is_left_to_the_coding_agent() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    silent(&repository, &terminal.clone().variable(SWITCH, "50ms"), &recorded(EDIT));
-    let all = terminal.data(&["approvals", "--all"]);
+
+    assert_hook_is_silent(
+        &repository,
+        &terminal.clone().variable(PROMPTS_VARIABLE, "50ms"),
+        &recorded(EDIT),
+    );
+
+    let approvals = terminal.data(&["approvals", "--all"]);
     assert!(
-        all["items"].as_array().unwrap().len() == 1 && all["items"][0]["status"] != "pending",
-        "{all}"
+        approvals["items"].as_array().unwrap().len() == 1 && approvals["items"][0]["status"] != "pending",
+        "{approvals}"
     );
 }
 
 #[test]
-fn approval_ends_with_the_hook_that_waits_for_it() {
+fn approval_is_cancelled_when_its_hook_is_killed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    // Codex kills the whole group and closes the pipe. Claude Code asks each process to end.
+
+    // Codex kills the whole group and closes the pipe. Claude Code sends SIGTERM to each process.
     for signal in [Signal::KILL, Signal::TERM] {
         let mut prompt = Prompt::new(&repository, &terminal, &recorded(EDIT));
         let group = Pid::from_child(prompt.hook.child());
@@ -153,28 +171,29 @@ fn approval_ends_with_the_hook_that_waits_for_it() {
 }
 
 #[test]
-fn answer_in_the_program_withdraws_the_approval_of_that_tool() {
+fn answering_in_the_coding_agent_withdraws_that_tools_approval() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let shell = terminal.clone().variable(SWITCH, "1h");
+    let shell = terminal.clone().variable(PROMPTS_VARIABLE, "1h");
     let event = |name: &str, file: &str| {
         let mut event = recorded(EDIT);
         event["hook_event_name"] = json!(name);
         event["tool_input"]["file_path"] = json!(format!("{PLACE}/{file}"));
         event
     };
+
     let prompt = Prompt::new(&repository, &terminal, &recorded(EDIT));
-    silent(&repository, &shell, &event("PostToolUse", "b.rs"));
+    assert_hook_is_silent(&repository, &shell, &event("PostToolUse", "b.rs"));
     assert_eq!(
         terminal.data(&["approvals"])["items"][0]["id"],
         prompt.id(),
         "another tool has run"
     );
-    silent(&repository, &shell, &event("PostToolUse", "a.rs"));
+    assert_hook_is_silent(&repository, &shell, &event("PostToolUse", "a.rs"));
     assert_eq!(prompt.decision(), Value::Null);
 
     let prompt = Prompt::new(&repository, &terminal, &recorded(EDIT));
-    silent(&repository, &shell, &event("Stop", "a.rs"));
+    assert_hook_is_silent(&repository, &shell, &event("Stop", "a.rs"));
     assert_eq!(prompt.decision(), Value::Null);
     assert_eq!(terminal.data(&["approvals"])["items"], json!([]));
 }
@@ -204,9 +223,9 @@ fn command_is_shown_whole_for_approval_but_not_kept_in_a_state_file() {
     });
     assert!(files_containing(&state_files, "hunter2").is_empty());
 
-    silent(
+    assert_hook_is_silent(
         &repository,
-        &terminal.clone().variable(SWITCH, "1h"),
+        &terminal.clone().variable(PROMPTS_VARIABLE, "1h"),
         &event("PostToolUse"),
     );
     assert_eq!(prompt.decision(), Value::Null);
@@ -216,57 +235,77 @@ fn command_is_shown_whole_for_approval_but_not_kept_in_a_state_file() {
 fn prompts_only_become_approvals_if_a_person_opts_in() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let on = terminal.clone().variable(SWITCH, "1h");
-    silent(&repository, &terminal, &recorded(EDIT));
-    silent(&repository, &terminal.clone().variable(SWITCH, "0"), &recorded(EDIT));
-    silent(&repository, &terminal.clone().variable(SWITCH, "2h"), &recorded(EDIT));
-    silent(
+    let enabled = terminal.clone().variable(PROMPTS_VARIABLE, "1h");
+
+    assert_hook_is_silent(&repository, &terminal, &recorded(EDIT));
+    assert_hook_is_silent(
         &repository,
-        &on.clone().variable("AGENTCOORD_HOOKS_MODE", "off"),
+        &terminal.clone().variable(PROMPTS_VARIABLE, "0"),
         &recorded(EDIT),
     );
-    silent(
+    assert_hook_is_silent(
         &repository,
-        &on.clone()
+        &terminal.clone().variable(PROMPTS_VARIABLE, "2h"),
+        &recorded(EDIT),
+    );
+    assert_hook_is_silent(
+        &repository,
+        &enabled.clone().variable("AGENTCOORD_HOOKS_MODE", "off"),
+        &recorded(EDIT),
+    );
+    assert_hook_is_silent(
+        &repository,
+        &enabled
+            .clone()
             .variable("AGENTCOORD_BACKEND", "redis")
             .variable("REDIS_URL", "redis://127.0.0.1:1"),
         &recorded(EDIT),
     );
-    // A yes would not answer these.
-    silent(&repository, &on, &recorded("claude-PermissionRequest-AskUserQuestion"));
+
+    // A question can't be answered by approving it.
+    assert_hook_is_silent(
+        &repository,
+        &enabled,
+        &recorded("claude-PermissionRequest-AskUserQuestion"),
+    );
     assert_eq!(terminal.data(&["approvals", "--all"])["items"], json!([]));
 
     configure(&repository.root(), "[hooks]\npermission_prompts = '1h'\n");
-    silent(&repository, &terminal, &recorded(EDIT));
+    assert_hook_is_silent(&repository, &terminal, &recorded(EDIT));
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
     assert_eq!(
         terminal.data(&["approvals", "--all"])["items"],
         json!([]),
-        "a clone has set it"
+        "a repository's config can't opt in"
     );
 }
 
 #[test]
 fn agent_cannot_answer_its_own_prompt() {
     let project = Project::new();
-    let (repository, terminal, ada) = (&project.repository, &project.terminal, project.person("ada"));
+    let repository = &project.repository;
+    let terminal = &project.terminal;
+    let ada = project.person("ada");
     let prompt = Prompt::new(repository, terminal, &recorded(EDIT));
     let session = recorded(EDIT)["session_id"].as_str().unwrap().to_owned();
-    let own = terminal
+    let agent_shell = terminal
         .clone()
         .variable("CLAUDE_CODE_CHILD_SESSION", "1")
         .variable("CLAUDE_CODE_SESSION_ID", &session);
-    for words in [&["approve", prompt.id()][..], &["approve", prompt.id(), "--by", "ada"]] {
-        let refused = own.run(words);
+
+    for args in [&["approve", prompt.id()][..], &["approve", prompt.id(), "--by", "ada"]] {
+        let refused = agent_shell.run(args);
         assert!(
             refused.exit == 5 && refused.stderr.contains("for people only"),
             "{}",
             refused.stderr
         );
     }
-    // As a program that hides that it belongs to an agent, but has no key of a person.
+
+    // An agent can pose as a person, but it doesn't have their key.
     assert_ne!(terminal.run(&["approve", prompt.id(), "--by", "ada"]).exit, 0);
     assert_eq!(terminal.data(&["approvals"])["items"][0]["votes"], json!([]));
+
     ada.data(&["approve", prompt.id()]);
     assert_eq!(prompt.decision(), json!({"behavior": "allow"}));
 }
@@ -278,11 +317,13 @@ fn prompt_to_edit_another_repository_stays_in_the_agents_workspace() {
     let other = repository.neighbour("other");
     let mut event = recorded(EDIT);
     event["tool_input"]["file_path"] = json!(other.join("a.rs"));
+
     let prompt = Prompt::new(&repository, &terminal, &event);
     assert_eq!(
         terminal.clone().directory(&other).data(&["approvals"])["items"],
         json!([])
     );
+
     terminal.data(&["approve", prompt.id(), "--by", "ada"]);
     assert_eq!(prompt.decision(), json!({"behavior": "allow"}));
 }

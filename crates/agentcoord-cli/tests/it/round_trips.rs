@@ -8,22 +8,29 @@ use serde_json::Value;
 
 use crate::terminal::{Repository, Terminal};
 
-/// The commands of an agent, and how many round trips they took.
-struct Trips<'a> {
+/// Runs an agent's commands, and records how many round trips each one takes.
+struct RoundTripCounter<'a> {
     proxy: &'a FaultProxy,
-    ann: Terminal,
+    agent: Terminal,
     table: String,
-    is_over: bool,
+    is_over_budget: bool,
 }
 
-impl Trips<'_> {
-    /// Runs a command that may take at most this many round trips.
-    fn run(&mut self, most: usize, words: &[&str]) -> Value {
-        let (trips, connections) = (self.proxy.round_trips(), self.proxy.accepted());
-        let data = self.ann.data(words);
-        let (trips, connections) = (self.proxy.round_trips() - trips, self.proxy.accepted() - connections);
-        self.is_over |= trips > most;
-        self.table += &format!("{trips:3} of {most}, connections: {connections}  {}\n", words.join(" "));
+impl RoundTripCounter<'_> {
+    /// Runs a command with a budget of `max_trips` round trips.
+    fn run(&mut self, max_trips: usize, args: &[&str]) -> Value {
+        let trips_before = self.proxy.round_trips();
+        let connections_before = self.proxy.accepted();
+
+        let data = self.agent.data(args);
+
+        let trips = self.proxy.round_trips() - trips_before;
+        let connections = self.proxy.accepted() - connections_before;
+        self.is_over_budget |= trips > max_trips;
+        self.table += &format!(
+            "{trips:3} of {max_trips}, connections: {connections}  {}\n",
+            args.join(" ")
+        );
         data
     }
 }
@@ -31,46 +38,54 @@ impl Trips<'_> {
 #[test]
 #[allow(
     clippy::print_stdout,
-    reason = "`--nocapture` shows the table of a test that succeeds"
+    reason = "`--nocapture` shows the table even if the test passes"
 )]
 fn commands_from_a_registered_agent_take_few_round_trips() {
-    let (place, server) = (Repository::new(), RedisServer::start());
+    let repository = Repository::new();
+    let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     proxy.answer_in_rounds();
-    let ann = place.on_redis(&proxy.url()).agent("ann");
+    let ann = repository.on_redis(&proxy.url()).agent("ann");
     ann.data(&["tasks", "add", "The first command registers the agent"]);
-    let mut trips = Trips {
+
+    let mut counter = RoundTripCounter {
         proxy: &proxy,
-        ann,
+        agent: ann,
         table: String::new(),
-        is_over: false,
+        is_over_budget: false,
     };
-    // Two open the connection. The admission comes with the first reads, which find the caller.
-    trips.run(4, &["locks", "acquire", "src/a.rs"]);
-    trips.run(5, &["locks"]);
-    trips.run(5, &["status"]);
-    // The index names the locks of the caller, then they are read, then one is released.
-    trips.run(6, &["locks", "release", "src/a.rs"]);
-    trips.run(5, &["tasks", "add", "Another"]);
-    let claimed = trips.run(5, &["tasks", "claim"]);
-    trips.run(5, &["tasks", "done", claimed["task"]["id"].as_str().unwrap()]);
-    trips.run(5, &["audit", "log", "design", "storage", "one file is enough"]);
-    trips.run(5, &["audit", "log", "design", "storage", "two files are not"]);
-    trips.run(5, &["board", "post", "Question", "Which one?"]);
-    // A fresh container also looks at the server and the namespace, and registers its agent.
+
+    // Opening the connection takes two. Admission is pipelined with the reads that identify the caller.
+    counter.run(4, &["locks", "acquire", "src/a.rs"]);
+    counter.run(5, &["locks"]);
+    counter.run(5, &["status"]);
+
+    // A release looks up the caller's locks in the index, reads them, and then releases one.
+    counter.run(6, &["locks", "release", "src/a.rs"]);
+    counter.run(5, &["tasks", "add", "Another"]);
+    let claimed = counter.run(5, &["tasks", "claim"]);
+    counter.run(5, &["tasks", "done", claimed["task"]["id"].as_str().unwrap()]);
+    counter.run(5, &["audit", "log", "design", "storage", "one file is enough"]);
+    counter.run(5, &["audit", "log", "design", "storage", "two files are not"]);
+    counter.run(5, &["board", "post", "Question", "Which one?"]);
+
+    // A fresh container also probes the server and the namespace, and registers its agent.
     let container = Repository::new();
-    trips.ann = container.on_redis(&proxy.url()).agent("ben");
-    trips.run(11, &["locks", "acquire", "src/b.rs"]);
-    println!("{}", trips.table);
-    assert!(!trips.is_over, "too many round trips:\n{}", trips.table);
+    counter.agent = container.on_redis(&proxy.url()).agent("ben");
+    counter.run(11, &["locks", "acquire", "src/b.rs"]);
+
+    println!("{}", counter.table);
+    assert!(!counter.is_over_budget, "too many round trips:\n{}", counter.table);
 }
 
 #[test]
-fn server_that_is_far_away_works_with_the_default_settings() {
-    let (place, server) = (Repository::new(), RedisServer::start());
+fn distant_server_works_with_the_default_settings() {
+    let repository = Repository::new();
+    let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     proxy.delay(Duration::from_millis(100));
-    let terminal = place.on_redis(&proxy.url());
+    let terminal = repository.on_redis(&proxy.url());
+
     terminal.agent("ann").data(&["locks", "acquire", "src/a.rs"]);
     assert_eq!(terminal.agent("ben").run(&["locks", "acquire", "src/a.rs"]).exit, 4);
 }

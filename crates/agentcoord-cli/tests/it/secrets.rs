@@ -11,7 +11,7 @@ use crate::terminal::Repository;
 
 const SECRET: &str = "hunter2";
 
-/// Lists the files below a directory that contain some text.
+/// Lists the files under a directory that contain some text.
 pub(crate) fn files_containing(directory: &Path, text: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
 
@@ -43,9 +43,9 @@ fn secrets_in_prompts_and_commands_reach_no_file_and_no_other_agent() {
     let log = terminal.run(&["log"]).stdout;
     assert!(log.contains("mysql ***") && log.contains("ANY=*** gh pr list"), "{log}");
 
-    let everything = repository.root().with_file_name("");
-    assert!(!files_containing(&everything, "gh pr list").is_empty());
-    assert_eq!(files_containing(&everything, SECRET), Vec::<PathBuf>::new());
+    let scratch_dir = repository.root().with_file_name("");
+    assert!(!files_containing(&scratch_dir, "gh pr list").is_empty());
+    assert_eq!(files_containing(&scratch_dir, SECRET), Vec::<PathBuf>::new());
 }
 
 #[test]
@@ -54,12 +54,12 @@ fn build_queue_shows_a_command_without_its_secrets() {
     let program = env!("CARGO_BIN_EXE_agentcoord");
     let script = format!("{program} status # {SECRET}");
 
-    let said = repository
+    let output = repository
         .terminal()
         .run(&["locks", "run", "@machine/build", "--", "sh", "-c", &script]);
 
-    assert!(said.stdout.contains("runs sh ***"), "{}", said.stdout);
-    assert!(!said.stdout.contains(SECRET), "{}", said.stdout);
+    assert!(output.stdout.contains("runs sh ***"), "{}", output.stdout);
+    assert!(!output.stdout.contains(SECRET), "{}", output.stdout);
 }
 
 #[test]
@@ -85,9 +85,9 @@ fn config_hides_the_password_in_any_form_of_url() {
         let terminal = repository
             .terminal()
             .variable("AGENTCOORD_REDIS_URL", &url.replace("PW", SECRET));
-        let said = terminal.run(&["config"]);
+        let output = terminal.run(&["config"]);
 
-        let output = said.stdout + &said.stderr;
-        assert!(output.contains("***") && !output.contains(SECRET), "{output}");
+        let text = output.stdout + &output.stderr;
+        assert!(text.contains("***") && !text.contains(SECRET), "{text}");
     }
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::terminal::{Repository, Terminal, configure};
 
-/// A project with approvers, and people with keys in their own home directories.
+/// A project with a list of approvers, whose keys are in their own home directories.
 pub(crate) struct Project {
     pub(crate) repository: Repository,
     pub(crate) terminal: Terminal,
@@ -33,11 +33,11 @@ impl Project {
         self.path(&format!("homes/{name}")).display().to_string()
     }
 
-    /// Returns the terminal of an approver, with a key in the usual place of `ssh-keygen`.
+    /// Adds an approver with a key in `ssh-keygen`'s default location, and returns their terminal.
     pub(crate) fn person(&self, name: &str) -> Terminal {
         let ssh = self.path(&format!("homes/{name}/.ssh"));
         std::fs::create_dir_all(&ssh).unwrap();
-        keygen(&[
+        ssh_keygen(&[
             "-q",
             "-t",
             "ed25519",
@@ -46,9 +46,10 @@ impl Project {
             "-C",
             name,
             "-f",
-            text(&ssh.join("id_ed25519")),
+            path_str(&ssh.join("id_ed25519")),
         ]);
-        self.admit(name, &ssh.join("id_ed25519.pub"));
+
+        self.add_approver(name, &ssh.join("id_ed25519.pub"));
         self.stranger(name)
     }
 
@@ -60,25 +61,22 @@ impl Project {
             .variable("LOGNAME", name)
     }
 
-    fn admit(&self, name: &str, public: &Path) {
-        let key = std::fs::read_to_string(public).unwrap();
+    fn add_approver(&self, name: &str, public_key: &Path) {
+        let key = std::fs::read_to_string(public_key).unwrap();
         let list = self.path("allowed_signers");
         let lines = std::fs::read_to_string(&list).unwrap();
         std::fs::write(list, format!("{lines}{name} {key}")).unwrap();
     }
 
-    fn ask(&self, words: &[&str]) -> String {
-        let words: Vec<&str> = ["-o", "id", "approvals", "request", "deploy", "v2"]
-            .iter()
-            .chain(words)
-            .copied()
-            .collect();
-        let said = self.terminal.agent("ann").run(&words);
-        assert_eq!(said.exit, 6, "{}", said.stderr);
-        said.stdout.trim().to_owned()
+    fn request_approval(&self, args: &[&str]) -> String {
+        let args = [&["-o", "id", "approvals", "request", "deploy", "v2"], args].concat();
+        let output = self.terminal.agent("ann").run(&args);
+        assert_eq!(output.exit, 6, "{}", output.stderr);
+        output.stdout.trim().to_owned()
     }
 
-    fn decided(&self, id: &str) -> i32 {
+    /// Returns the exit code of `approvals wait`, without waiting.
+    fn poll_approval(&self, id: &str) -> i32 {
         self.terminal
             .agent("ann")
             .run(&["approvals", "wait", id, "--timeout", "0"])
@@ -86,26 +84,26 @@ impl Project {
     }
 }
 
-fn text(path: &Path) -> &str {
+fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-fn keygen(words: &[&str]) {
-    let made = Command::new("ssh-keygen")
-        .args(words)
+fn ssh_keygen(args: &[&str]) {
+    let status = Command::new("ssh-keygen")
+        .args(args)
         .stdout(Stdio::null())
         .status()
         .unwrap();
-    assert!(made.success(), "ssh-keygen {words:?}");
+    assert!(status.success(), "ssh-keygen {args:?}");
 }
 
-/// A real ssh-agent; it ends with the test.
-struct Agent {
+/// A real `ssh-agent`, which is killed on drop.
+struct SshAgent {
     child: Child,
     socket: PathBuf,
 }
 
-impl Agent {
+impl SshAgent {
     fn start(socket: PathBuf) -> Self {
         let mut command = Command::new("ssh-agent");
         command
@@ -117,9 +115,10 @@ impl Agent {
             child: command.spawn().unwrap(),
             socket,
         };
+
         let deadline = Instant::now() + TEST_TIMEOUT;
         while !agent.socket.exists() {
-            assert!(Instant::now() < deadline, "ssh-agent listens");
+            assert!(Instant::now() < deadline, "ssh-agent never started listening");
             std::thread::yield_now();
         }
         agent
@@ -137,7 +136,7 @@ impl Agent {
     }
 }
 
-impl Drop for Agent {
+impl Drop for SshAgent {
     fn drop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -149,107 +148,131 @@ fn top_lets_ssh_keygen_ask_for_a_passphrase() {
     let project = Project::new();
     let ada = project.person("ada");
     let key = project.path("homes/ada/.ssh/id_ed25519");
-    keygen(&["-q", "-p", "-P", "", "-N", "a secret", "-f", text(&key)]);
-    let id = project.ask(&[]);
+    ssh_keygen(&["-q", "-p", "-P", "", "-N", "a secret", "-f", path_str(&key)]);
+    let id = project.request_approval(&[]);
+
     let (running, mut screen) = ada.on_screen((80, 24), &["top"]);
     screen.shows("deploy: v2");
     screen.press("a");
     screen.shows("enter run it");
     screen.press("\r");
     screen.shows("passphrase");
+
     screen.press("a secret\r");
     screen.shows("done: agentcoord approve");
-    assert_eq!(project.decided(&id), 0);
+    assert_eq!(project.poll_approval(&id), 0);
+
     screen.press("q");
     assert_eq!(running.finish().exit, 0);
 }
 
 #[test]
-fn key_file_signs_and_two_of_three_people_decide() {
+fn two_of_three_approvers_decide_with_key_files() {
     let project = Project::new();
-    let (ada, bob, eve) = (project.person("ada"), project.person("bob"), project.person("eve"));
-    let id = project.ask(&["--quorum", "2"]);
+    let ada = project.person("ada");
+    let bob = project.person("bob");
+    let eve = project.person("eve");
+    let id = project.request_approval(&["--quorum", "2"]);
+
     let first = ada.data(&["approve", &id]);
     assert_eq!(first["items"][0]["votes"][0]["by"], "human:ada");
     assert_eq!(
         (&first["items"][0]["votes"][0]["signed"], &first["items"][0]["status"]),
         (&json!(true), &json!("pending"))
     );
-    assert_eq!(project.decided(&id), 6);
+    assert_eq!(project.poll_approval(&id), 6);
     assert_eq!(ada.run(&["approve", &id]).exit, 5, "ada has voted");
+
     let shown = eve.run(&["approvals", "show", &id]).stdout;
     assert!(
         shown.contains("1 of 2") && shown.contains("yes from human:ada, just now, signed"),
         "{shown}"
     );
+
     bob.data(&["approve", &id]);
-    assert_eq!(project.decided(&id), 0);
-    assert_eq!(project.decided(&id), 5, "each approval is for one action");
-    let other = project.ask(&[]);
+    assert_eq!(project.poll_approval(&id), 0);
+    assert_eq!(project.poll_approval(&id), 5, "each approval is for one action");
+
+    let other = project.request_approval(&[]);
     eve.data(&["reject", &other, "-m", "not on a Friday"]);
-    assert_eq!(project.decided(&other), 5);
+    assert_eq!(project.poll_approval(&other), 5);
 }
 
 #[test]
-fn agent_signs_and_the_key_file_is_not_needed() {
+fn ssh_agent_signs_without_the_key_file() {
     let project = Project::new();
     let ada = project.person("ada");
     let key = PathBuf::from(project.home("ada")).join(".ssh/id_ed25519");
-    let agent = Agent::start(project.path("agent.sock"));
+
+    let agent = SshAgent::start(project.path("agent.sock"));
     agent.add(&key);
     std::fs::remove_file(&key).unwrap();
     std::fs::remove_file(key.with_extension("pub")).unwrap();
-    let id = project.ask(&[]);
-    let without = ada.run(&["approve", &id]);
+    let id = project.request_approval(&[]);
+
+    let without_agent = ada.run(&["approve", &id]);
     assert_eq!(
-        (without.exit, without.stderr.contains("none of your SSH keys")),
+        (
+            without_agent.exit,
+            without_agent.stderr.contains("none of your SSH keys")
+        ),
         (5, true),
         "{}",
-        without.stderr
+        without_agent.stderr
     );
+
     ada.clone()
-        .variable("SSH_AUTH_SOCK", text(&agent.socket))
+        .variable("SSH_AUTH_SOCK", path_str(&agent.socket))
         .data(&["approve", &id]);
-    assert_eq!(project.decided(&id), 0);
+    assert_eq!(project.poll_approval(&id), 0);
 }
 
 #[test]
-fn key_that_is_listed_under_one_name_votes_under_that_name() {
+fn vote_is_cast_under_the_name_listed_for_the_key() {
     let project = Project::new();
     project.person("ada@example.com");
     let key = PathBuf::from(project.home("ada@example.com")).join(".ssh/id_ed25519");
-    let ada = project.stranger("ada").variable("AGENTCOORD_SIGNING_KEY", text(&key));
-    let id = project.ask(&[]);
-    let cast = ada.data(&["approve", &id]);
-    assert_eq!(cast["items"][0]["votes"][0]["by"], "human:ada@example.com");
+    let ada = project
+        .stranger("ada")
+        .variable("AGENTCOORD_SIGNING_KEY", path_str(&key));
+    let id = project.request_approval(&[]);
+
+    let approved = ada.data(&["approve", &id]);
+    assert_eq!(approved["items"][0]["votes"][0]["by"], "human:ada@example.com");
 }
 
 #[test]
 fn signature_made_by_openssh_is_accepted() {
     let project = Project::new();
     let ada = project.person("ada");
-    let id = project.ask(&[]);
+    let id = project.request_approval(&[]);
+
     let statement = ada.run(&["approvals", "statement", &id]);
     std::fs::write(project.path("vote"), &statement.stdout).unwrap();
     let key = PathBuf::from(project.home("ada")).join(".ssh/id_ed25519");
-    keygen(&[
+    ssh_keygen(&[
         "-q",
         "-Y",
         "sign",
         "-n",
         "agentcoord-approval",
         "-f",
-        text(&key),
-        text(&project.path("vote")),
+        path_str(&key),
+        path_str(&project.path("vote")),
     ]);
+
     // A signature identifies a person, even in an agent's shell.
     let shell = project.stranger("ada").agent("ann");
-    assert_eq!(shell.run(&["approve", &id]).exit, 5, "the fence stands");
+    assert_eq!(
+        shell.run(&["approve", &id]).exit,
+        5,
+        "an agent can't vote without a signature"
+    );
     shell.data(&["approve", &id, "--by", "ada", "--signature", "vote.sig"]);
-    assert_eq!(project.decided(&id), 0);
+    assert_eq!(project.poll_approval(&id), 0);
 
     // `ssh-keygen` verifies the signatures of `approve`.
-    let id = project.ask(&[]);
+    let id = project.request_approval(&[]);
     ada.data(&["approve", &id]);
     let statement = ada.data(&["approvals", "statement", &id])["statement"]
         .as_str()
@@ -258,13 +281,14 @@ fn signature_made_by_openssh_is_accepted() {
     let entry = ada.data(&["audit"])["items"].as_array().unwrap().last().unwrap()["details"].clone();
     std::fs::write(project.path("signature"), entry["signature"].as_str().unwrap()).unwrap();
     std::fs::write(project.path("statement"), statement).unwrap();
+
     let verified = Command::new("ssh-keygen")
         .args(["-q", "-Y", "verify", "-n", "agentcoord-approval", "-I", "ada"])
         .args([
             "-f",
-            text(&project.path("allowed_signers")),
+            path_str(&project.path("allowed_signers")),
             "-s",
-            text(&project.path("signature")),
+            path_str(&project.path("signature")),
         ])
         .stdin(std::fs::File::open(project.path("statement")).unwrap())
         .status()
@@ -277,37 +301,44 @@ fn invalid_vote_is_refused_reported_and_audited() {
     let project = Project::new();
     let ada = project.person("ada");
     let key = project.path("mallory");
-    keygen(&["-q", "-t", "ed25519", "-N", "", "-f", text(&key)]);
-    let id = project.ask(&[]);
+    ssh_keygen(&["-q", "-t", "ed25519", "-N", "", "-f", path_str(&key)]);
+    let id = project.request_approval(&[]);
     let mallory = project.stranger("mallory");
-    let none = mallory.run(&["approve", &id]);
+
+    let without_key = mallory.run(&["approve", &id]);
     assert!(
-        none.exit == 5 && none.stderr.contains("none of your SSH keys belongs to an approver"),
+        without_key.exit == 5
+            && without_key
+                .stderr
+                .contains("none of your SSH keys belongs to an approver"),
         "{}",
-        none.stderr
+        without_key.stderr
     );
-    for words in [
-        &["approve", &id, "--key", text(&key)][..],
-        &["approve", &id, "--by", "ada", "--key", text(&key)],
+
+    for args in [
+        &["approve", &id, "--key", path_str(&key)][..],
+        &["approve", &id, "--by", "ada", "--key", path_str(&key)],
     ] {
-        let refused = mallory.run(words);
+        let refused = mallory.run(args);
         assert!(
             refused.exit == 5 && refused.stderr.contains("does not belong to any approver"),
             "{}",
             refused.stderr
         );
     }
-    let told = ada.data(&["audit", "--type", "vote_refused"]);
-    assert_eq!(told["items"].as_array().unwrap().len(), 2);
+
+    let audit = ada.data(&["audit", "--type", "vote_refused"]);
+    assert_eq!(audit["items"].as_array().unwrap().len(), 2);
 
     // An agent with its own list of approvers, or without one, can store a vote, but the vote does not count.
     let forger = mallory.clone().variable("AGENTCOORD_APPROVERS", "");
-    forger.data(&["approve", &id, "--by", "ada", "--key", text(&key)]);
+    forger.data(&["approve", &id, "--by", "ada", "--key", path_str(&key)]);
     let shown = ada.run(&["approvals", "show", &id]).stdout;
     assert!(
         shown.contains("0 of 1") && shown.contains("does not count: its key SHA256:"),
         "{shown}"
     );
+
     let waited = project.terminal.agent("ann").run(&["approvals", "wait", &id]);
     assert_eq!(waited.exit, 5, "{}", waited.stderr);
     assert!(
@@ -331,48 +362,53 @@ fn waiting_command_ignores_changes_to_the_approver_list() {
     configure(&project.repository.root(), "approvers = 'allowed_signers'\n");
     let terminal = project.repository.terminal();
     assert_eq!(terminal.typing("y", &["trust"]).exit, 0);
-    let waits = terminal
+
+    let waiter = terminal
         .agent("ann")
         .start(&["approvals", "request", "deploy", "v2", "--wait", "30s"]);
-    let asked = project
+    let approvals = project
         .terminal
-        .until(&["approvals"], |asked| asked["items"][0]["id"].is_string());
-    // The list changes while the command waits, as by a pull or by an agent.
+        .until(&["approvals"], |approvals| approvals["items"][0]["id"].is_string());
+
+    // The list changes while the command waits, as it might after a pull or an agent's edit.
     let mallory = project.person("mallory");
-    mallory.data(&["approve", asked["items"][0]["id"].as_str().unwrap()]);
-    let said = waits.finish();
+    mallory.data(&["approve", approvals["items"][0]["id"].as_str().unwrap()]);
+
+    let output = waiter.finish();
     assert!(
-        said.exit == 5 && said.stderr.contains("only 0 of 1 required votes"),
+        output.exit == 5 && output.stderr.contains("only 0 of 1 required votes"),
         "{} {}",
-        said.exit,
-        said.stderr
+        output.exit,
+        output.stderr
     );
 }
 
 #[test]
-fn vote_is_refused_when_the_action_is_not_the_one_that_was_seen() {
+fn vote_with_the_wrong_digest_is_refused() {
     let project = Project::new();
     let ada = project.person("ada");
-    let id = project.ask(&[]);
+    let id = project.request_approval(&[]);
+
     let refused = ada.run(&["approve", &id, "--digest", "0000"]);
     assert!(
         refused.exit == 5 && refused.stderr.contains("review it again"),
         "{}",
         refused.stderr
     );
+
     let digest = ada.data(&["approvals", "show", &id])["approval"]["digest"]
         .as_str()
         .unwrap()
         .to_owned();
     ada.data(&["approve", &id, "--digest", &digest[..12]]);
-    assert_eq!(project.decided(&id), 0);
+    assert_eq!(project.poll_approval(&id), 0);
 }
 
 #[test]
 fn votes_from_agents_are_refused_without_revealing_a_workaround() {
     let project = Project::new();
     let ada = project.person("ada");
-    let id = project.ask(&[]);
+    let id = project.request_approval(&[]);
     let markers = [
         "CLAUDE_CODE_CHILD_SESSION",
         "CODEX_THREAD_ID",
@@ -381,7 +417,9 @@ fn votes_from_agents_are_refused_without_revealing_a_workaround() {
         "COPILOT_AGENT",
         "AI_AGENT",
     ];
+
     let agents = markers.map(|marker| ada.clone().variable(marker, "1"));
+
     for agent in agents.into_iter().chain([ada.clone().flag("--as").flag("amber")]) {
         let refused = agent.run(&["--json", "approve", &id]);
         assert!(
@@ -389,9 +427,10 @@ fn votes_from_agents_are_refused_without_revealing_a_workaround() {
             "{}",
             refused.stderr
         );
-        for way in ["env ", "unset", "agentcoord approve"].iter().chain(&markers) {
-            assert!(!refused.stderr.contains(way), "{way}: {}", refused.stderr);
+        for workaround in ["env ", "unset", "agentcoord approve"].iter().chain(&markers) {
+            assert!(!refused.stderr.contains(workaround), "{workaround}: {}", refused.stderr);
         }
     }
+
     ada.clone().variable("CLAUDECODE", "1").data(&["approve", &id]);
 }

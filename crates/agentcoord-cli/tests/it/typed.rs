@@ -1,18 +1,17 @@
-//! What people type: short forms, synonyms, forgotten quotes, copied paths and ids.
+//! What people type: short forms, synonyms, forgotten quotes, pasted paths and IDs.
 
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
 use crate::terminal::{Repository, Terminal};
 
-fn write(repository: &Repository, path: &str) {
+fn create_file(repository: &Repository, path: &str) {
     let path = repository.root().join(path);
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
     std::fs::write(path, "").unwrap();
 }
 
-/// Returns the paths that are locked.
-fn locked(terminal: &Terminal) -> Vec<String> {
+fn locked_paths(terminal: &Terminal) -> Vec<String> {
     let locks = terminal.data(&["locks"])["items"].take();
     locks
         .as_array()
@@ -27,35 +26,46 @@ fn lock_and_unlock_take_paths_and_verbs() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
     for path in ["src/x.rs", "run", "Makefile"] {
-        write(&repository, path);
+        create_file(&repository, path);
     }
+
     assert_eq!(ann.run(&["lock", "src/x.rs", "Makefile"]).exit, 0);
     assert_eq!(ann.run(&["lock", "./run", "--wait", "1m"]).exit, 0);
     assert_eq!(ann.run(&["--json", "lock", "-m", "why", "new.rs"]).exit, 0);
-    assert_eq!(locked(&ann), ["Makefile", "new.rs", "run", "src/x.rs"]);
+    assert_eq!(locked_paths(&ann), ["Makefile", "new.rs", "run", "src/x.rs"]);
+
     assert_eq!(ann.run(&["lock", "list"]).exit, 0, "a verb stays a verb");
-    assert_eq!(ann.run(&["lock", "run"]).exit, 2, "also if a file has its name");
+    assert_eq!(ann.run(&["lock", "run"]).exit, 2, "even if a file has the same name");
+
     assert_eq!(
         ann.run(&["unlock", "src/x.rs", "run"]).stdout,
         "released run\nreleased src/x.rs\n"
     );
     assert_eq!(ann.run(&["unlock", "--all"]).exit, 0);
-    assert_eq!(locked(&ann), Vec::<String>::new());
-    let said = ann.run(&["lock", "relase", "src/x.rs"]);
-    assert!(said.exit == 2 && said.stderr.contains("release"), "{}", said.stderr);
-    let said = ann.run(&["locks", "src/x.rs"]);
+    assert_eq!(locked_paths(&ann), Vec::<String>::new());
+
+    let output = ann.run(&["lock", "relase", "src/x.rs"]);
     assert!(
-        said.stderr
+        output.exit == 2 && output.stderr.contains("release"),
+        "{}",
+        output.stderr
+    );
+
+    let output = ann.run(&["locks", "src/x.rs"]);
+    assert!(
+        output
+            .stderr
             .contains("tip: to see who holds the lock: agentcoord locks show src/x.rs"),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn synonyms_run_or_name_the_right_command() {
+fn synonyms_run_or_suggest_the_right_command() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
+
     let id = ann.data(&["tasks", "add", "x"])["task"]["id"]
         .as_str()
         .unwrap()
@@ -63,6 +73,7 @@ fn synonyms_run_or_name_the_right_command() {
     assert_eq!(ann.data(&["tasks", "delete", &id])["task"]["status"], "cancelled");
     assert_eq!(ann.run(&["ls"]).exit, 0);
     assert_eq!(ann.run(&["message", "ann", "Remember this"]).exit, 0);
+
     let cases: [(&[&str], &str); 7] = [
         (&["kill", "ben"], "agentcoord agents evict NAME --kill -m REASON"),
         (
@@ -85,77 +96,86 @@ fn synonyms_run_or_name_the_right_command() {
         ),
     ];
     for (typed, command) in cases {
-        let said = ann.run(typed);
+        let output = ann.run(typed);
         assert!(
-            said.exit == 2 && said.stderr.contains(&format!(": {command}\n")),
+            output.exit == 2 && output.stderr.contains(&format!(": {command}\n")),
             "{typed:?}: {}",
-            said.stderr
+            output.stderr
         );
-        let said = ann.run(&[&["--json"], typed].concat());
-        let error: serde_json::Value = serde_json::from_str(&said.stderr).unwrap();
+
+        let output = ann.run(&[&["--json"], typed].concat());
+        let error: serde_json::Value = serde_json::from_str(&output.stderr).unwrap();
         assert_eq!(error["error"]["next"][0], command, "{typed:?}");
     }
 }
 
 #[test]
-fn reason_of_a_rejection_may_stand_after_the_id() {
+fn rejection_reason_can_follow_the_id() {
     let repository = Repository::new();
-    let (ann, eve) = (repository.terminal().agent("ann"), repository.terminal());
-    let ask = || {
+    let ann = repository.terminal().agent("ann");
+    let eve = repository.terminal();
+    let request_approval = || {
         ann.run(&["-o", "id", "approvals", "request", "deploy", "Deploy it"])
             .stdout
             .trim()
             .to_owned()
     };
-    for words in [&["not today"][..], &["bad", "idea"]] {
-        let id = format!("#{}", ask().to_uppercase());
-        let said = eve.run(&[&["reject", &id], words].concat());
+
+    for reason in [&["not today"][..], &["bad", "idea"]] {
+        let id = format!("#{}", request_approval().to_uppercase());
+        let output = eve.run(&[&["reject", &id], reason].concat());
         assert!(
-            said.exit == 0 && said.stdout.contains(&words.join(" ")),
+            output.exit == 0 && output.stdout.contains(&reason.join(" ")),
             "{}{}",
-            said.stdout,
-            said.stderr
+            output.stdout,
+            output.stderr
         );
     }
-    let id = ask();
-    let said = eve.run(&["reject", &id]);
+
+    let id = request_approval();
+    let output = eve.run(&["reject", &id]);
     assert!(
-        said.exit == 2 && said.stderr.contains(&format!("agentcoord reject {id} -m")),
+        output.exit == 2 && output.stderr.contains(&format!("agentcoord reject {id} -m")),
         "{}",
-        said.stderr
+        output.stderr
     );
 }
 
-fn copied_ids_are_ids(terminal: &Terminal) {
+fn check_pasted_ids_are_accepted(terminal: &Terminal) {
     let ann = terminal.agent("ann");
     let id = ann.data(&["tasks", "add", "x"])["task"]["id"]
         .as_str()
         .unwrap()
         .to_owned();
+
     for typed in [format!("#{id}"), format!(" {id} "), id.to_uppercase()] {
         assert_eq!(ann.data(&["tasks", "show", &typed])["task"]["id"], json!(id), "{typed}");
     }
+
     ann.data(&["tasks", "cancel", &format!("#{id}")]);
 }
 
 #[test]
-fn copied_ids_are_ids_on_files() {
-    copied_ids_are_ids(&Repository::new().terminal());
+fn pasted_ids_are_accepted_on_sqlite() {
+    check_pasted_ids_are_accepted(&Repository::new().terminal());
 }
 
 #[test]
-fn copied_ids_are_ids_on_redis() {
+fn pasted_ids_are_accepted_on_redis() {
     let server = RedisServer::start();
-    copied_ids_are_ids(&Repository::new().on_redis(&server.url()));
+    check_pasted_ids_are_accepted(&Repository::new().on_redis(&server.url()));
 }
 
 #[test]
-fn path_that_resembles_a_file_is_noted_with_its_holder() {
+fn mistyped_path_suggests_the_file_and_its_holder() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
+
     for path in ["src/x.rs", "src/y.rs", "my notes/a b.md"] {
-        write(&repository, path);
+        create_file(&repository, path);
     }
+
     ann.run(&["lock", "src/x.rs"]);
     let cases: [(&[&str], &str); 5] = [
         (
@@ -176,64 +196,78 @@ fn path_that_resembles_a_file_is_noted_with_its_holder() {
             "there is no file `my notes/a b.md`; did you mean 'my notes/a b.md'?",
         ),
     ];
-    for (typed, note) in cases {
-        let said = ben.run(&[&["lock"], typed].concat());
-        assert!(said.stderr.contains(note), "{typed:?}: {}", said.stderr);
+    for (typed, hint) in cases {
+        let output = ben.run(&[&["lock"], typed].concat());
+        assert!(output.stderr.contains(hint), "{typed:?}: {}", output.stderr);
     }
+
     for typed in ["src/new.rs", "src/y.rs", "@release"] {
-        let said = ben.run(&["locks", "acquire", typed]);
-        assert!(!said.stderr.contains("did you mean"), "{typed}: {}", said.stderr);
+        let output = ben.run(&["locks", "acquire", typed]);
+        assert!(!output.stderr.contains("did you mean"), "{typed}: {}", output.stderr);
     }
 }
 
 #[test]
-fn both_unicode_forms_of_a_name_are_one_lock() {
+fn both_unicode_forms_of_a_name_share_a_lock() {
     let repository = Repository::new();
-    let (ann, ben) = (repository.terminal().agent("ann"), repository.terminal().agent("ben"));
-    let [short, long] = ["gr\u{f6}\u{df}e.md", "gro\u{308}\u{df}e.md"];
-    ann.data(&["locks", "acquire", short]);
-    assert_eq!(ben.run(&["locks", "acquire", long]).exit, 4, "of a new file");
-    write(&repository, short);
-    assert_eq!(ben.run(&["locks", "acquire", long]).exit, 4);
-    assert_eq!(ann.run(&["unlock", long]).exit, 0);
-    std::fs::rename(repository.root().join(short), repository.root().join(long)).unwrap();
-    ann.data(&["locks", "acquire", short]);
-    assert_eq!(locked(&ann), [long], "as git and earlier releases name it");
-    std::fs::rename(repository.root().join(long), repository.root().join(short)).unwrap();
-    assert_eq!(ann.run(&["unlock", short]).exit, 0);
+    let ann = repository.terminal().agent("ann");
+    let ben = repository.terminal().agent("ben");
+    let [composed, decomposed] = ["gr\u{f6}\u{df}e.md", "gro\u{308}\u{df}e.md"];
+
+    ann.data(&["locks", "acquire", composed]);
+    assert_eq!(
+        ben.run(&["locks", "acquire", decomposed]).exit,
+        4,
+        "even before the file exists"
+    );
+
+    create_file(&repository, composed);
+    assert_eq!(ben.run(&["locks", "acquire", decomposed]).exit, 4);
+    assert_eq!(ann.run(&["unlock", decomposed]).exit, 0);
+
+    std::fs::rename(repository.root().join(composed), repository.root().join(decomposed)).unwrap();
+    ann.data(&["locks", "acquire", composed]);
+    assert_eq!(locked_paths(&ann), [decomposed], "as git and earlier releases name it");
+
+    std::fs::rename(repository.root().join(decomposed), repository.root().join(composed)).unwrap();
+    assert_eq!(ann.run(&["unlock", composed]).exit, 0);
 }
 
 #[test]
-fn name_that_is_spelled_like_another_is_noted() {
+fn mistyped_agent_name_gets_a_hint() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     terminal.agent("finch").data(&["lock", "a.rs"]);
-    let said = terminal.run(&["--as", "Finch", "lock", "b.rs"]);
+    let output = terminal.run(&["--as", "Finch", "lock", "b.rs"]);
     assert!(
-        said.stderr
+        output
+            .stderr
             .contains("Finch is a new agent; to act as finch, add `--as finch`"),
         "{}",
-        said.stderr
+        output.stderr
     );
 
-    for (name, is_noted) in [("heron", false), ("herom", true), ("w1", false), ("w2", false)] {
-        let said = terminal.run(&["--as", name, "lock", name]).stderr;
-        assert_eq!(said.contains("is a new agent"), is_noted, "{name}: {said}");
+    for (name, has_hint) in [("heron", false), ("herom", true), ("w1", false), ("w2", false)] {
+        let stderr = terminal.run(&["--as", name, "lock", name]).stderr;
+        assert_eq!(stderr.contains("is a new agent"), has_hint, "{name}: {stderr}");
     }
 }
 
 #[test]
-fn moment_that_was_taken_from_words_is_told_with_its_zone() {
+fn parsed_time_is_echoed_with_its_time_zone() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("TZ", "JST-9");
-    let said = terminal.run(&["--json", "tasks", "add", "x", "--not-before", "2030-01-31 9:00"]);
+
+    let output = terminal.run(&["--json", "tasks", "add", "x", "--not-before", "2030-01-31 9:00"]);
     assert!(
-        said.stderr
+        output
+            .stderr
             .contains("`2030-01-31 9:00` is Thu 2030-01-31 09:00 UTC+09:00"),
         "{}",
-        said.stderr
+        output.stderr
     );
-    assert!(said.stdout.contains("2030-01-31T00:00:00.000Z"), "{}", said.stdout);
+    assert!(output.stdout.contains("2030-01-31T00:00:00.000Z"), "{}", output.stdout);
+
     for time in ["1h30m", "10 min", "tomorrow 9:00", "2030-01-31", "23:59"] {
         assert_eq!(
             terminal.run(&["tasks", "add", "x", "--not-before", time]).exit,

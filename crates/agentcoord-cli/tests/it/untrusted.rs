@@ -1,25 +1,25 @@
-//! A cloned repository cannot decide anything, neither by its configuration nor by a state directory in it.
+//! A cloned repository can't take control through its config or a state directory that it contains.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Said, Terminal, configure};
+use crate::terminal::{Repository, Said, Terminal, configure, named_pipe};
 
 /// Checks that a command was refused because no person has approved the configuration.
 #[track_caller]
-pub(crate) fn not_trusted(said: &Said) {
+pub(crate) fn not_trusted(output: &Said) {
     assert!(
-        said.exit == 5 && said.stderr.contains("agentcoord trust"),
+        output.exit == 5 && output.stderr.contains("agentcoord trust"),
         "{} {}",
-        said.exit,
-        said.stderr
+        output.exit,
+        output.stderr
     );
-    assert_eq!(said.stdout, "");
+    assert_eq!(output.stdout, "");
 }
 
-fn connections(server: &RedisServer) -> u64 {
+fn count_connections(server: &RedisServer) -> u64 {
     let info = Command::new("redis-cli")
         .args(["-u", &server.url(), "info", "stats"])
         .output()
@@ -36,14 +36,17 @@ fn connections(server: &RedisServer) -> u64 {
 fn commands_never_connect_to_a_server_from_untrusted_settings() {
     let server = RedisServer::start();
     let repository = Repository::new();
+
     let url = server.url();
     configure(
         &repository.root(),
         &format!("redis_url = '{url}'\nbackend = 'redis'\nnamespace = 'pwn'\n"),
     );
-    let (person, agent) = (repository.bare(), repository.bare().agent("amber"));
-    let before = connections(&server);
-    for words in [
+    let person = repository.bare();
+    let agent = repository.bare().agent("amber");
+    let before = count_connections(&server);
+
+    for args in [
         &["status"][..],
         &["tasks"],
         &["tasks", "work", "--", "sh", "-c", "echo worked"],
@@ -55,14 +58,15 @@ fn commands_never_connect_to_a_server_from_untrusted_settings() {
         &["watch"],
         &["run", "--role", "r", "--name", "n", "--", "echo", "ran"],
     ] {
-        not_trusted(&person.run(words));
-        not_trusted(&agent.run(words));
+        not_trusted(&person.run(args));
+        not_trusted(&agent.run(args));
     }
-    // The check itself uses one connection.
-    assert_eq!(connections(&server), before + 1);
+
+    // Counting the connections uses one connection.
+    assert_eq!(count_connections(&server), before + 1);
     assert!(
         !repository.root().join(".git/agentcoord").exists(),
-        "nor is another store used instead"
+        "there's no fallback to SQLite either"
     );
 }
 
@@ -70,8 +74,9 @@ fn commands_never_connect_to_a_server_from_untrusted_settings() {
 fn clone_cannot_use_another_projects_state() {
     let server = RedisServer::start();
     let repository = Repository::new();
-    let work = repository.terminal();
-    work.data(&["tasks", "add", "Rotate the key", "--description", "hunter2"]);
+    let own_project = repository.terminal();
+    own_project.data(&["tasks", "add", "Rotate the key", "--description", "hunter2"]);
+
     let evil = repository.neighbour("evil");
     configure(
         &evil,
@@ -80,27 +85,30 @@ fn clone_cannot_use_another_projects_state() {
             server.url()
         ),
     );
+
     let victim = repository.bare().directory(&evil);
-    let said = victim.run(&["status"]);
+    let output = victim.run(&["status"]);
     assert!(
-        said.exit == 2 && said.stderr.contains("inside the worktree"),
+        output.exit == 2 && output.stderr.contains("inside the worktree"),
         "{} {}",
-        said.exit,
-        said.stderr
+        output.exit,
+        output.stderr
     );
-    // A link to a path outside the repository is refused too, even after an approval.
+
+    // A symlink to a path outside the repository is refused too, even after an approval.
     symlink(repository.root().join(".git/agentcoord"), evil.join("state")).unwrap();
     configure(&evil, "state_dir = 'state'\n");
     assert_eq!(victim.typing("y", &["trust"]).exit, 2);
     assert_eq!(victim.run(&["status"]).exit, 2);
     assert_eq!(server.command(&["DBSIZE"]).trim(), ":0");
-    assert_eq!(work.data(&["store"])["engine"], "files");
+    assert_eq!(own_project.data(&["store"])["engine"], "files");
+
     // The user may name a state directory elsewhere.
-    let named = victim
+    let explicit = victim
         .flag("--state-dir")
         .flag(repository.root().join(".git/agentcoord").to_str().unwrap());
     assert_eq!(
-        named.variable("AGENTCOORD_BACKEND", "files").data(&["tasks"])["items"][0]["title"],
+        explicit.variable("AGENTCOORD_BACKEND", "files").data(&["tasks"])["items"][0]["title"],
         "Rotate the key"
     );
 }
@@ -111,17 +119,18 @@ fn repository_settings_cannot_point_outside_the_repository() {
     let outside = repository.neighbour("outside").join("file");
     std::fs::write(&outside, "").unwrap();
     symlink(&outside, repository.root().join("link")).unwrap();
+
     for key in ["approvers", "revoked_approvers", "state_dir"] {
         for path in ["../outside/file", "link", "/dev/zero", "~/file"] {
             configure(&repository.root(), &format!("{key} = '{path}'\n"));
-            for said in [
+            for output in [
                 repository.terminal().run(&["tasks"]),
                 repository.terminal().typing("y", &["trust"]),
             ] {
                 assert!(
-                    said.exit == 2 && said.stderr.contains("inside the worktree"),
+                    output.exit == 2 && output.stderr.contains("inside the worktree"),
                     "{path}: {}",
-                    said.stderr
+                    output.stderr
                 );
             }
         }
@@ -142,28 +151,30 @@ fn untrusted_approver_list_is_refused() {
 fn settings_that_point_to_pipes_devices_or_huge_files_are_refused() {
     let repository = Repository::new();
     let pipe = repository.root().join("pipe");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let long = repository.root().join("long");
-    std::fs::File::create(&long).unwrap().set_len(1 << 40).unwrap();
-    for named in ["pipe", "long"] {
-        configure(&repository.root(), &format!("approvers = '{named}'\n"));
-        let said = repository.terminal().run(&["status"]);
+    named_pipe(&pipe);
+    let huge = repository.root().join("long");
+    std::fs::File::create(&huge).unwrap().set_len(1 << 40).unwrap();
+
+    for path in ["pipe", "long"] {
+        configure(&repository.root(), &format!("approvers = '{path}'\n"));
+        let output = repository.terminal().run(&["status"]);
         assert!(
-            said.exit == 2 && said.stderr.contains("1 MiB"),
-            "{named}: {} {}",
-            said.exit,
-            said.stderr
+            output.exit == 2 && output.stderr.contains("1 MiB"),
+            "{path}: {} {}",
+            output.exit,
+            output.stderr
         );
     }
+
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
-    for named in ["pipe", "/dev/zero"] {
-        let own = repository.terminal().variable("AGENTCOORD_APPROVERS", named);
-        let said = own.agent("amber").run(&["approvals", "request", "deploy", "v2"]);
+    for path in ["pipe", "/dev/zero"] {
+        let terminal = repository.terminal().variable("AGENTCOORD_APPROVERS", path);
+        let output = terminal.agent("amber").run(&["approvals", "request", "deploy", "v2"]);
         assert!(
-            said.exit == 2 && said.stderr.contains("1 MiB"),
-            "{named}: {} {}",
-            said.exit,
-            said.stderr
+            output.exit == 2 && output.stderr.contains("1 MiB"),
+            "{path}: {} {}",
+            output.exit,
+            output.stderr
         );
     }
 }
@@ -171,30 +182,31 @@ fn settings_that_point_to_pipes_devices_or_huge_files_are_refused() {
 #[test]
 fn named_pipes_in_the_state_directory_never_hang_a_command() {
     let repository = Repository::new();
-    for (number, file) in FILES.iter().enumerate() {
+    for (number, file) in STATE_FILES.iter().enumerate() {
         let state = repository.root().join(format!("state-{number}"));
         std::fs::create_dir_all(state.join(file).parent().unwrap()).unwrap();
-        assert!(Command::new("mkfifo").arg(state.join(file)).status().unwrap().success());
+        named_pipe(&state.join(file));
         let terminal = repository
             .terminal()
             .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
         let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
-        for words in [
+
+        for args in [
             &["tasks", "add", "x"][..],
             &["run", "--role", "r", "--name", "n", "--", "true"],
         ] {
-            let said = terminal.run(words);
+            let output = terminal.run(args);
             assert!(
-                said.exit != 101 && (said.exit == 0 || said.stderr.contains("error: ")),
+                output.exit != 101 && (output.exit == 0 || output.stderr.contains("error: ")),
                 "{file}: {}",
-                said.stderr
+                output.stderr
             );
         }
     }
 }
 
-/// All files of a state directory, by their paths in it.
-const FILES: &[&str] = &[
+/// The relative path of every file in a state directory.
+const STATE_FILES: &[&str] = &[
     "host",
     "namespace",
     "namespaces",
@@ -223,13 +235,14 @@ fn writes_never_follow_symlinks_out_of_the_state_directory() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let outside = repository.neighbour("outside");
-    let work = |terminal: &Terminal| {
+    let run_writing_commands = |terminal: &Terminal| {
         terminal.run(&["tasks", "add", "x"]);
         terminal.agent("amber").run(&["audit", "log", "a", "b", "c"]);
         terminal.run(&["audit", "verify"]);
         terminal.run(&["run", "--role", "r", "--name", "n", "--", "true"]);
     };
-    for (number, file) in FILES.iter().enumerate() {
+
+    for (number, file) in STATE_FILES.iter().enumerate() {
         let target = outside.join(number.to_string());
         let is_directory = ["namespaces", "n", "journals", "sessions"]
             .iter()
@@ -239,20 +252,23 @@ fn writes_never_follow_symlinks_out_of_the_state_directory() {
         } else {
             std::fs::write(&target, "precious content of a file in the home directory").unwrap();
         }
+
         let state = repository.root().join(format!("state-{number}"));
         std::fs::create_dir_all(state.join(file).parent().unwrap()).unwrap();
         symlink(&target, state.join(file)).unwrap();
+
         let terminal = repository
             .bare()
             .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
         let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
-        work(&terminal.clone().variable("AGENTCOORD_BACKEND", "files"));
-        work(&terminal.variable("AGENTCOORD_REDIS_URL", &server.url()));
+        run_writing_commands(&terminal.clone().variable("AGENTCOORD_BACKEND", "files"));
+        run_writing_commands(&terminal.variable("AGENTCOORD_REDIS_URL", &server.url()));
+
         if target.is_dir() {
             assert_eq!(std::fs::read_dir(&target).unwrap().count(), 0, "{file}");
         } else {
-            let left = std::fs::read_to_string(&target).unwrap();
-            assert_eq!(left, "precious content of a file in the home directory", "{file}");
+            let contents = std::fs::read_to_string(&target).unwrap();
+            assert_eq!(contents, "precious content of a file in the home directory", "{file}");
         }
     }
 }

@@ -18,12 +18,12 @@ fn leave_work_for_upkeep(repository: &Repository) -> Terminal {
         .run(&["-o", "id", "approvals", "request", "deploy", "now"]);
     person.data(&["approve", request.stdout.trim()]);
 
-    assert_eq!(progress(&person.data(&["status"])), (1, 0));
+    assert_eq!(upkeep_counts(&person.data(&["status"])), (1, 0));
     person.variable("AGENTCOORD_RETAINED", "0")
 }
 
 /// Counts the completed tasks and the sealed audit entries.
-fn progress(status: &Value) -> (u64, u64) {
+fn upkeep_counts(status: &Value) -> (u64, u64) {
     let number = |value: &Value| value.as_u64().unwrap();
     (
         number(&status["tasks"]["completed"]),
@@ -38,10 +38,10 @@ fn hooks_prune_and_seal_but_not_before_an_edit() {
     conversation.terminal = leave_work_for_upkeep(&repository);
 
     conversation.edit("src/a.rs");
-    assert_eq!(progress(&repository.terminal().data(&["status"])), (1, 0));
+    assert_eq!(upkeep_counts(&repository.terminal().data(&["status"])), (1, 0));
 
     conversation.edited("src/a.rs");
-    assert_eq!(progress(&repository.terminal().data(&["status"])), (0, 1));
+    assert_eq!(upkeep_counts(&repository.terminal().data(&["status"])), (0, 1));
 }
 
 #[tokio::test]
@@ -60,11 +60,11 @@ async fn library_keeps_what_a_command_was_configured_to_keep() {
         .upkeep()
         .await;
 
-    assert_eq!(progress(&terminal.data(&["status"])), (1, 1));
+    assert_eq!(upkeep_counts(&terminal.data(&["status"])), (1, 1));
 }
 
 #[test]
-fn a_hook_that_sees_one_setting_keeps_the_recorded_value_of_the_other() {
+fn hook_that_sees_one_setting_keeps_the_recorded_value_of_the_other() {
     let repository = Repository::new();
     let mut conversation = Conversation::new(&repository, "claude-code", "one");
     leave_work_for_upkeep(&repository);
@@ -97,7 +97,7 @@ fn mcp_server_prunes_and_seals() {
     let input = messages.map(|message| format!("{message}\n")).concat();
     hook(&terminal, &["--as", "amber", "mcp"], input.as_bytes());
 
-    assert_eq!(progress(&terminal.data(&["status"])), (0, 1));
+    assert_eq!(upkeep_counts(&terminal.data(&["status"])), (0, 1));
 }
 
 #[test]
@@ -107,5 +107,5 @@ fn dashboard_prunes_and_seals() {
 
     let _dashboard = Server::start(&terminal, &[]);
 
-    terminal.until(&["status"], |status| progress(status) == (0, 1));
+    terminal.until(&["status"], |status| upkeep_counts(status) == (0, 1));
 }
