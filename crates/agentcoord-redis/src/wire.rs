@@ -7,6 +7,7 @@ use std::time::Duration;
 use agentcoord_core::engine::WakeSink;
 use agentcoord_core::{Error, boxed};
 use redis::aio::MultiplexedConnection;
+use redis::io::tcp::TcpSettings;
 use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
@@ -221,7 +222,10 @@ async fn open_plaintext(
     deadlines: Deadlines,
     config: &AsyncConnectionConfig,
 ) -> Result<MultiplexedConnection, Fault> {
-    let client = Client::open(url.connection_info().clone()).map_err(|error| Fault::from_connect(url, error))?;
+    // Otherwise, the OS holds back small requests until earlier ones are acknowledged.
+    let tcp_settings = TcpSettings::default().set_nodelay(true);
+    let info = url.connection_info().clone().set_tcp_settings(tcp_settings);
+    let client = Client::open(info).map_err(|error| Fault::from_connect(url, error))?;
 
     match client.get_multiplexed_async_connection_with_config(config).await {
         Ok(connection) => Ok(connection),
