@@ -2,7 +2,7 @@
 //! backend's main connection, which checks the epoch. This adds no work to a step.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord_core::engine::{Engine, Feed, Follower};
 use agentcoord_core::ids::Csn;
@@ -20,6 +20,8 @@ use crate::names;
 
 /// How long a call blocks on the server while there are no events.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+/// For this long after a read has reached the end of the log, another one would most likely find nothing.
+const CAUGHT_UP_PERIOD: Duration = Duration::from_millis(1);
 
 /// The event log of one namespace in one epoch.
 #[derive(Clone, Debug)]
@@ -78,6 +80,7 @@ impl RedisFeed {
             client,
             connection,
             pending_read: None,
+            caught_up: None,
         })
     }
 }
@@ -103,6 +106,8 @@ pub struct RedisFollower {
     connection: ConnectHandle,
     /// The blocking call in progress. If its caller gives up, it keeps running and the next caller picks it up.
     pending_read: Option<JoinHandle<Result<()>>>,
+    /// The last event in the log and when it was read, if the latest read got that far.
+    caught_up: Option<(Csn, Instant)>,
 }
 
 impl std::fmt::Debug for RedisFollower {
@@ -119,13 +124,30 @@ impl RedisFollower {
     /// # Errors
     /// Same as [`Follower::next`].
     pub async fn next_logged(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
-        let logged = self.engine.read_log(after, limit).await?;
-        if !logged.is_empty() {
-            return Ok(logged);
+        // A needless read would delay whatever the last events made the caller ask for, such as a task's result. If the
+        // log has grown after all, the wait returns at once.
+        if !self.has_just_caught_up(after) {
+            let logged = self.read_page(after, limit).await?;
+            if !logged.is_empty() {
+                return Ok(logged);
+            }
         }
 
         self.wait_for_events(after).await?;
-        self.engine.read_log(after, limit).await
+        self.read_page(after, limit).await
+    }
+
+    fn has_just_caught_up(&self, after: Csn) -> bool {
+        self.caught_up
+            .is_some_and(|(last, read_at)| last == after && read_at.elapsed() < CAUGHT_UP_PERIOD)
+    }
+
+    async fn read_page(&mut self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
+        let logged = self.engine.read_log(after, limit).await?;
+
+        let last_in_log = logged.last().filter(|_| logged.len() < limit);
+        self.caught_up = last_in_log.map(|last| (last.csn, Instant::now()));
+        Ok(logged)
     }
 
     /// Waits until the log has events after `after`, or for [`BLOCK_TIMEOUT`] if none arrive.
