@@ -5,6 +5,7 @@
 //! - [`files`]: opening and identifying files, and taking [`locks`] on them;
 //! - [`sqlite`]: locks for SQLite that the rest of the program can't release by accident;
 //! - [`fork`]: global state that a forked child doesn't inherit;
+//! - [`heap`]: tuning the memory allocator;
 //! - [`watch`]: notifications about writes to a file;
 //! - [`machine`]: clocks, IDs and the current user;
 //! - [`programs`]: naming and finding programs, and how to [`quote`] their arguments;
@@ -24,6 +25,7 @@ mod system;
 
 pub mod files;
 pub mod fork;
+pub mod heap;
 pub mod processes;
 pub mod quote;
 pub mod signals;

@@ -18,6 +18,7 @@ use agentcoord_hooks::{
     CallLog, CallSource, Cancellation, Event, EventError, HookOptions, TRIAL_MERGE_FLAG, Watchdog, handle_event,
     response_if_abandoned, run_trial_merge,
 };
+use agentcoord_system::heap;
 use agentcoord_system::signals::detach_from_terminal;
 
 use crate::context::Context;
@@ -93,6 +94,8 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
         log_unhandled_event(CallSource::Unknown, problem);
         return Exit::Done;
     };
+
+    heap::tune_for_short_process();
 
     let call = args.hook_call();
     let source = CallSource::from_call(call, integration);
