@@ -63,11 +63,17 @@ impl Note {
     pub fn write(&mut self, text: &str) -> Result<()> {
         // Truncate last, because ext4 waits for the disk when an emptied file is rewritten. A process that's killed in
         // between leaves invalid contents, which readers treat as empty.
-        self.file
-            .write_all_at(text.as_bytes(), 0)
-            .and_then(|()| self.file.set_len(text.len() as u64))
-            .map_err(Fault::io("write", &self.path))?;
-        Ok(())
+        let write = || {
+            self.file.write_all_at(text.as_bytes(), 0)?;
+
+            // Truncating is slow even if it removes nothing.
+            let length = text.len() as u64;
+            if self.file.metadata()?.len() > length {
+                self.file.set_len(length)?;
+            }
+            Ok(())
+        };
+        Ok(write().map_err(Fault::io("write", &self.path))?)
     }
 
     /// Deletes the file.
