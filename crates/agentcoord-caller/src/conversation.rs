@@ -3,6 +3,8 @@
 //! Coding agents run each command in a new shell, so a conversation is identified by what its shells have in common:
 //! the session id that the coding agent exports, or else its process.
 
+use std::cell::LazyCell;
+
 use agentcoord::cache_file;
 use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
 use agentcoord::core::ids::Id;
@@ -178,30 +180,33 @@ impl Conversation {
         let Some(process) = coding_agents.next() else {
             return self;
         };
-        let ancestors = coding_agents.map(|ancestor| ancestor.pid).collect();
-        let current = FirstProcess {
-            key: self.key.clone(),
-            process,
-            ancestors,
-        };
+        let key = self.key.clone();
+
+        // Usually this process is the recorded one, and then there's no need to inspect the rest of its ancestors.
+        let current = LazyCell::new(|| FirstProcess {
+            key,
+            process: process.clone(),
+            ancestors: coding_agents.map(|ancestor| ancestor.pid).collect(),
+        });
 
         let first = cache_file::update(&path, |cached: &mut Option<FirstProcess>| {
-            let first = cached.clone().filter(|first| first.key == self.key && first.is_alive());
+            let first = cached.clone().filter(|first| first.key == self.key);
+            let first = first.filter(|first| first.process == process || first.is_alive());
             if first.is_none() && source == Source::HookEvent {
-                *cached = Some(current.clone());
+                *cached = Some(FirstProcess::clone(&current));
             }
             first
         });
 
-        match first {
-            Some(first) if !first.is_related_to(&current) => {
-                let key = format!("{}@{}:{}", self.key, current.process.pid, current.process.started);
-                Self {
-                    also_in: Some(first.process.pid),
-                    ..Self::new(self.prefix, key)
-                }
-            }
-            _ => self,
+        let unrelated = first.filter(|first| first.process != process && !first.is_nested_with(&current));
+        let Some(first) = unrelated else {
+            return self;
+        };
+
+        let key = format!("{}@{}:{}", self.key, process.pid, process.started);
+        Self {
+            also_in: Some(first.process.pid),
+            ..Self::new(self.prefix, key)
         }
     }
 }
@@ -224,10 +229,8 @@ impl FirstProcess {
     }
 
     /// A coding agent may run its hooks and its shells from different processes, one inside the other.
-    fn is_related_to(&self, other: &Self) -> bool {
-        self.process == other.process
-            || self.ancestors.contains(&other.process.pid)
-            || other.ancestors.contains(&self.process.pid)
+    fn is_nested_with(&self, other: &Self) -> bool {
+        self.ancestors.contains(&other.process.pid) || other.ancestors.contains(&self.process.pid)
     }
 }
 
