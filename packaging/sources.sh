@@ -46,7 +46,7 @@ echo "the Rust crate, from its package"
 mkdir crates
 for package in "$CARGO_TARGET_DIR"/package/*.crate; do tar -xzf "$package" -C crates; done
 patches=
-for name in agentcoord agentcoord-core agentcoord-fs agentcoord-redis agentcoord-system; do
+for name in agentcoord agentcoord-core agentcoord-fs agentcoord-redis agentcoord-system agentcoord-util; do
     patches="$patches
 $name.path = \"$(echo "$place/crates/$name"-[0-9]*)\""
 done

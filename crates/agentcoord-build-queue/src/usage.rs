@@ -7,8 +7,8 @@ use std::time::Duration;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::store::Backend;
-use agentcoord::duration::format_ago;
-use agentcoord::escape::quote;
+use agentcoord_util::duration::format_ago;
+use agentcoord_util::escape::quote;
 use serde::{Deserialize, Serialize};
 
 use crate::error::BuildQueueError;

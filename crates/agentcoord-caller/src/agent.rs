@@ -14,7 +14,8 @@ use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys;
-use agentcoord::{Error, Noun, Store, suggest};
+use agentcoord::{Error, Noun, Store};
+use agentcoord_util::suggest;
 
 use crate::conversation::{Conversation, is_generated_name};
 use crate::error::CallerError;

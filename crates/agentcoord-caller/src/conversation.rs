@@ -5,12 +5,12 @@
 
 use std::cell::LazyCell;
 
-use agentcoord::cache_file;
 use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::environment::Environment;
 use agentcoord::process::{self, Liveness};
+use agentcoord_util::cache_file;
+use agentcoord_util::environment::Environment;
 use serde::{Deserialize, Serialize};
 
 use crate::ancestry::{ancestor_coding_agents, nearest_coding_agent, nearest_long_lived};

@@ -5,8 +5,8 @@ use std::fmt;
 use agentcoord::core::agent::Identity;
 use agentcoord::core::limits;
 use agentcoord::core::lock::LockPath;
-use agentcoord::duration::format_ago;
 use agentcoord::settings::SettingsError;
+use agentcoord_util::duration::format_ago;
 
 use crate::variables::OWNER;
 

@@ -3,13 +3,13 @@
 
 use std::path::PathBuf;
 
-use agentcoord::cache_file;
 use agentcoord::core::agent::Identity;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CallerError;

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use agentcoord::Connection;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::duration::now_millis;
-use agentcoord::{Connection, cache_file};
+use agentcoord_util::cache_file;
+use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CallerError;

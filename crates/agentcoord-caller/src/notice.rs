@@ -5,12 +5,12 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use agentcoord::duration::format_ago;
-use agentcoord::escape::{mention, mention_author, quote, quote_excerpt};
 use agentcoord::outage::describe_outage;
 use agentcoord::settings::{AdoptedRedis, Channel};
 use agentcoord::{Risk, Serving};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::duration::format_ago;
+use agentcoord_util::escape::{mention, mention_author, quote, quote_excerpt};
 
 use crate::error::EndedSession;
 

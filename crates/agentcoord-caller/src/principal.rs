@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
-use agentcoord::environment::Environment;
 use agentcoord_system::machine;
+use agentcoord_util::environment::Environment;
 
 use crate::agent::IfUnknown;
 use crate::error::CallerError;

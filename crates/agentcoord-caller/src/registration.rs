@@ -6,8 +6,8 @@ use agentcoord::core::agent::{Identity, Register, RegisterAgent, SessionKind};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
-use agentcoord::environment::Environment;
 use agentcoord::location::AgentLocation;
+use agentcoord_util::environment::Environment;
 
 use crate::ancestry::nearest_coding_agent;
 use crate::error::CallerError;

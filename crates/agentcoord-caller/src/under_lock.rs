@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use agentcoord::core::ids::Token;
-use agentcoord::environment::Environment;
+use agentcoord_util::environment::Environment;
 
 use crate::error::CallerError;
 use crate::variables::{FENCE, FENCE_NAMESPACE, LOCK};

@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use agentcoord::environment::Environment;
 use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP};
 use agentcoord::settings::{CommittedSettings, Settings, SettingsError};
 use agentcoord_system::{machine, programs};
+use agentcoord_util::environment::Environment;
 
 use crate::recipe::{Recipe, Setup};
 use crate::scratch::ScratchSettings;

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use agentcoord::environment::Environment;
 use agentcoord::settings::{Overrides, Settings, keys};
 use agentcoord_caller::UnderLock;
+use agentcoord_util::environment::Environment;
 use clap::{ArgAction, Args, ValueEnum};
 
 use crate::output::{Colour, Format};

@@ -46,9 +46,9 @@ use std::process::ExitCode;
 
 use agentcoord::core::board::ReadInbox;
 use agentcoord::core::boxed;
-use agentcoord::environment::Environment;
-use agentcoord::escape::escape_line;
 use agentcoord::settings::Settings;
+use agentcoord_util::environment::Environment;
+use agentcoord_util::escape::escape_line;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue};
 

@@ -3,8 +3,8 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-use agentcoord::suggest;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::suggest;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Command, Error};
 

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
 use agentcoord::core::op::sha256;
 use agentcoord_git::{CommitId, LogEntry, TreeId};
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
 /// How many commits are remembered. The oldest are forgotten first.

@@ -10,8 +10,6 @@ use std::time::{Duration, Instant};
 use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::redact;
-use agentcoord::duration::millis;
-use agentcoord::escape::quote;
 use agentcoord::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
@@ -20,6 +18,8 @@ use agentcoord_build_queue::{
     describe_busy_slots,
 };
 use agentcoord_caller::find_command_parent;
+use agentcoord_util::duration::millis;
+use agentcoord_util::escape::quote;
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;

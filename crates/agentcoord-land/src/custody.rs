@@ -12,10 +12,10 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
-use agentcoord::escape::excerpt;
 use agentcoord::task_state::LANDING_NOTE;
 use agentcoord::{CoordinationClient, Error, OutcomeKind, audit};
 use agentcoord_git::CommitId;
+use agentcoord_util::escape::excerpt;
 use serde_json::json;
 
 use crate::context::LandContext;

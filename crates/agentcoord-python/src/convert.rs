@@ -42,7 +42,7 @@ where
 
 /// Converts a task's priority, which can be a number or a word, as in the CLI.
 pub(crate) fn priority(text: &str) -> Result<u8> {
-    agentcoord::priority::parse(text)
+    agentcoord_util::priority::parse(text)
         .map_err(|_| Error::invalid("priority", text, "a number from 1 to 5, or low, normal or high"))
 }
 

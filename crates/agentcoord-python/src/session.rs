@@ -6,10 +6,10 @@ use std::time::SystemTime;
 
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
 use agentcoord::core::limits;
-use agentcoord::environment::Environment;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
 use agentcoord_system::files::real;
+use agentcoord_util::environment::Environment;
 use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};

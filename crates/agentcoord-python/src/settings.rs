@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use agentcoord::Connection;
-use agentcoord::environment::Environment;
 use agentcoord::settings::{Key, find_ignored_settings};
 use agentcoord_system::fork::PerProcess;
+use agentcoord_util::environment::Environment;
 
 use crate::runtime::lock;
 

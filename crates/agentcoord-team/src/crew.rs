@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::Scope;
 use std::time::Duration;
 
-use agentcoord::duration::now_millis;
+use agentcoord_util::duration::now_millis;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, mpsc};
 

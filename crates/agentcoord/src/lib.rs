@@ -104,31 +104,15 @@ pub mod activity;
 #[doc(hidden)]
 pub mod attention;
 #[doc(hidden)]
-pub mod cache_file;
-#[doc(hidden)]
-pub mod duration;
-#[doc(hidden)]
-pub mod environment;
-#[doc(hidden)]
-pub mod escape;
-#[doc(hidden)]
 pub mod location;
 #[doc(hidden)]
 pub mod outage;
 #[doc(hidden)]
 pub mod outcome;
 #[doc(hidden)]
-pub mod priority;
-#[doc(hidden)]
-pub mod private_file;
-#[doc(hidden)]
 pub mod settings;
 #[doc(hidden)]
-pub mod suggest;
-#[doc(hidden)]
 pub mod task_state;
-#[doc(hidden)]
-pub mod timestamp;
 
 pub use agentcoord_core as core;
 pub use agentcoord_core::task::NewTask;

@@ -15,25 +15,24 @@ const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-redis", &["agentcoord-core"]),
     ("agentcoord-fs", &["agentcoord-core", "agentcoord-system"]),
     (
+        "agentcoord-util",
+        &["agentcoord-core", "agentcoord-fs", "agentcoord-system"],
+    ),
+    (
         "agentcoord",
         &[
             "agentcoord-core",
             "agentcoord-redis",
             "agentcoord-fs",
             "agentcoord-system",
+            "agentcoord-util",
         ],
     ),
-    ("agentcoord-caller", &["agentcoord", "agentcoord-system"]),
-    (
-        "agentcoord-build-queue",
-        &["agentcoord", "agentcoord-caller", "agentcoord-system"],
-    ),
+    ("agentcoord-caller", &["agentcoord"]),
+    ("agentcoord-build-queue", &["agentcoord", "agentcoord-caller"]),
     ("agentcoord-git", &["agentcoord-system"]),
     ("agentcoord-shell", &["agentcoord-git", "agentcoord-system"]),
-    (
-        "agentcoord-check",
-        &["agentcoord", "agentcoord-git", "agentcoord-system"],
-    ),
+    ("agentcoord-check", &["agentcoord", "agentcoord-git"]),
     (
         "agentcoord-land",
         &[
@@ -43,10 +42,9 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-check",
             "agentcoord-commit",
             "agentcoord-git",
-            "agentcoord-system",
         ],
     ),
-    ("agentcoord-plan", &["agentcoord", "agentcoord-system"]),
+    ("agentcoord-plan", &["agentcoord"]),
     (
         "agentcoord-team",
         &[
@@ -56,7 +54,6 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-commit",
             "agentcoord-git",
             "agentcoord-land",
-            "agentcoord-system",
         ],
     ),
     ("agentcoord-history", &["agentcoord"]),
@@ -71,18 +68,11 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-git",
             "agentcoord-land",
             "agentcoord-shell",
-            "agentcoord-system",
         ],
     ),
     (
         "agentcoord-commit",
-        &[
-            "agentcoord",
-            "agentcoord-caller",
-            "agentcoord-check",
-            "agentcoord-git",
-            "agentcoord-system",
-        ],
+        &["agentcoord", "agentcoord-caller", "agentcoord-check", "agentcoord-git"],
     ),
     (
         "agentcoord-cli",
@@ -99,16 +89,18 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-land",
             "agentcoord-mcp",
             "agentcoord-plan",
-            "agentcoord-system",
             "agentcoord-team",
         ],
     ),
     ("agentcoord-http", &[]),
     ("agentcoord-mcp", &["agentcoord-http"]),
-    ("agentcoord-python", &["agentcoord", "agentcoord-system"]),
+    ("agentcoord-python", &["agentcoord"]),
     ("agentcoord-testkit", &["agentcoord-core", "agentcoord-system"]),
     ("xtask", &[]),
 ];
+
+/// A crate that may depend on `agentcoord` may also depend on these.
+const HELPERS: [&str; 2] = ["agentcoord-system", "agentcoord-util"];
 
 const TESTKIT: &str = "agentcoord-testkit";
 
@@ -153,7 +145,8 @@ fn against(metadata: &Value) -> Result<Vec<String>> {
         for dependency in package["dependencies"].as_array().into_iter().flatten() {
             let to = dependency["name"].as_str().context("a dependency without a name")?;
             let of_tests = dependency["kind"] == "dev";
-            let ours = names.contains(&to) && !allowed.contains(&to) && !(of_tests && to == TESTKIT);
+            let is_allowed = allowed.contains(&to) || (HELPERS.contains(&to) && allowed.contains(&"agentcoord"));
+            let ours = names.contains(&to) && !is_allowed && !(of_tests && to == TESTKIT);
             let is_forbidden = match name {
                 "agentcoord-cli" => NOT_IN_CLI.contains(&to),
                 "agentcoord-core" => NOT_IN_CORE.contains(&to) || ONLY_IN_CLI.contains(&to),
@@ -184,11 +177,12 @@ mod tests {
         let package =
             |name: &str, to: &str, kind: Value| json!({"name": name, "dependencies": [{"name": to, "kind": kind}]});
         let found = |package: Value| {
-            let metadata = json!({"packages": [package, {"name": "agentcoord-fs"}, {"name": TESTKIT}]});
-            against(&metadata).expect("well formed").len()
+            let packages = json!([package, {"name": "agentcoord-fs"}, {"name": "agentcoord-util"}, {"name": TESTKIT}]);
+            against(&json!({"packages": packages})).expect("well formed").len()
         };
         assert_eq!(found(package("agentcoord-redis", "agentcoord-fs", Value::Null)), 1);
         assert_eq!(found(package("agentcoord-redis", TESTKIT, Value::Null)), 1);
+        assert_eq!(found(package("agentcoord-redis", "agentcoord-util", Value::Null)), 1);
         assert_eq!(found(package("agentcoord-redis", TESTKIT, json!("dev"))), 0);
         assert_eq!(found(package("agentcoord-core", "tokio", Value::Null)), 1);
         assert_eq!(found(package("agentcoord-core", "tokio", json!("dev"))), 0);

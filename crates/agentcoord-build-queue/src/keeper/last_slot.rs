@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use agentcoord::cache_file;
+use agentcoord_util::cache_file;
 
 use crate::queue::BuildQueue;
 

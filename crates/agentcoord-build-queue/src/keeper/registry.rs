@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use agentcoord::Permit;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
 use agentcoord::process::{self, Liveness};
-use agentcoord::{Permit, cache_file};
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
 use super::watch::WatchedCommand;

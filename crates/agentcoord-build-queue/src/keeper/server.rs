@@ -4,7 +4,8 @@ use std::io::{self, BufRead, Write};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::{Error, Permit, PermitBuilder, duration, process};
+use agentcoord::{Error, Permit, PermitBuilder, process};
+use agentcoord_util::duration;
 use tokio::task::spawn_blocking;
 
 use super::protocol::{BuildOwner, Busy, Grant, Response, SlotRequest, read_message, write_message};

@@ -5,16 +5,16 @@
 
 use std::time::Duration;
 
-use agentcoord::cache_file;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
-use agentcoord::environment::Environment;
 use agentcoord::process::{self, Liveness};
 use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::LOCK;
+use agentcoord_util::cache_file;
+use agentcoord_util::environment::Environment;
 use serde::{Deserialize, Serialize};
 
 use super::enclosing::HeldSlot;

@@ -2,7 +2,7 @@
 
 pub(crate) mod moment;
 
-use agentcoord::duration;
+use agentcoord_util::duration;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::{Serialize, Serializer};

@@ -3,8 +3,8 @@
 
 use std::cell::RefCell;
 
-use agentcoord::duration;
-use agentcoord::timestamp::{self, TimestampError};
+use agentcoord_util::duration;
+use agentcoord_util::timestamp::{self, TimestampError};
 use jiff::civil::{DateTime, Time};
 use jiff::{Timestamp, ToSpan, ZonedDateTime};
 

@@ -10,7 +10,6 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
-use agentcoord::environment::Environment;
 use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_hooks::integrations::{EventKind, HookCall, Integration, Response};
@@ -20,6 +19,7 @@ use agentcoord_hooks::{
 };
 use agentcoord_system::heap;
 use agentcoord_system::signals::detach_from_terminal;
+use agentcoord_util::environment::Environment;
 
 use crate::context::Context;
 use crate::error::CliError;

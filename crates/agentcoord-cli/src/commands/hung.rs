@@ -5,8 +5,8 @@ use std::time::Duration;
 use agentcoord::activity::WaitingFor;
 use agentcoord::core::agent::{Suspect, Suspicion};
 use agentcoord::core::store::Backend;
-use agentcoord::duration;
 use agentcoord::settings::keys::STUCK_AFTER;
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use super::agents::view::AgentView;

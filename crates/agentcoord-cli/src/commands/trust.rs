@@ -1,8 +1,8 @@
 //! `trust`: a person approves the repository's configuration.
 
-use agentcoord::escape::escape_line;
 use agentcoord::settings::{KeyFile, Trust};
 use agentcoord_caller::require_person;
+use agentcoord_util::escape::escape_line;
 use serde_json::Value;
 
 use crate::context::{Context, input};

@@ -11,10 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::boxed;
-use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, Store, duration};
+use agentcoord::{Connection, Store};
 use agentcoord_caller::{Invocation, describe_fallback};
+use agentcoord_util::duration;
+use agentcoord_util::environment::Environment;
 
 use self::notes::Notes;
 use crate::error::CliError;

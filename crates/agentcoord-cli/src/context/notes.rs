@@ -1,8 +1,8 @@
 //! Prints a command's notes and warnings to stderr.
 
-use agentcoord::escape::escape_line;
 use agentcoord::settings::Channel;
 use agentcoord_caller::{Notice, NoticeLog, Reporter};
+use agentcoord_util::escape::escape_line;
 
 use crate::output::{self, logging};
 

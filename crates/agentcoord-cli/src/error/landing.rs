@@ -1,13 +1,13 @@
 //! The exit codes and next steps for errors from git, checks and the merge queue.
 
 use agentcoord::core::task::Task;
-use agentcoord::escape::quote_excerpt;
 use agentcoord::task_state::TaskState;
 use agentcoord_check::CheckError;
 use agentcoord_git::GitError;
 use agentcoord_hooks::install::detect_setup;
 use agentcoord_land::LandError;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::escape::quote_excerpt;
 use serde_json::json;
 
 use super::CliError;

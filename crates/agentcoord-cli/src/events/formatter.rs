@@ -7,9 +7,9 @@ use agentcoord::core::ids::Csn;
 use agentcoord::core::record::Event;
 use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
-use agentcoord::escape::escape_line;
 use agentcoord::outcome::{Outcome, Record};
 use agentcoord_land::is_holder_name;
+use agentcoord_util::escape::escape_line;
 use anyhow::Context as _;
 use serde::Serialize;
 

@@ -5,8 +5,8 @@ use std::fmt;
 use agentcoord::core::history::StoredOutcome;
 use agentcoord::core::limits::OUTCOME_REPEATS;
 use agentcoord::core::record::Event;
-use agentcoord::duration::format_short;
 use agentcoord::outcome::{Landing, LandingResult, Outcome, Refusal};
+use agentcoord_util::duration::format_short;
 
 /// How many characters of a commit ID are shown.
 const SHORT_COMMIT_CHARS: usize = 7;

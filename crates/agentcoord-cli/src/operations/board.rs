@@ -4,9 +4,10 @@ use agentcoord::core::board::{Board, Posted, Thread, address};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
-use agentcoord::{Error, Noun, suggest};
+use agentcoord::{Error, Noun};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::suggest;
 use serde_json::json;
 
 use crate::context::Context;

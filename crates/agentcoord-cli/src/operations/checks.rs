@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::redact;
-use agentcoord::duration;
 use agentcoord::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord_build_queue::{BuildQueue, Slot};
@@ -13,6 +12,7 @@ use agentcoord_check::{Failure, Recipe, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_hooks::install::detect_check;
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

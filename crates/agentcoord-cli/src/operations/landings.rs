@@ -1,10 +1,10 @@
 //! Opens the merge queue for commands, and tells an agent about the branches that it didn't wait for.
 
-use agentcoord::escape::escape_line;
 use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::{LOCK, TEAM};
 use agentcoord_git::{Checkout, find_root};
 use agentcoord_land::{Claim, LandContext, Listener, Queue, Reports, Seen, Switched};
+use agentcoord_util::escape::escape_line;
 
 use crate::context::Context;
 use crate::error::CliError;

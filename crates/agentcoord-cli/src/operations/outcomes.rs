@@ -8,12 +8,12 @@ use std::time::Duration;
 use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, LockPath};
 use agentcoord::core::op::Actor;
-use agentcoord::duration;
 use agentcoord::outcome::{self, Outcome};
 use agentcoord_build_queue::BuildOwner;
 use agentcoord_caller::{
     CallerError, IfUnknown, Invocation, Principal, refusal_from_conflicts, refusal_from_locks, shell_principal,
 };
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::escape::mention;
 use agentcoord::settings::keys::AGENT;
 use agentcoord::settings::{Origin, Setting};
 use agentcoord_caller::LockOwner;
@@ -10,6 +9,7 @@ use agentcoord_commit::{Choice, CommitError, Journal, PathMapper, Selection, to_
 use agentcoord_git::{Checkout, RepoPath, summarize_paths};
 use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::escape::mention;
 use serde::Serialize;
 
 use crate::context::Context;

@@ -1,6 +1,6 @@
 //! Fits a table to a width, by dropping columns and truncating text.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use tabled::grid::util::string::get_line_width;
 
 /// Columns that can be dropped in a narrow terminal, least important first. A row's `show` command still has them all.

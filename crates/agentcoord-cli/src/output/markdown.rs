@@ -1,6 +1,6 @@
 //! Puts text from agents into Markdown so that it's only ever shown as text.
 
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_util::escape::{escape_block, escape_line};
 
 /// Characters that have a meaning inline, in CommonMark or in a common extension such as tables or math.
 const SYNTAX: &str = r"\`*_[]|~#$^{}";

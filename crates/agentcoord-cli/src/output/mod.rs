@@ -19,8 +19,8 @@ use std::io::{ErrorKind, IsTerminal, Write};
 use std::ops::ControlFlow;
 
 use agentcoord::core::op::Actor;
-use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::escape::{escape_block, escape_line};
 use anyhow::Context as _;
 use clap::ValueEnum;
 use serde::Serialize;

@@ -4,8 +4,8 @@
 
 use std::io::IsTerminal;
 
-use agentcoord::environment::Environment;
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_util::environment::Environment;
+use agentcoord_util::escape::{escape_block, escape_line};
 use terminal_size::{Height, Width, terminal_size_of};
 
 use super::grid::{Grid, Row, Total};

@@ -1,8 +1,8 @@
 //! Formats counts, short lists and errors for people.
 
 use agentcoord::activity::Activity;
-use agentcoord::escape::{escape_line, quote_excerpt};
 use agentcoord_plan::shorten_title;
+use agentcoord_util::escape::{escape_line, quote_excerpt};
 
 use crate::error::CliError;
 

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use agentcoord::escape::escape_line;
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::{programs, terminal};
+use agentcoord_util::escape::escape_line;
 use tokio::process::{Child, Command};
 
 use super::search::find_program;

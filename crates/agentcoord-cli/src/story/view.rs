@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use agentcoord::escape::quote_excerpt;
 use agentcoord_check::last_lines;
+use agentcoord_util::escape::quote_excerpt;
 
 use super::entry::{Entry, Kind};
 use super::logs::LogFile;

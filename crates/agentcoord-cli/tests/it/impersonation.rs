@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use agentcoord::environment::Environment;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_util::environment::Environment;
 use serde_json::{Value, json};
 
 use crate::conversation::{Conversation, refused, told};

@@ -8,10 +8,10 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use agentcoord::duration::now_millis;
 use agentcoord_git::{Checkout, Git, GitError, RepoPath, Result, find_root, git_dir_of};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
+use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
 use super::history::{Author, Histories, Step, compare_with_head};

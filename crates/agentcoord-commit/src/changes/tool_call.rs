@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use agentcoord::duration::now_millis;
 use agentcoord_git::{RepoPath, Result, StatusEntry};
+use agentcoord_util::duration::now_millis;
 
 use super::history::{Author, Histories, History, Staging, Step, compare_with_head};
 use super::journal::{Entry, Journal, OpenCall};

@@ -4,9 +4,9 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
 use agentcoord_check::Recipe;
 use agentcoord_git::TreeId;
+use agentcoord_util::cache_file;
 
 const MAX_PASSES: usize = 100;
 

@@ -7,8 +7,8 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::escape::quote_path;
 use agentcoord_git::RepoPath;
+use agentcoord_util::escape::quote_path;
 
 use crate::error::{CommitError, Result};
 

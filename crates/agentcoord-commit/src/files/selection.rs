@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::duration::now_millis;
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath, TreeChanges, TreeId};
+use agentcoord_util::duration::now_millis;
 
 use super::ownership::Ownership;
 use super::path_map::PathMapper;

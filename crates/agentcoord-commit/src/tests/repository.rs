@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::environment::Environment;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_git::{Checkout, Git, RepoPath};
 use agentcoord_system::files;
 use agentcoord_system::machine::HOME;
+use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 
 use crate::{Choice, CommitError, Notice, Reporter, Selection};

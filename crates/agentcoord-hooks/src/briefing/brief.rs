@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use agentcoord::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::core::store::Backend;
-use agentcoord::escape::{escape_line, mention, quote_excerpt};
 use agentcoord::settings::Settings;
+use agentcoord_util::escape::{escape_line, mention, quote_excerpt};
 
 use super::hotspots::frequently_changed_files;
 use super::landings::list_queued_tasks;

@@ -4,9 +4,9 @@ use agentcoord::core::board::{Inbox, Mail, OpenThread, ReadInbox, ThreadPriority
 use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::escape::{mention_author, quote_excerpt};
 use agentcoord::{Error, Noun};
 use agentcoord_caller::Invocation;
+use agentcoord_util::escape::{mention_author, quote_excerpt};
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;

@@ -7,11 +7,11 @@ use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
-use agentcoord::environment::Environment;
-use agentcoord::escape::quote_excerpt;
 use agentcoord::{Connection, Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
 use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation};
+use agentcoord_util::environment::Environment;
+use agentcoord_util::escape::quote_excerpt;
 
 use super::error::Result;
 use crate::event::{Event, Subagent};

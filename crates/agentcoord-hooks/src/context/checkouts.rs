@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
-use agentcoord::escape::mention;
 use agentcoord_git::checkout_roots;
+use agentcoord_util::escape::mention;
 
 use super::error::Result;
 use crate::event::targets::CheckoutChanges;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
 
-use agentcoord::environment::Environment;
+use agentcoord_util::environment::Environment;
 
 use crate::integrations::HookCall;
 

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::redact;
-use agentcoord::environment::Environment;
 use agentcoord_git::checkout_roots;
 use agentcoord_shell::{Doubt, Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
 use agentcoord_system::files::real;
+use agentcoord_util::environment::Environment;
 use indexmap::IndexMap;
 
 use super::Event;

@@ -10,10 +10,10 @@ use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::{Git, RepoPath};
 use agentcoord_land::was_changed_by_landing;
+use agentcoord_util::escape::mention;
 
 use super::renewal::LOCK_TTL;
 use crate::briefing::messages::send_message_once;

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
-use agentcoord::escape::mention;
 use agentcoord::outcome::Refusal;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
+use agentcoord_util::cache_file;
+use agentcoord_util::escape::mention;
 use serde::{Deserialize, Serialize};
 
 use super::objection::Objection;

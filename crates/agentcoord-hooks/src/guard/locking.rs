@@ -8,8 +8,6 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, ReleaseLock};
 use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
-use agentcoord::duration::format_ahead;
-use agentcoord::escape::{mention, quote_path};
 use agentcoord::outcome::Refusal;
 use agentcoord::{Error, Noun, Workspace};
 use agentcoord_caller::{refusal_from_conflicts, refusal_from_locks};
@@ -17,6 +15,8 @@ use agentcoord_commit::to_argument;
 use agentcoord_git::RepoPath;
 use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::duration::format_ahead;
+use agentcoord_util::escape::{mention, quote_path};
 
 use super::committed::CommittedLocks;
 use super::foreign_changes::ForeignChanges;

@@ -10,9 +10,9 @@ use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Grant, Lock, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::mention;
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
+use agentcoord_util::escape::mention;
 
 use super::committed::Heads;
 use super::trial_merge::queue_trial_merge;

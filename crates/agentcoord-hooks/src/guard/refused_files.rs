@@ -8,7 +8,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::store::Backend;
-use agentcoord::escape::mention;
+use agentcoord_util::escape::mention;
 
 use super::committed::CommittedLocks;
 use crate::context::agent::Agent;

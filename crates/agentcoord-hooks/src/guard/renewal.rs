@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock, RenewLock};
 use agentcoord::core::op::Actor;
-use agentcoord::duration::now_millis;
 use agentcoord::{Connection, Error, Noun};
+use agentcoord_util::duration::now_millis;
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;

@@ -7,9 +7,9 @@ use std::fmt;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::mention;
 use agentcoord::outcome::Refusal;
 use agentcoord_shell::Doubt;
+use agentcoord_util::escape::mention;
 
 use super::objection::Objection;
 use crate::context::agent::Agent;

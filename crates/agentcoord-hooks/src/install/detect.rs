@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use agentcoord::environment::Environment;
 use agentcoord_system::programs;
+use agentcoord_util::environment::Environment;
 
 use crate::integrations::{INSTALL_DIRS, INTEGRATIONS, Integration};
 

@@ -6,10 +6,10 @@ use std::fs;
 use std::path::Path;
 
 use agentcoord::Workspace;
-use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;
+use agentcoord_util::environment::Environment;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 

@@ -269,9 +269,9 @@ fn edit_planned_text(change: &mut FileChange, action: Action, edit: &dyn Edit) -
 
 #[cfg(test)]
 mod tests {
-    use agentcoord::environment::Environment;
     use agentcoord::settings::Settings;
     use agentcoord_system::files::real;
+    use agentcoord_util::environment::Environment;
     use tempfile::TempDir;
 
     use super::*;

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use agentcoord::environment::Environment;
 use agentcoord_system::programs::{USES_POWERSHELL, startable};
+use agentcoord_util::environment::Environment;
 
 use super::detect::hooks_can_find_agentcoord;
 use crate::integrations::{HookCall, Integration, find_agentcoord_script};

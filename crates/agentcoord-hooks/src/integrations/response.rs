@@ -1,6 +1,6 @@
 //! What a hook can reply, and how each coding agent expects that to be encoded.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use serde_json::{Value, json};
 
 /// What a hook wants to happen after an event, independent of the coding agent.

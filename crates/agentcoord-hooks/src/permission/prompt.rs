@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use agentcoord::Connection;
 use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval, Verdict};
 use agentcoord::core::op::Actor;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, duration};
 use agentcoord_caller::Invocation;
+use agentcoord_util::duration;
 use tokio::time::Instant;
 
 use crate::context::agent::Agent;

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::core::approval::RequestApproval;
-use agentcoord::escape::escape_line;
 use agentcoord_shell::APPLY_PATCH_HEADER;
+use agentcoord_util::escape::escape_line;
 use serde_json::{Map, Value, json};
 
 use crate::event::ToolCall;

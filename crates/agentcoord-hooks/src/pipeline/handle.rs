@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use agentcoord::Workspace;
 use agentcoord::core::boxed;
-use agentcoord::environment::Environment;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
+use agentcoord_util::environment::Environment;
 
 use super::delivery::{combine_replies, deliver};
 use super::outage::{Failure, investigate_failure, reply_to_failure, reply_without_settings};

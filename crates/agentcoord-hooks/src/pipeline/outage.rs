@@ -10,9 +10,9 @@ use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::escape::{excerpt, mention};
 use agentcoord::settings::HookMode;
 use agentcoord_caller::Conversation;
+use agentcoord_util::escape::{excerpt, mention};
 
 use crate::context::error::{HookError, Result};
 use crate::context::{Checkouts, is_in_other_checkout};

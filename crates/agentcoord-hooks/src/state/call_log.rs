@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
 use super::file_times::file_clock_now;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use agentcoord::core::ids::Id;
 use agentcoord::notes::{self, Note};
-use agentcoord::{cache_file, duration};
+use agentcoord_util::{cache_file, duration};
 
 use super::conversation::{self, ConversationState};
 use super::editors;

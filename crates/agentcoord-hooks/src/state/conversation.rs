@@ -8,11 +8,11 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use agentcoord::cache_file;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::notes::{self, Note};
+use agentcoord_util::cache_file;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 

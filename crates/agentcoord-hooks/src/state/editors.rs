@@ -5,11 +5,11 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
 use agentcoord_git::{CommitId, raw_path};
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
 use super::conversation::StateFile;

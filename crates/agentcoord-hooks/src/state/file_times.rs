@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::duration::millis;
 use agentcoord_system::{files, machine};
+use agentcoord_util::duration::millis;
 
 /// The current time on the clock that the file system uses, so that it can be compared with the times of files.
 pub(crate) fn file_clock_now() -> u64 {

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use agentcoord::environment::Environment;
 use agentcoord_git::Git;
 use agentcoord_hooks::integrations::{Integration, Response};
 use agentcoord_hooks::{Event, HookOptions, handle_event};
+use agentcoord_util::environment::Environment;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use agentcoord::cache_file;
 use agentcoord::core::ids::Id;
+use agentcoord_util::cache_file;
 
 use crate::submission::{State, Submission};
 

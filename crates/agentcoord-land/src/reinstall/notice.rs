@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use agentcoord::escape::{escape_line, mention};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::escape::{escape_line, mention};
 
 use super::installs::Install;
 

@@ -5,9 +5,9 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::cache_file;
-use agentcoord::duration::now_millis;
 use agentcoord_git::{Checkout, CommitId, Git, checkout_roots, git_dir_of, read_head};
+use agentcoord_util::cache_file;
+use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
 use super::installs::{Install, find_installs};

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::task::Task;
-use agentcoord::escape::quote_excerpt;
 use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
+use agentcoord_util::escape::quote_excerpt;
 use serde::{Deserialize, Serialize};
 
 use super::state::{Event, FailedCheck, Failure, ReviewFailure, State};

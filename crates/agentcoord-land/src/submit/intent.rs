@@ -8,9 +8,9 @@ use std::time::UNIX_EPOCH;
 use agentcoord::core::ids::Id;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord::duration::millis;
 use agentcoord_caller::Caller;
 use agentcoord_git::{CommitId, branch_ref};
+use agentcoord_util::duration::millis;
 
 use crate::branch::{Binding, list_bindings};
 use crate::context::LandContext;

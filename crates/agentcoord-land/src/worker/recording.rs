@@ -8,10 +8,10 @@ use std::time::Duration;
 use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
 use agentcoord::core::redact;
-use agentcoord::duration::millis;
 use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
 use agentcoord_caller::person_name;
 use agentcoord_check::last_lines;
+use agentcoord_util::duration::millis;
 
 use crate::context::LandContext;
 use crate::error::LandError;

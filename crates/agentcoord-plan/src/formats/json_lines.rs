@@ -5,9 +5,9 @@ use std::path::Path;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
-use agentcoord::duration::{self, DurationError};
-use agentcoord::priority::{self, PriorityError};
-use agentcoord::timestamp::{self, TimestampError};
+use agentcoord_util::duration::{self, DurationError};
+use agentcoord_util::priority::{self, PriorityError};
+use agentcoord_util::timestamp::{self, TimestampError};
 use serde::Deserialize;
 use serde_json::value::{Number, Value};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 
 use super::model::{Node, NodeState, TaskGraph};
 

@@ -2,8 +2,8 @@
 
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
-use agentcoord::escape::mention;
 use agentcoord::task_state::TaskState;
+use agentcoord_util::escape::mention;
 use serde::Serialize;
 
 use crate::title::shorten_title;

@@ -8,10 +8,10 @@ use agentcoord_core::lock::{LockPath, PathState};
 use agentcoord_core::store::Backend;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store};
+use agentcoord_util::duration;
 
 use super::need::{HungAgent, Need, Reason};
 use crate::activity::WaitingFor;
-use crate::duration;
 use crate::location::AgentLocation;
 
 /// The holders and waiters of each path.

@@ -8,10 +8,10 @@ use std::time::Duration;
 use agentcoord_core::agent::{Agent, AgentState};
 use agentcoord_core::board::{Mail, OpenThread};
 use agentcoord_core::limits;
+use agentcoord_util::duration;
 
 use super::need::Need;
 use crate::activity::Activity;
-use crate::duration;
 
 const FAILED_LANDING_TAG: &str = "failed-landing";
 const ANY_PERSON: &str = "human:anyone";

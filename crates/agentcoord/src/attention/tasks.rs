@@ -7,9 +7,9 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::table::Keyed;
 use agentcoord_core::task::{Blocker, Dependent, TaskStatus};
 use agentcoord_core::{Result, Store};
+use agentcoord_util::duration;
 
 use super::need::{BlockedTask, Need, Reason, UnfinishedTask};
-use crate::duration;
 
 /// The maximum number of failed tasks to list. A task that blocks others is listed regardless.
 const MAX_FAILED_TASKS: usize = 50;

@@ -7,11 +7,12 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::sessions::LeaderLock;
+use agentcoord_util::{cache_file, duration};
 use serde::{Deserialize, Serialize};
 
 use super::retention;
+use crate::audit;
 use crate::connection::Connection;
-use crate::{audit, cache_file, duration};
 
 /// The time between two prunes, unless the last one left work to do.
 pub(super) const PRUNE_INTERVAL: Duration = Duration::from_secs(60);

@@ -5,9 +5,9 @@
 
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::{Error, Result};
+use agentcoord_util::environment::Environment;
 
 use crate::connection::Connection;
-use crate::environment::Environment;
 use crate::settings::{Settings, keys};
 
 /// Combines the limits from all three sources. If one can't be read, it's not safe to prune, so this fails.

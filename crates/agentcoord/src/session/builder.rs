@@ -15,6 +15,7 @@ use agentcoord_core::{Error, Result};
 use agentcoord_fs::process;
 use agentcoord_fs::sessions::SessionLock;
 use agentcoord_system::files::real;
+use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
@@ -24,7 +25,6 @@ use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
 use crate::approver::Approvers;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
-use crate::environment::Environment;
 use crate::host::machine_name;
 
 /// Builds a session. Await it to open the session.

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_core::Result;
+use agentcoord_util::environment::Environment;
 
 use crate::approver::Approvers;
 use crate::config::{BackendChoice, Config};
-use crate::environment::Environment;
 use crate::settings::{Overrides, Settings, keys};
 use crate::workspace::Workspace;
 

@@ -6,9 +6,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use agentcoord_redis::RedisUrl;
+use agentcoord_util::cache_file;
 use serde::{Deserialize, Serialize};
 
-use crate::cache_file;
 use crate::config::BackendChoice;
 
 /// The conventional variable that other programs also use. It applies when `AGENTCOORD_REDIS_URL` isn't set.

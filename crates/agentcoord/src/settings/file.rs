@@ -3,14 +3,14 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use agentcoord_util::environment::Environment;
+use agentcoord_util::suggest;
 use toml::{Table, Value};
 
 use super::error::SettingsError;
 use super::keys::{self, Key, MAX_SLOTS, SLOTS_PREFIX, Scope};
 use super::kind::Kind;
 use crate::approver::read_named;
-use crate::environment::Environment;
-use crate::suggest;
 
 /// The repository's settings file, relative to the worktree root or to a directory below it.
 pub const REPOSITORY_FILE: &str = ".agentcoord/config.toml";

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use agentcoord_redis::RedisUrl;
 use agentcoord_system::files::real;
+use agentcoord_util::environment::Environment;
 
 use super::keys;
 use super::resolved::Settings;
@@ -11,7 +12,6 @@ use super::setting::{Origin, Setting};
 use super::sources::Overrides;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
-use crate::environment::Environment;
 
 /// Lists the settings in `dir` that name a different workspace from the one `connection` uses, or that name
 /// approvers.

@@ -2,8 +2,7 @@
 
 use agentcoord_core::limits;
 use agentcoord_core::time::{NEVER, millis};
-
-use crate::duration;
+use agentcoord_util::duration;
 
 /// The type of a setting's value, with its default and its limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,8 @@ use agentcoord_core::op::sha256;
 use agentcoord_fs::file_owner::accept_caller;
 use agentcoord_system::files::real;
 use agentcoord_system::machine;
+use agentcoord_util::duration::{self, millis};
+use agentcoord_util::environment::Environment;
 
 use super::adopted_redis::{AdoptedRedis, GENERIC_REDIS_VARIABLE};
 use super::error::SettingsError;
@@ -22,8 +24,6 @@ use super::sources::{Overrides, Sources};
 use super::trust::Trust;
 use crate::approver::{Approvers, KeyList};
 use crate::config::{BackendChoice, Config};
-use crate::duration::{self, millis};
-use crate::environment::Environment;
 use crate::workspace::Workspace;
 
 /// What hooks do about an edit to a file that another agent has locked.

@@ -3,8 +3,9 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use agentcoord_util::environment::Environment;
+
 use super::keys::Key;
-use crate::environment::Environment;
 
 /// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord_util::environment::Environment;
+
 use super::adopted_redis::GENERIC_REDIS_VARIABLE;
 use super::error::SettingsError;
 use super::file::SettingsFile;
@@ -9,7 +11,6 @@ use super::keys::{BACKEND, COLOR, Key, REDIS_URL, Scope};
 use super::setting::{Origin, Setting};
 use super::trust::Trust;
 use crate::config::BackendChoice;
-use crate::environment::Environment;
 use crate::workspace::Workspace;
 
 /// Values that a caller gives explicitly. They take precedence over variables and files.

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_system::files::real;
 use agentcoord_system::machine::HOME;
+use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 
 use super::error::SettingsError;
 use super::file::REPOSITORY_FILE;
 use super::resolved::Settings;
 use super::sources::Overrides;
-use crate::environment::Environment;
 
 pub(crate) struct Project {
     pub(crate) root: PathBuf,

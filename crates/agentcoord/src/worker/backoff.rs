@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
+use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
-
-use crate::duration::format_short;
 
 /// How many different tasks have to fail in a row before the worker backs off.
 const MIN_FAILED_TASKS: usize = 5;

@@ -1,8 +1,8 @@
 //! `agents heartbeat`: keeps a shell agent's session alive.
 
 use agentcoord::core::agent::Heartbeat;
-use agentcoord::duration;
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

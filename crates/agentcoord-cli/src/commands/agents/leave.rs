@@ -5,8 +5,8 @@ use std::time::Duration;
 use agentcoord::core::agent::LeaveAgent;
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::duration;
 use agentcoord_caller::{login_name, require_person};
+use agentcoord_util::duration;
 
 use super::detail::AgentDetail;
 use crate::context::Context;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::agent::UpdateAgent;
-use agentcoord::duration;
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::duration;
 
 use super::detail::AgentDetail;
 use crate::context::Context;

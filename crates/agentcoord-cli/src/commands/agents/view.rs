@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use agentcoord::activity::{Activity, WaitingFor};
 use agentcoord::core::agent::{Agent, AgentState};
-use agentcoord::duration;
 use agentcoord::location::AgentLocation;
 use agentcoord_history::is_internal_lock;
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use crate::operations::blocked::Block;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::approval::RequestApproval;
-use agentcoord::duration;
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::duration;
 
 use super::lookup::wait_for_verdict;
 use super::view::OneApproval;

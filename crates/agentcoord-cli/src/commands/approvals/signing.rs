@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use agentcoord::approver::{Roll, SIGNATURE_NAMESPACE};
-use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::SIGNING_KEY;
 use agentcoord_system::machine::HOME;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::environment::Environment;
 use tempfile::NamedTempFile;
 
 use crate::error::CliError;

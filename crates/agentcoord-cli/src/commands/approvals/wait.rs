@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use agentcoord::{Asked, duration};
+use agentcoord::Asked;
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::duration;
 
 use super::lookup::{find_approval, wait_for_verdict};
 use super::view::OneApproval;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::board::Mail;
-use agentcoord::duration;
 use agentcoord_caller::{IfUnknown, Principal};
+use agentcoord_util::duration;
 use serde::Serialize;
 use tokio::time::Instant;
 

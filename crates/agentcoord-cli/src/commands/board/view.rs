@@ -1,7 +1,7 @@
 //! How threads appear in command output.
 
 use agentcoord::core::board::{Message, Thread, ThreadPriority, ThreadStatus};
-use agentcoord::escape::mention_author;
+use agentcoord_util::escape::mention_author;
 use serde::Serialize;
 
 use crate::operations::board::SentPost;

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use agentcoord::environment::Environment;
 use agentcoord_system::files::real;
 use agentcoord_system::machine::{HOME, LOGIN};
 use agentcoord_system::signals::{GroupGuard, Signal, send_to_group};
+use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};

@@ -4,7 +4,6 @@ mod view;
 
 use std::time::{Duration, Instant};
 
-use agentcoord::environment::Environment;
 use agentcoord::settings::Settings;
 use agentcoord::{Condition, RedisNow, Workspace};
 use agentcoord_caller::BackendStatus;
@@ -12,6 +11,7 @@ use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};
 use agentcoord_hooks::{CallLog, CallSource};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::environment::Environment;
 
 use self::view::{Check, View};
 use crate::backend_name::is_sqlite;

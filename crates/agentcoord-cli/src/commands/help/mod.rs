@@ -4,7 +4,7 @@ mod overview;
 mod reference;
 mod settings;
 
-use agentcoord::suggest;
+use agentcoord_util::suggest;
 use clap::{Arg, Command};
 use serde::Serialize;
 

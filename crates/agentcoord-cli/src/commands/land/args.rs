@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::duration;
+use agentcoord_util::duration;
 
 /// What to land, and how long to wait for it.
 #[derive(Debug, clap::Args)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use agentcoord::duration;
-use agentcoord::escape::escape_line;
 use agentcoord_git::Git;
 use agentcoord_land::{Failure, Queue, Submission};
+use agentcoord_util::duration;
+use agentcoord_util::escape::escape_line;
 use serde::Serialize;
 
 use super::view::format_estimate;

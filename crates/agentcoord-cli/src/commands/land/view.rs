@@ -2,8 +2,6 @@
 
 use std::path::PathBuf;
 
-use agentcoord::duration;
-use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_check::last_lines;
 use agentcoord_git::Checkout;
 use agentcoord_land::{
@@ -11,6 +9,8 @@ use agentcoord_land::{
     Withdrawal, describe_outcome,
 };
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::duration;
+use agentcoord_util::escape::{escape_block, escape_line};
 use serde::Serialize;
 
 use crate::commands::tasks::view::OneTask;

@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::lock::{Acquire, AcquireLock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord::duration;
 use agentcoord_caller::{IfUnknown, LockOwner};
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, RecentCommit};
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use super::view::GrantView;

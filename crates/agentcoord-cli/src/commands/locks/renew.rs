@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::lock::RenewLock;
-use agentcoord::duration;
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use super::selection::{LockSelector, SelectedLock};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::lock::LockMode;
-use agentcoord::duration;
 use agentcoord_build_queue::{SLOT_PREFIX, find_slot_name};
+use agentcoord_util::duration;
 
 use super::run_in_slot::{QueuedCommand, run_in_slot};
 use crate::context::Context;

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::redact;
-use agentcoord::duration;
 use agentcoord::outcome::Outcome;
 use agentcoord_build_queue::variables::{SLOT, SLOT_TOKENS, format_tokens};
 use agentcoord_build_queue::{
@@ -15,6 +14,7 @@ use agentcoord_build_queue::{
 };
 use agentcoord_caller::shell_principal;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::duration;
 use tokio::process::Command;
 
 use crate::context::Context;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, LockPath, WaitLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::{CoordinationClient, duration};
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

@@ -1,10 +1,10 @@
 //! The commits that changed some files.
 
-use agentcoord::duration;
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_commit::CommitCredits;
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, LogEntry, LogQuery};
+use agentcoord_util::duration;
 
 use super::entry::Entry;
 use super::query::Query;

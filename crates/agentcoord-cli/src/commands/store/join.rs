@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::agent::AgentRegistry;
-use agentcoord::escape::escape_line;
 use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_caller::require_person;
+use agentcoord_util::escape::escape_line;
 use serde_json::json;
 
 use crate::context::Context;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use agentcoord::core::history::{PruneHistory, Pruned};
 use agentcoord::core::op::Actor;
 use agentcoord::core::store::Backend;
-use agentcoord::duration;
 use agentcoord_caller::{person_name, require_person};
 use agentcoord_hooks::prune_hook_state;
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

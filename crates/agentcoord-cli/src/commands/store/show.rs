@@ -1,8 +1,9 @@
 //! `store show`: shows the active backend, the state of the other one, and where the data is kept.
 
+use agentcoord::RedisNow;
 use agentcoord::outage::name_server;
-use agentcoord::{RedisNow, duration};
 use agentcoord_caller::BackendStatus;
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use crate::backend_name::display_name;

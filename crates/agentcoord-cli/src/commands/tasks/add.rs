@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
-use agentcoord::{duration, priority};
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::{duration, priority};
 use futures_util::future::try_join_all;
 
 use super::view::OneTask;

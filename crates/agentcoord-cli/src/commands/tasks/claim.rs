@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use agentcoord::Error;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::ClaimTask;
-use agentcoord::{Error, duration};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::duration;
 
 use super::view::claim::MaybeTask;
 use crate::context::Context;

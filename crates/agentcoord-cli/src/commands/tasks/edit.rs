@@ -1,8 +1,8 @@
 //! `tasks edit`: changes a task's title, description, priority or tags.
 
 use agentcoord::core::task::EditTask;
-use agentcoord::priority;
 use agentcoord_caller::IfUnknown;
+use agentcoord_util::priority;
 
 use super::view::OneTask;
 use crate::context::{Context, input};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::task::ExtendTask;
-use agentcoord::duration;
+use agentcoord_util::duration;
 
 use super::view::OneTask;
 use crate::context::Context;

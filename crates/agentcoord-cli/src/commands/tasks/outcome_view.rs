@@ -1,9 +1,9 @@
 //! The outcomes of tasks, as `tasks wait` and a task's dependency results show them.
 
 use agentcoord::core::json::JsonText;
-use agentcoord::escape::escape_line;
 use agentcoord::task_state::TaskState;
 use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
+use agentcoord_util::escape::escape_line;
 use serde::Serialize;
 
 use crate::operations::tasks::titles::Titles;

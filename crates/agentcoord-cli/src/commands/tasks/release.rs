@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::task::{ReleaseTask, SnoozeTask};
-use agentcoord::duration;
 use agentcoord_caller::is_agent;
+use agentcoord_util::duration;
 
 use super::view::OneTask;
 use crate::context::Context;

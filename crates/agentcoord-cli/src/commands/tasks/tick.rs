@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use agentcoord::duration;
-use agentcoord::escape::mention;
 use agentcoord_plan::{CompletedTask, Obstacle, PlanError, TickError, Ticks, find_plan_origins};
+use agentcoord_util::duration;
+use agentcoord_util::escape::mention;
 use serde::Serialize;
 
 use crate::context::Context;

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord::{OutcomeKind, TaskOutcome, duration};
+use agentcoord::{OutcomeKind, TaskOutcome};
+use agentcoord_util::duration;
 use serde::Serialize;
 
 use super::outcome_view::{OutcomeView, print_outcomes};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::duration;
 use agentcoord_team::{Agent, Limits, PRODUCTS, Product};
+use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::duration::format_short;
-use agentcoord::escape::{escape_line, excerpt};
 use agentcoord_plan::shorten_title;
 use agentcoord_team::{Event, TaskName};
+use agentcoord_util::duration::format_short;
+use agentcoord_util::escape::{escape_line, excerpt};
 
 use crate::clock::Stamp;
 use crate::context::Context;

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use agentcoord::escape::escape_line;
 use agentcoord_land::{Delivery, LandContext};
 use agentcoord_plan::Preview;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{Agent, Stop, Summary, TaskState, TaskSummary, Team, write_sample_prompt};
+use agentcoord_util::escape::escape_line;
 use serde::Serialize;
 
 use super::events::label;

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use agentcoord::core::lock::{AcquireLock, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing, duration};
+use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::lock_variables;
 use agentcoord_caller::variables::PERMIT;
+use agentcoord_util::duration;
 use tokio::process::Command;
 
 use super::committed::{release_committed, release_committed_during};

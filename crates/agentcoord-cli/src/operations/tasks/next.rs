@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use agentcoord::TaskOutcome;
 use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
-use agentcoord::{TaskOutcome, duration};
 use agentcoord_caller::Caller;
+use agentcoord_util::duration;
 
 use super::overlap::{Overlap, find_overlaps};
 use super::remaining::RemainingTasks;

@@ -1,8 +1,8 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
 use agentcoord::core::store::Backend;
-use agentcoord::escape::escape_line;
 use agentcoord_plan::GraphProgress;
+use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 

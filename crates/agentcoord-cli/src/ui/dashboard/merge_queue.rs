@@ -6,13 +6,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, UNIX_EPOCH};
 
+use agentcoord::Store;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Landing, LandingResult};
-use agentcoord::{Store, duration};
 use agentcoord_history::{Span, SpanKind, Timeline};
 use agentcoord_land::{Submission, to_landing_result};
 use agentcoord_plan::shorten_title;
+use agentcoord_util::duration;
 
 use super::range::HOUR;
 use super::view::ViewParams;

@@ -1,7 +1,7 @@
 //! A message to a person, and how it's shortened for a service that limits its size.
 
 use agentcoord::attention::NeedKind;
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_util::escape::{escape_block, escape_line};
 
 use crate::context::Context;
 use crate::output::needs::show_command;

@@ -1,6 +1,6 @@
 //! The bottom of the screen: a confirmation or the outcome of an action, and then the keys that work right now.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use ratatui::text::{Line as StyledLine, Span};
 
 use super::details::{Confirmation, Details};

@@ -1,6 +1,6 @@
 //! Everything that the screen shows, and the ways it can change.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 
 use super::details::{Confirmation, Details};
 use super::list::List;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::cache_file;
 use agentcoord::outcome::LandingResult;
+use agentcoord_util::cache_file;
 use serde_json::{Value, json};
 
 use super::{add_task, landing, texts};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::environment::Environment;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_git::Checkout;
 use agentcoord_land::{LandContext, Options, Plan, Queue, Request, TaskChoice, Worker};
+use agentcoord_util::environment::Environment;
 
 use super::fixture::Project;
 

@@ -1,6 +1,6 @@
 //! Reads one task of a tracker, under whichever names that tracker gives its fields.
 
-use agentcoord::priority::{self, PriorityError};
+use agentcoord_util::priority::{self, PriorityError};
 use serde_json::Value;
 
 use super::fields::{Object, elements, find_fields, is_spelling_of, scalar_to_string};

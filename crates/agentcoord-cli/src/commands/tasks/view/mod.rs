@@ -6,10 +6,10 @@ use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
-use agentcoord::escape::escape_line;
 use agentcoord::task_state::TaskState;
 use agentcoord_land::is_target_tag;
 use agentcoord_plan::shorten_title;
+use agentcoord_util::escape::escape_line;
 use serde::{Deserialize, Serialize};
 
 use super::outcome_view::{OutcomeView, print_outcomes};

@@ -3,8 +3,9 @@
 use std::str::FromStr;
 use std::time::Duration;
 
+use agentcoord::Failure;
 use agentcoord::core::limits;
-use agentcoord::{Failure, duration};
+use agentcoord_util::duration;
 
 use crate::error::CliError;
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::escape::escape_line;
 use agentcoord::{ClaimLost, Failure, HandlerResult, Task};
 use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID, TASK_TOKEN};
 use agentcoord_land::{Queue, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
+use agentcoord_util::escape::escape_line;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdout, Command};
 use tokio::sync::Notify;

@@ -15,9 +15,10 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use agentcoord::core::agent::Heartbeat;
-use agentcoord::{CoordinationClient, Failure, Worker, WorkerSummary, duration};
+use agentcoord::{CoordinationClient, Failure, Worker, WorkerSummary};
 use agentcoord_caller::session_variables;
 use agentcoord_system::supervisor::Supervisor;
+use agentcoord_util::duration;
 use serde::Serialize;
 use tokio::sync::{Notify, watch};
 

@@ -3,8 +3,9 @@
 use std::time::{Duration, SystemTime};
 
 use agentcoord::core::limits;
-use agentcoord::escape::escape_line;
-use agentcoord::{Fate, Task, WorkerSummary, duration};
+use agentcoord::{Fate, Task, WorkerSummary};
+use agentcoord_util::duration;
+use agentcoord_util::escape::escape_line;
 
 use crate::context::Context;
 use crate::operations::tasks::lookup::list_dead_tasks;

@@ -1,6 +1,6 @@
 //! Renders the pieces that the timeline, the merge queue and the task graph share.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::style::label_class;

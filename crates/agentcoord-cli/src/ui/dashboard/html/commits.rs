@@ -1,7 +1,7 @@
 //! Renders what a landing has changed.
 
-use agentcoord::escape::{escape_block, escape_line};
 use agentcoord_git::LogEntry;
+use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
 use super::output::render_diff;

@@ -1,6 +1,6 @@
 //! Renders the forms for the actions on a row, and the messages that say how an action went.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::prose::render_prose;

@@ -1,6 +1,6 @@
 //! Renders the parts that every page has: the document, the menu and the search box.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::prose::{render_prose, render_row_text};

@@ -1,7 +1,7 @@
 //! Renders the list of locks, grouped by holder and intent.
 
-use agentcoord::escape::escape_line;
 use agentcoord_history::is_internal_lock;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::prose::render_prose;

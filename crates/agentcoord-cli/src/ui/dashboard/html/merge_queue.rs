@@ -1,7 +1,7 @@
 //! Renders the merge queue.
 
-use agentcoord::duration;
 use agentcoord::outcome::LandingResult;
+use agentcoord_util::duration;
 use maud::{Markup, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};

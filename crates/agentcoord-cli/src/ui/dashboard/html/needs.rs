@@ -1,6 +1,6 @@
 //! Renders the list of what needs a person. One of its rows can be expanded.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::prose::render_row_text;

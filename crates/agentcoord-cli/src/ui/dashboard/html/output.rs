@@ -1,7 +1,7 @@
 //! Renders the output of any command as HTML.
 
-use agentcoord::escape::escape_block;
 use agentcoord_plan::shorten_title;
+use agentcoord_util::escape::escape_block;
 use maud::{Markup, html};
 
 use super::prose::{render_prose, render_prose_block, render_row_text};

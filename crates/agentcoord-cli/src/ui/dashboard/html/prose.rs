@@ -1,6 +1,6 @@
 //! Renders text that's written for people, in which `backticks` mark code.
 
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
 /// Renders one line of prose.

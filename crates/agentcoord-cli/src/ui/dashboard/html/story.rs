@@ -1,7 +1,7 @@
 //! Renders the history of a task or an agent, with the output of its checks and its agents.
 
 use agentcoord::core::task::TaskDetail;
-use agentcoord::escape::{escape_block, escape_line};
+use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! The CSS classes that all pages share, for tones, columns and agents.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 use sha2::{Digest, Sha256};
 

@@ -1,6 +1,6 @@
 //! Renders a table. Each row starts with its title, which links to its details.
 
-use agentcoord::escape::escape_line;
+use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::prose::render_prose;

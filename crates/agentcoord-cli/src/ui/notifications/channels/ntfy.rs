@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read};
 use std::thread;
 
-use agentcoord::duration;
-use agentcoord::environment::Environment;
+use agentcoord_util::duration;
+use agentcoord_util::environment::Environment;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedSender;

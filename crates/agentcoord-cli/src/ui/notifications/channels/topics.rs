@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::core::ids::Id;
-use agentcoord::environment::Environment;
-use agentcoord::private_file;
+use agentcoord_util::environment::Environment;
+use agentcoord_util::private_file;
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;
 

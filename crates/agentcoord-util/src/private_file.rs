@@ -7,7 +7,7 @@ use std::path::Path;
 use agentcoord_system::files;
 
 /// Appends a line, creating the file and its directory if needed.
-pub(crate) fn append_line(path: &Path, line: &str) -> Result<()> {
+pub fn append_line(path: &Path, line: &str) -> Result<()> {
     writeln!(open(path, OpenOptions::new().append(true))?, "{line}")
 }
 

@@ -1,0 +1,12 @@
+//! Small helpers that AgentCoord's crates share, and that have nothing to do with coordination.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+
+pub mod cache_file;
+pub mod duration;
+pub mod environment;
+pub mod escape;
+pub mod priority;
+pub mod private_file;
+pub mod suggest;
+pub mod timestamp;
