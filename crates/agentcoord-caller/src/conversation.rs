@@ -9,8 +9,8 @@ use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::process::{self, Liveness};
-use agentcoord_util::cache_file;
 use agentcoord_util::environment::Environment;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use crate::ancestry::{ancestor_coding_agents, nearest_coding_agent, nearest_long_lived};
@@ -169,10 +169,10 @@ impl Conversation {
         let Some(state_home) = environment.state_home() else {
             return self;
         };
-        let path = state_home.join("agentcoord/conversations").join(bucket);
+        let file = CacheFile::<Option<FirstProcess>>::new(state_home.join("agentcoord/conversations").join(bucket));
 
         // If no hook has recorded a process, a shell has nothing to compare itself with.
-        if source == Source::ShellVariables && !path.exists() {
+        if source == Source::ShellVariables && !file.path().exists() {
             return self;
         }
 
@@ -189,7 +189,7 @@ impl Conversation {
             ancestors: coding_agents.map(|ancestor| ancestor.pid).collect(),
         });
 
-        let first = cache_file::update(&path, |cached: &mut Option<FirstProcess>| {
+        let first = file.update(|cached| {
             let first = cached.clone().filter(|first| first.key == self.key);
             let first = first.filter(|first| first.process == process || first.is_alive());
             if first.is_none() && source == Source::HookEvent {

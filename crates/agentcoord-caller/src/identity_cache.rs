@@ -1,15 +1,13 @@
 //! Remembers which agent a caller was last time. With a remote Redis, checking that agent takes one round trip, while
 //! searching by name takes three.
 
-use std::path::PathBuf;
-
 use agentcoord::core::agent::Identity;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CallerError;
@@ -17,6 +15,7 @@ use crate::invocation::Invocation;
 
 /// The namespace, the name that was looked up, and the host key.
 type CacheKey = [String; 3];
+type EntryFile = CacheFile<Option<CacheEntry>>;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct CacheEntry {
@@ -41,8 +40,8 @@ impl Invocation {
             return Ok(store.agent_known_as(name, host_key).await?);
         }
 
-        let (path, key) = self.locate_cache_entry(name, host_key).await?;
-        if let Some(entry) = cache_file::read::<Option<CacheEntry>>(&path).filter(|entry| entry.caller == key)
+        let (file, key) = self.locate_cache_entry(name, host_key).await?;
+        if let Some(entry) = file.read().filter(|entry| entry.caller == key)
             && let Some(agent) = store.agent_in(&entry.agent, &entry.session).await?
             // Without a conversation, several agents may have asked for the same name.
             && (agent.name == name || !agent.host_key.is_empty())
@@ -64,22 +63,23 @@ impl Invocation {
         agent_id: &str,
         session: &Id,
     ) -> Result<(), CallerError> {
-        let (path, caller) = self.locate_cache_entry(name, host_key).await?;
+        let (file, caller) = self.locate_cache_entry(name, host_key).await?;
         let entry = CacheEntry {
             caller,
             agent: agent_id.to_owned(),
             session: session.clone(),
         };
 
-        cache_file::update(&path, |cached| *cached = Some(entry));
+        file.update(|cached| *cached = Some(entry));
         Ok(())
     }
 
     /// Callers share a fixed number of cache files, so each entry includes its key.
-    async fn locate_cache_entry(&self, name: &str, host_key: &str) -> Result<(PathBuf, CacheKey), CallerError> {
+    async fn locate_cache_entry(&self, name: &str, host_key: &str) -> Result<(EntryFile, CacheKey), CallerError> {
         let key = [self.connection().await?.namespace(), name, host_key].map(str::to_owned);
         let bucket = &sha256(key.join("/").as_bytes())[..2];
 
-        Ok((self.settings().state_dir.join("callers").join(bucket), key))
+        let path = self.settings().state_dir.join("callers").join(bucket);
+        Ok((CacheFile::new(path), key))
     }
 }

@@ -1,15 +1,13 @@
 //! Tells an agent about new messages in the output of its next command, because a model won't check on its own.
 
-use std::path::PathBuf;
-
 use agentcoord::Connection;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord_util::cache_file;
 use agentcoord_util::duration::now_millis;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CallerError;
@@ -52,13 +50,13 @@ impl Invocation {
     }
 
     async fn check_inbox(&self, agent: &str) -> Result<(), CallerError> {
-        let path = self.announced_file(self.connection().await?, agent);
-        let announced = Some(cache_file::read::<Announced>(&path)).filter(|cached| cached.agent == agent);
+        let file = self.announced_file(self.connection().await?, agent);
+        let announced = Some(file.read()).filter(|cached| cached.agent == agent);
         let Announced { up_to, checked_at, .. } = announced.unwrap_or_default();
 
         let now = now_millis();
         let record_check = |up_to| {
-            cache_file::update(&path, |cached| {
+            file.update(|cached| {
                 *cached = Announced {
                     agent: agent.to_owned(),
                     up_to,
@@ -113,7 +111,7 @@ impl Invocation {
     /// The number of the last message that was announced to `agent`, if any.
     pub async fn last_announced_message(&self, agent: &str) -> Option<u64> {
         let connection = self.connection().await.ok()?;
-        let announced: Announced = cache_file::read(&self.announced_file(connection, agent));
+        let announced = self.announced_file(connection, agent).read();
 
         (announced.agent == agent && announced.up_to > 0).then_some(announced.up_to)
     }
@@ -126,7 +124,7 @@ impl Invocation {
             return;
         };
 
-        cache_file::update(&self.announced_file(connection, agent), |cached: &mut Announced| {
+        self.announced_file(connection, agent).update(|cached| {
             let up_to = if cached.agent == agent {
                 up_to.max(cached.up_to)
             } else {
@@ -140,8 +138,8 @@ impl Invocation {
         });
     }
 
-    fn announced_file(&self, connection: &Connection, agent: &str) -> PathBuf {
+    fn announced_file(&self, connection: &Connection, agent: &str) -> CacheFile<Announced> {
         let bucket = &sha256(format!("{}/{agent}", connection.namespace()).as_bytes())[..2];
-        self.settings().state_dir.join("told").join(bucket)
+        CacheFile::new(self.settings().state_dir.join("told").join(bucket))
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord_git::{GitError, RepoPath};
+use agentcoord_util::state_file::StateFileError;
 
 /// The result of preparing or running a check.
 pub type Result<T, E = CheckError> = std::result::Result<T, E>;
@@ -13,6 +14,9 @@ pub type Result<T, E = CheckError> = std::result::Result<T, E>;
 pub enum CheckError {
     #[error(transparent)]
     Git(#[from] GitError),
+
+    #[error(transparent)]
+    StateFile(#[from] StateFileError),
 
     #[error("the check was cancelled")]
     Cancelled,

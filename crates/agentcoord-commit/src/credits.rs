@@ -1,17 +1,16 @@
 //! Records which agent made each commit, since git only knows the user whose name they all commit under.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord::core::op::sha256;
 use agentcoord_git::{CommitId, LogEntry, TreeId};
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 /// How many commits are remembered. The oldest are forgotten first.
 const MAX_CREDITS: usize = 3_000;
 /// An announcement is only needed until the command that commits has ended.
 const MAX_ANNOUNCEMENTS: usize = 50;
-const ANNOUNCEMENTS_FILE: &str = "commit-announcements";
 
 /// The agents behind the latest commits that were made on this host.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -30,40 +29,28 @@ impl CommitCredits {
     /// Reads the credits.
     #[must_use]
     pub fn read(state_dir: &Path) -> Self {
-        let path = credits_path(state_dir);
-
-        // Reading would create the file.
-        if !path.exists() {
-            return Self::default();
-        }
-        cache_file::read(&path)
+        credits_file(state_dir).read_existing().unwrap_or_default()
     }
 
     /// Credits an agent with a commit, unless another one already has it.
     pub fn record(state_dir: &Path, commit: &LogEntry, agent: &str) {
-        cache_file::update(&credits_path(state_dir), |credits: &mut Self| {
-            credits.add(commit, agent);
-        });
+        credits_file(state_dir).update(|credits| credits.add(commit, agent));
     }
 
     /// Records that an agent is about to commit a tree. A git hook knows that, but not yet the commit's ID.
     pub(crate) fn announce(state_dir: &Path, tree: TreeId, agent: &str) {
-        cache_file::update(
-            &state_dir.join(ANNOUNCEMENTS_FILE),
-            |all: &mut Vec<(TreeId, String)>| {
-                all.retain(|(known, _)| *known != tree);
-                all.push((tree, agent.to_owned()));
-                all.drain(..all.len().saturating_sub(MAX_ANNOUNCEMENTS));
-            },
-        );
+        announcements_file(state_dir).update(|all| {
+            all.retain(|(known, _)| *known != tree);
+            all.push((tree, agent.to_owned()));
+            all.drain(..all.len().saturating_sub(MAX_ANNOUNCEMENTS));
+        });
     }
 
     /// Returns the name of the agent that last set out to commit a tree.
     #[must_use]
     pub fn find_announcement(state_dir: &Path, tree: &TreeId) -> Option<String> {
-        let all: Vec<(TreeId, String)> = cache_file::read(&state_dir.join(ANNOUNCEMENTS_FILE));
-        all.into_iter()
-            .find_map(|(known, agent)| (known == *tree).then_some(agent))
+        let mut all = announcements_file(state_dir).read().into_iter();
+        all.find_map(|(known, agent)| (known == *tree).then_some(agent))
     }
 
     /// Returns the name of the agent that made exactly this commit.
@@ -106,8 +93,12 @@ fn fingerprint(commit: &LogEntry) -> String {
     sha256(text.as_bytes())[..16].to_owned()
 }
 
-fn credits_path(state_dir: &Path) -> PathBuf {
-    state_dir.join("commit-credits")
+fn credits_file(state_dir: &Path) -> CacheFile<CommitCredits> {
+    CacheFile::new(state_dir.join("commit-credits"))
+}
+
+fn announcements_file(state_dir: &Path) -> CacheFile<Vec<(TreeId, String)>> {
+    CacheFile::new(state_dir.join("commit-announcements"))
 }
 
 #[cfg(test)]

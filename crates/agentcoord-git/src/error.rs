@@ -34,9 +34,6 @@ pub enum GitError {
     #[error("unexpected output from git: {0:?}")]
     UnexpectedOutput(String),
 
-    #[error("{} is damaged: {source}", path.display())]
-    DamagedState { path: PathBuf, source: serde_json::Error },
-
     #[error("could not {action} {}: {source}", path.display())]
     Io {
         action: &'static str,

@@ -31,7 +31,6 @@ mod path_list;
 mod refs;
 mod scratch;
 mod stash;
-pub mod state_file;
 mod tree;
 pub mod trial_merge;
 

@@ -3,12 +3,12 @@
 //! Times are in milliseconds on the file system's clock. The record only affects warnings, so it's kept as a cache.
 
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_git::git_dir_of;
 use agentcoord_system::machine;
-use agentcoord_util::cache_file;
 use agentcoord_util::duration::{millis, now_millis};
+use agentcoord_util::state_file::CacheFile;
 
 /// How many updates of one checkout are remembered.
 const MAX_UPDATES: usize = 50;
@@ -20,17 +20,17 @@ type Updates = Vec<RangeInclusive<u64>>;
 
 /// Marks a checkout as being updated by a landing, until it's dropped.
 pub(crate) struct CheckoutUpdate {
-    record: PathBuf,
+    record: CacheFile<Updates>,
     started_at: u64,
 }
 
 impl CheckoutUpdate {
     /// Call this before the first write, because a hook may look at a file at any moment.
     pub(crate) fn begin(root: &Path) -> Self {
-        let record = record_path(root);
+        let record = record_file(root);
         let started_at = millis(machine::file_clock());
 
-        cache_file::update(&record, |updates: &mut Updates| {
+        record.update(|updates| {
             updates.push(unfinished(started_at));
             updates.drain(..updates.len().saturating_sub(MAX_UPDATES));
         });
@@ -43,7 +43,7 @@ impl Drop for CheckoutUpdate {
         // The file system's clock is coarse, and a file may be stamped slightly ahead of it.
         let finished_at = now_millis();
 
-        cache_file::update(&self.record, |updates: &mut Updates| {
+        self.record.update(|updates| {
             if let Some(update) = updates
                 .iter_mut()
                 .find(|update| **update == unfinished(self.started_at))
@@ -56,19 +56,14 @@ impl Drop for CheckoutUpdate {
 
 /// Returns whether a landing was writing to the checkout at `root` when one of its files changed.
 pub fn was_changed_by_landing(root: &Path, changed_at: u64) -> bool {
-    let record = record_path(root);
-
-    // Reading would create the file, and the checkout too if that has been deleted.
-    record.exists()
-        && cache_file::read::<Updates>(&record)
-            .iter()
-            .any(|update| update.contains(&changed_at))
+    let updates = record_file(root).read_existing().unwrap_or_default();
+    updates.iter().any(|update| update.contains(&changed_at))
 }
 
 fn unfinished(started_at: u64) -> RangeInclusive<u64> {
     started_at..=started_at + MAX_UPDATE_MS
 }
 
-fn record_path(root: &Path) -> PathBuf {
-    git_dir_of(root).join("agentcoord/land-updates")
+fn record_file(root: &Path) -> CacheFile<Updates> {
+    CacheFile::new(git_dir_of(root).join("agentcoord/land-updates"))
 }

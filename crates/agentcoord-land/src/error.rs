@@ -9,6 +9,7 @@ use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_commit::CommitError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath, summarize_paths};
+use agentcoord_util::state_file::StateFileError;
 
 /// The result of a step of a landing.
 pub type Result<T, E = LandError> = std::result::Result<T, E>;
@@ -19,6 +20,9 @@ pub type Result<T, E = LandError> = std::result::Result<T, E>;
 pub enum LandError {
     #[error(transparent)]
     Git(#[from] GitError),
+
+    #[error(transparent)]
+    StateFile(#[from] StateFileError),
 
     #[error(transparent)]
     Coordination(#[from] agentcoord::Error),

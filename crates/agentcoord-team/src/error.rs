@@ -7,6 +7,7 @@ use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_git::{CommitId, GitError, RepoPath};
 use agentcoord_land::LandError;
+use agentcoord_util::state_file::StateFileError;
 
 /// The result of a step of a run.
 pub type Result<T, E = TeamError> = std::result::Result<T, E>;
@@ -80,4 +81,11 @@ macro_rules! convert_through_land_error {
         }
     )*};
 }
-convert_through_land_error!(agentcoord::Error, CallerError, CheckError, GitError, SettingsError);
+convert_through_land_error!(
+    agentcoord::Error,
+    CallerError,
+    CheckError,
+    GitError,
+    SettingsError,
+    StateFileError
+);

@@ -8,8 +8,9 @@ use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::task::Task;
 use agentcoord::core::time::WallMs;
 use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
-use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_ref, state_file};
+use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{LandContext, Withdrawal, find_free_name};
+use agentcoord_util::state_file::{self, DurableFile};
 use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
@@ -51,7 +52,7 @@ pub(crate) struct Record {
 impl Record {
     /// Reads a task's record. What a pruned task has left under the same ID is moved to a spare branch.
     fn read_for(run: &Run, task: &Task) -> Result<Self> {
-        let mut record: Self = state_file::read(&record_path(run, &task.key))?.unwrap_or_default();
+        let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
         let is_another = |(title, at): &(String, WallMs)| *title != task.title && *at != task.created_at;
 
         if record.origin.as_ref().is_some_and(is_another) {
@@ -123,7 +124,7 @@ impl<'a> Job<'a> {
 
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.
     pub(crate) fn take_over(run: &'a Run, task: &Task) -> Result<Option<Self>> {
-        let mut record: Record = state_file::read(&record_path(run, &task.key))?.unwrap_or_default();
+        let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
         if let Some(process) = record.process.take() {
             kill(&process);
         }
@@ -134,7 +135,7 @@ impl<'a> Job<'a> {
         let Some(worktree) = run.pool.take_over(number) else {
             // Another task may get that number.
             record.worktree = None;
-            return Ok(state_file::write(&record_path(run, &task.key), &record).map(|()| None)?);
+            return Ok(record_file(run, &task.key).write(&record).map(|()| None)?);
         };
 
         // Only a git that was killed can have left this.
@@ -211,7 +212,7 @@ impl<'a> Job<'a> {
     }
 
     pub(crate) fn save(&self) -> Result<()> {
-        Ok(state_file::write(&record_path(self.run, &self.task.id), &self.record)?)
+        Ok(record_file(self.run, &self.task.id).write(&self.record)?)
     }
 
     pub(crate) fn branch<'b>(&'b self, target: &'b CommitId) -> Branch<'b> {
@@ -269,7 +270,7 @@ impl<'a> Job<'a> {
 
     /// Forgets a task that's done.
     pub(crate) fn finish(self) -> Result<()> {
-        state_file::remove(&record_path(self.run, &self.task.id))?;
+        state_file::remove(record_file(self.run, &self.task.id).path())?;
         self.free_worktree(self.worktree.operation_in_progress().is_none(), true)
     }
 
@@ -301,15 +302,15 @@ impl From<&Task> for TaskName {
     }
 }
 
-pub(crate) fn record_path(run: &Run, key: &str) -> PathBuf {
-    run.team.job_dir().join(format!("{key}.json"))
+pub(crate) fn record_file(run: &Run, key: &str) -> DurableFile<Record> {
+    DurableFile::new(run.team.job_dir().join(format!("{key}.json")))
 }
 
 impl Run {
     /// Keeps new tasks out of every worktree that has work in it, even if its task has been deleted.
     pub(crate) fn reserve_used_worktrees(&self) {
-        let files = std::fs::read_dir(self.team.job_dir()).into_iter().flatten().flatten();
-        let records = files.filter_map(|file| state_file::read::<Record>(&file.path()).ok().flatten());
+        let files = state_file::list(&self.team.job_dir()).into_iter();
+        let records = files.filter_map(|file| DurableFile::<Record>::new(file).read().ok().flatten());
 
         for number in records.filter_map(|record| record.worktree) {
             self.pool.take_over(number);

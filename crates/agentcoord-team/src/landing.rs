@@ -82,7 +82,12 @@ impl Job<'_> {
                 self.record.is_conflict_untouched = !is_midway;
                 self.send_back_conflicts(&conflicts)
             }
-            Err(error @ (LandError::Coordination(_) | LandError::Caller(_) | LandError::Git(_))) => Err(error.into()),
+            Err(
+                error @ (LandError::Coordination(_)
+                | LandError::Caller(_)
+                | LandError::Git(_)
+                | LandError::StateFile(_)),
+            ) => Err(error.into()),
             Ok(Plan::OnlyWait(error)) | Err(error) => self.send_back("the branch can't land", &error.to_string()),
         }
     }

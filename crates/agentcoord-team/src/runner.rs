@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::job::{Job, record_path};
+use crate::job::{Job, record_file};
 use crate::landing::Next;
 use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::run::{Release, Run, pause_after};
@@ -161,7 +161,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
     let mut landings = Vec::new();
 
     let mut tasks = run.list_tasks(&[]).await?;
-    tasks.retain(|task| record_path(run, &task.key).exists());
+    tasks.retain(|task| record_file(run, &task.key).path().exists());
 
     for task in tasks {
         // Whatever it was snoozed for may be over. This fails if its time has just come.

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord_git::{CommitId, branch_ref, state_file};
+use agentcoord_git::{CommitId, branch_ref};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
-use crate::job::{Record, record_path};
+use crate::job::record_file;
 use crate::questions::{is_waiting_for_answer, list_questions};
 use crate::run::Run;
 
@@ -77,7 +77,7 @@ impl Run {
         for task in &listed {
             let own = self.branch_of(&task.key);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
-            let record: Record = state_file::read(&record_path(self, &task.key))?.unwrap_or_default();
+            let record = record_file(self, &task.key).read()?.unwrap_or_default();
 
             tasks.push(TaskSummary {
                 task: task.into(),

@@ -2,11 +2,10 @@
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 
-pub mod cache_file;
 pub mod duration;
 pub mod environment;
 pub mod escape;
 pub mod priority;
-pub mod private_file;
+pub mod state_file;
 pub mod suggest;
 pub mod timestamp;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 
 use crate::queue::BuildQueue;
 
@@ -15,11 +15,15 @@ const MAX_REMEMBERED_CHECKOUTS: usize = 500;
 impl BuildQueue<'_> {
     /// Returns the number of the slot called `name` that this checkout had last.
     pub(super) fn last_slot(self, name: &str) -> Option<usize> {
-        self.update_last_slots(|slots| slots.get(&self.settings.root)?.get(name).copied())
+        self.last_slots_file()
+            .read()
+            .get(&self.settings.root)?
+            .get(name)
+            .copied()
     }
 
     pub(super) fn remember_slot(self, name: &str, number: usize) {
-        self.update_last_slots(|slots| {
+        self.last_slots_file().update(|slots| {
             // Worktrees come and go. Forgetting all of them only costs some servers their port, once.
             if slots.len() > MAX_REMEMBERED_CHECKOUTS {
                 slots.clear();
@@ -30,7 +34,7 @@ impl BuildQueue<'_> {
         });
     }
 
-    fn update_last_slots<T>(self, change: impl FnOnce(&mut LastSlots) -> T) -> T {
-        cache_file::update(&self.settings.machine_dir().join("last-slots"), change)
+    fn last_slots_file(self) -> CacheFile<LastSlots> {
+        CacheFile::new(self.settings.machine_dir().join("last-slots"))
     }
 }

@@ -1,12 +1,10 @@
 //! The state file that lists the running keepers, with their slots and the commands they hold them for.
 
-use std::path::PathBuf;
-
 use agentcoord::Permit;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
 use agentcoord::process::{self, Liveness};
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::watch::WatchedCommand;
@@ -57,15 +55,11 @@ impl BuildQueue<'_> {
 
 /// The list of running keepers.
 #[derive(Clone)]
-pub(super) struct Registry {
-    path: PathBuf,
-}
+pub(super) struct Registry(CacheFile<Vec<KeeperEntry>>);
 
 impl Registry {
     pub(super) fn new(queue: BuildQueue<'_>) -> Self {
-        Self {
-            path: queue.settings.machine_dir().join("turns"),
-        }
+        Self(CacheFile::new(queue.settings.machine_dir().join("turns")))
     }
 
     /// Adds this process's entry, or replaces it.
@@ -102,7 +96,7 @@ impl Registry {
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Vec<KeeperEntry>) -> T) -> T {
-        cache_file::update(&self.path, |entries: &mut Vec<KeeperEntry>| {
+        self.0.update(|entries| {
             // A keeper that was killed hasn't removed its entry.
             entries.retain(|entry| process::is_alive(&entry.keeper) == Liveness::Alive);
             change(entries)

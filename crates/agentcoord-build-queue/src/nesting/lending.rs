@@ -13,8 +13,8 @@ use agentcoord::core::store::Backend;
 use agentcoord::process::{self, Liveness};
 use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::LOCK;
-use agentcoord_util::cache_file;
 use agentcoord_util::environment::Environment;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::enclosing::HeldSlot;
@@ -106,9 +106,7 @@ impl<'a> BuildQueue<'a> {
     }
 
     fn update_offers<T>(self, change: impl FnOnce(&mut Vec<Offer>) -> T) -> T {
-        let path = self.settings.machine_dir().join("loans");
-
-        cache_file::update(&path, |offers: &mut Vec<Offer>| {
+        CacheFile::new(self.settings.machine_dir().join("loans")).update(|offers: &mut Vec<Offer>| {
             // A lender that was killed hasn't withdrawn its offer.
             offers.retain(|offer| process::is_alive(&offer.lender) == Liveness::Alive);
             change(offers)

@@ -3,8 +3,9 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree, state_file};
+use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 use agentcoord_system::files;
+use agentcoord_util::state_file::DurableFile;
 use serde::{Deserialize, Serialize};
 
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
@@ -18,7 +19,9 @@ use super::tracked::TrackedFiles;
 use super::variables::{Overrides, choose_overrides};
 use crate::error::{CheckError, Result};
 
-const INVENTORY_FILE: &str = "inventory.json";
+fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
+    DurableFile::new(worktree.git_dir.join("inventory.json"))
+}
 /// Smaller files are simply copied again each time.
 const MIN_KEPT_FILE_BYTES: u64 = 1 << 20;
 /// A setup that takes this long is worth skipping.
@@ -58,8 +61,7 @@ impl Filling {
         settings: &ScratchSettings,
         interrupt: &Interrupt,
     ) -> Result<Self> {
-        let inventory_file = worktree.git_dir.join(INVENTORY_FILE);
-        let previous: Inventory = state_file::read(&inventory_file)?.unwrap_or_default();
+        let previous = inventory_file(worktree).read()?.unwrap_or_default();
         let entries = checkout.git.list_tree(contents.tree)?;
         let tracked = TrackedFiles::new(checkout, worktree, purpose, settings, entries);
         let relocator = Relocator::new(checkout, &worktree.root);
@@ -109,7 +111,7 @@ impl Filling {
             sources,
             installation,
         };
-        state_file::write(&inventory_file, &inventory)?;
+        inventory_file(worktree).write(&inventory)?;
 
         Ok(Self {
             settings: settings.clone(),
@@ -150,10 +152,7 @@ impl Filling {
         paths.retain(|path| !ignored::is_cache(&self.settings, path) && !provided.contains(path));
 
         self.inventory.installation = Some(Installation::record(root, inputs, paths));
-        Ok(state_file::write(
-            &worktree.git_dir.join(INVENTORY_FILE),
-            &self.inventory,
-        )?)
+        Ok(inventory_file(worktree).write(&self.inventory)?)
     }
 }
 

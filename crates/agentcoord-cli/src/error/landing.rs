@@ -8,6 +8,7 @@ use agentcoord_hooks::install::detect_setup;
 use agentcoord_land::LandError;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::quote_excerpt;
+use agentcoord_util::state_file::StateFileError;
 use serde_json::json;
 
 use super::CliError;
@@ -73,15 +74,20 @@ impl From<GitError> for CliError {
                 code: "FAILED",
                 ..failure
             },
-            GitError::DamagedState { path, .. } => Self {
-                code: "FAILED",
-                ..failure
-            }
-            .next(
+            _ => failure,
+        }
+    }
+}
+
+impl From<StateFileError> for CliError {
+    fn from(error: StateFileError) -> Self {
+        let failure = Self::with_output(Exit::Failed, "FAILED", &error.to_string());
+        match error {
+            StateFileError::Damaged(path, _) => failure.next(
                 "your branches are safe; move the file aside to start over",
                 format!("mv {0} {0}.bad", path.display()),
             ),
-            _ => failure,
+            StateFileError::Io(..) => failure,
         }
     }
 }
@@ -92,6 +98,7 @@ impl From<CheckError> for CliError {
 
         match error {
             CheckError::Git(error) => error.into(),
+            CheckError::StateFile(error) => error.into(),
             CheckError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
             CheckError::UnpublishedSubmodule { .. } => Self::new(Exit::Refused, "REFUSED", message),
             CheckError::NeedsSetup { path, root, .. } => {
@@ -119,6 +126,7 @@ impl From<LandError> for CliError {
 
         match error {
             LandError::Git(error) => error.into(),
+            LandError::StateFile(error) => error.into(),
             LandError::Coordination(error) => error.into(),
             LandError::Check(error) => error.into(),
             LandError::Caller(error) => error.into(),

@@ -2,34 +2,30 @@
 //!
 //! This is only a cache, and the merge queue never reads it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_check::Recipe;
 use agentcoord_git::TreeId;
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 
 const MAX_PASSES: usize = 100;
 
 /// The latest passes in all of a repository's checkouts.
 #[derive(Debug)]
-pub(super) struct PassCache {
-    file: PathBuf,
-}
+pub(super) struct PassCache(CacheFile<Vec<String>>);
 
 impl PassCache {
     /// `common_dir` is the git directory that the repository's worktrees share.
     pub(super) fn new(common_dir: &Path) -> Self {
-        Self {
-            file: common_dir.join("agentcoord/passed"),
-        }
+        Self(CacheFile::new(common_dir.join("agentcoord/passed")))
     }
 
     pub(super) fn contains(&self, tree: &TreeId, recipe: &Recipe) -> bool {
-        cache_file::read::<Vec<String>>(&self.file).contains(&pass_key(tree, recipe))
+        self.0.read().contains(&pass_key(tree, recipe))
     }
 
     pub(super) fn insert(&self, tree: &TreeId, recipe: &Recipe) {
-        cache_file::update(&self.file, |passes: &mut Vec<String>| {
+        self.0.update(|passes| {
             passes.push(pass_key(tree, recipe));
             passes.drain(..passes.len().saturating_sub(MAX_PASSES));
         });

@@ -10,8 +10,8 @@ use agentcoord::outcome::Refusal;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};
-use agentcoord_util::cache_file;
 use agentcoord_util::escape::mention;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::objection::Objection;
@@ -60,7 +60,7 @@ pub(crate) fn check_git_ownership(agent: &Agent, changes: &RepoChanges, state_di
         return None;
     }
 
-    let ownership: Ownership = cache_file::read(&ownership_file(state_dir));
+    let ownership = ownership_file(state_dir).read();
     let conversation = &agent.conversation;
     let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
     let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
@@ -104,7 +104,7 @@ pub(crate) fn record_git_ownership(agent: &Agent, state_dir: &Path, command: &st
     let is_own = |name: &str| name == agent.name || name == agent.lead.0;
     commits.retain(|commit| credits.find_by_id(&commit.id).is_none_or(is_own));
 
-    cache_file::update(&ownership_file(state_dir), |ownership: &mut Ownership| {
+    ownership_file(state_dir).update(|ownership| {
         // A command that overlapped with this one may have seen its commit first.
         for id in made_since(&commits, started_at).filter(|id| credits.find_by_id(id).is_some()) {
             ownership.commits.retain(|(known, _)| known != id);
@@ -115,8 +115,8 @@ pub(crate) fn record_git_ownership(agent: &Agent, state_dir: &Path, command: &st
     });
 }
 
-fn ownership_file(state_dir: &Path) -> PathBuf {
-    state_dir.join("git-state")
+fn ownership_file(state_dir: &Path) -> CacheFile<Ownership> {
+    CacheFile::new(state_dir.join("git-state"))
 }
 
 impl Ownership {

@@ -13,7 +13,6 @@ use agentcoord::core::agent::Agent;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
-use agentcoord::notes;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord_caller::{Invocation, NoticeLog};
@@ -21,9 +20,9 @@ use agentcoord_git::RepoPath;
 use agentcoord_git::trial_merge::find_conflicts;
 use agentcoord_land::{AutoMergeScope, would_auto_merge};
 use agentcoord_system::signals;
-use agentcoord_util::cache_file;
 use agentcoord_util::environment::Environment;
 use agentcoord_util::escape::mention;
+use agentcoord_util::state_file::{self, CacheFile};
 use serde::{Deserialize, Serialize};
 
 use super::open_changes::{Editors, OpenChange};
@@ -40,6 +39,8 @@ pub const TRIAL_MERGE_FLAG: &str = "--merge";
 
 /// The shortest time between two trial merges of the same checkouts.
 const MERGE_INTERVAL_MS: u64 = 60_000;
+
+type PairFile = CacheFile<CheckoutPair>;
 
 /// Two checkouts in which agents have locked the same files, as stored in the state directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -77,8 +78,8 @@ pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path
     roots.sort();
     let digest = sha256(&roots.map(|root| root.as_os_str().as_encoded_bytes()).join(&0));
 
-    let pair_file = state_dir.join(MERGES_DIRECTORY_NAME).join(&digest[..32]);
-    cache_file::update(&pair_file, |pair: &mut CheckoutPair| {
+    let pair_file = PairFile::new(state_dir.join(MERGES_DIRECTORY_NAME).join(&digest[..32]));
+    pair_file.update(|pair| {
         pair.roots = roots.map(Path::to_owned);
         pair.files.insert(path.to_string());
     });
@@ -86,10 +87,9 @@ pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path
 
 /// Starts a trial merge with each other checkout in which one of these files is also being changed.
 pub(crate) fn start_trial_merges(state_dir: &Path, root: &Path, paths: &BTreeSet<LockPath>, executable: Option<&Path>) {
-    for pair_file in notes::all(&state_dir.join(MERGES_DIRECTORY_NAME)) {
-        let is_scheduled = cache_file::update(&pair_file, |pair: &mut CheckoutPair| {
-            pair.is_affected_by(root, paths) && pair.schedule_merge(file_clock_now())
-        });
+    for pair_file in state_file::list(&state_dir.join(MERGES_DIRECTORY_NAME)) {
+        let is_scheduled = PairFile::new(&pair_file)
+            .update(|pair| pair.is_affected_by(root, paths) && pair.schedule_merge(file_clock_now()));
 
         if is_scheduled && let Some(executable) = executable {
             spawn_trial_merge(executable, &pair_file);
@@ -119,7 +119,7 @@ fn spawn_trial_merge(executable: &Path, pair_file: &Path) {
 /// Runs the trial merge that a hook has scheduled in `pair_file`, and leaves a warning for both agents in each
 /// conflict. It first sleeps until the merge is due, for up to a minute.
 pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<(), HookError> {
-    let Some(CheckoutPair { roots, files, .. }) = wait_until_due(pair_file) else {
+    let Some(CheckoutPair { roots, files, .. }) = wait_until_due(&PairFile::new(pair_file)) else {
         return Ok(());
     };
 
@@ -188,13 +188,12 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
 }
 
 /// Returns the pair as it is after the wait, or `None` if its repository has been deleted in the meantime.
-fn wait_until_due(pair_file: &Path) -> Option<CheckoutPair> {
-    let pair: CheckoutPair = cache_file::read(pair_file);
+fn wait_until_due(pair_file: &PairFile) -> Option<CheckoutPair> {
+    let pair = pair_file.read();
     let delay = pair.merge_at.saturating_sub(file_clock_now()).min(MERGE_INTERVAL_MS);
     std::thread::sleep(Duration::from_millis(delay));
 
-    // Reading would create the file and its directories again.
-    pair_file.exists().then(|| cache_file::read(pair_file))
+    pair_file.read_existing()
 }
 
 /// Pairs the changes that unrelated agents have made to the same file on the two sides.

@@ -1,9 +1,9 @@
 //! Records when hooks were last called and what went wrong, for `doctor`. A hook never fails, so it has no other way to
 //! report a problem.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::file_times::file_clock_now;
@@ -56,12 +56,12 @@ impl CallLog {
     /// Reads the log of one source.
     #[must_use]
     pub fn read(state_dir: &Path, source: CallSource) -> Self {
-        cache_file::read(&log_path(state_dir, source))
+        log_file(state_dir, source).read()
     }
 
     /// Records a call, and the problem that it ran into, if any.
     pub fn record(state_dir: &Path, source: CallSource, problem: Option<String>) {
-        cache_file::update(&log_path(state_dir, source), |log: &mut Self| {
+        log_file(state_dir, source).update(|log| {
             let at = file_clock_now();
             log.last_call_at = at;
 
@@ -73,15 +73,15 @@ impl CallLog {
 
     /// Forgets all calls from one source.
     pub fn clear(state_dir: &Path, source: CallSource) {
-        cache_file::update(&log_path(state_dir, source), |log: &mut Self| *log = Self::default());
+        log_file(state_dir, source).update(|log| *log = Self::default());
     }
 }
 
-fn log_path(state_dir: &Path, source: CallSource) -> PathBuf {
+fn log_file(state_dir: &Path, source: CallSource) -> CacheFile<CallLog> {
     let name = match source {
         CallSource::CodingAgent(integration) => integration.name,
         CallSource::Doctor => "checked",
         CallSource::Unknown => "unknown",
     };
-    state_dir.join("hook-calls").join(name)
+    CacheFile::new(state_dir.join("hook-calls").join(name))
 }

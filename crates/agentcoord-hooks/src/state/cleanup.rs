@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agentcoord::core::ids::Id;
-use agentcoord::notes::{self, Note};
-use agentcoord_util::{cache_file, duration};
+use agentcoord_util::duration;
+use agentcoord_util::state_file::{self, CacheFile, LockedFile};
 
 use super::conversation::{self, ConversationState};
 use super::editors;
@@ -36,7 +36,7 @@ const RETENTION_BY_DIRECTORY: [(&str, Duration); 3] = [
 /// Deletes some of the expired files. Each call starts somewhere else, so that all of them are reached in the end.
 pub(crate) fn sweep(state_dir: &Path) {
     for (directory, retention) in RETENTION_BY_DIRECTORY {
-        let mut files = notes::all(&state_dir.join(directory));
+        let mut files = state_file::list(&state_dir.join(directory));
 
         let offset = duration::now_millis() % (files.len() as u64).max(1);
         files.rotate_left(usize::try_from(offset).unwrap_or_default());
@@ -51,13 +51,13 @@ pub(crate) fn sweep(state_dir: &Path) {
 /// Returns the number of conversations whose state was deleted.
 pub fn prune_hook_state(state_dir: &Path, older_than: Duration, live_sessions: &BTreeSet<Id>) -> usize {
     for directory in [editors::DIRECTORY_NAME, MERGES_DIRECTORY_NAME] {
-        for file in notes::all(&state_dir.join(directory)) {
+        for file in state_file::list(&state_dir.join(directory)) {
             remove_if_idle(&file, EDIT_RETENTION);
         }
     }
 
     let prune_conversation = |file: &PathBuf| {
-        let state: ConversationState = cache_file::read(file);
+        let state: ConversationState = CacheFile::new(file).read();
         let mut sessions = state.session.iter().chain(&state.subagents);
 
         if sessions.any(|session| live_sessions.contains(session)) {
@@ -69,7 +69,7 @@ pub fn prune_hook_state(state_dir: &Path, older_than: Duration, live_sessions: &
             remove_if_idle(file, CONVERSATION_RETENTION)
         }
     };
-    let files = notes::all(&state_dir.join(conversation::DIRECTORY_NAME));
+    let files = state_file::list(&state_dir.join(conversation::DIRECTORY_NAME));
     files.into_iter().filter(prune_conversation).count()
 }
 
@@ -79,9 +79,9 @@ fn remove_if_idle(file: &Path, period: Duration) -> bool {
     }
 
     // A hook may have written to the file while we waited for it. One that can't be opened is left for next time.
-    match Note::open(file) {
-        Ok(note) if is_idle_for(file, period) => {
-            note.remove();
+    match LockedFile::open(file) {
+        Ok(locked) if is_idle_for(file, period) => {
+            locked.remove();
             true
         }
         _ => false,
@@ -103,7 +103,7 @@ mod tests {
     }
 
     fn list_conversations(state_dir: &Path) -> Vec<PathBuf> {
-        notes::all(&state_dir.join(conversation::DIRECTORY_NAME))
+        state_file::list(&state_dir.join(conversation::DIRECTORY_NAME))
     }
 
     fn make_all_old(state_dir: &Path) {

@@ -5,14 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::ops::Deref;
+use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
-use agentcoord::notes::{self, Note};
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::{self, CacheFile, LockedFile};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
@@ -25,8 +25,14 @@ pub(super) const DIRECTORY_NAME: &str = "hooks";
 
 /// The file that holds a [`ConversationState`].
 #[derive(Clone, Debug)]
-pub(crate) struct StateFile {
-    path: PathBuf,
+pub(crate) struct StateFile(CacheFile<ConversationState>);
+
+impl Deref for StateFile {
+    type Target = CacheFile<ConversationState>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
 }
 
 impl StateFile {
@@ -35,46 +41,25 @@ impl StateFile {
     }
 
     pub(super) fn named(state_dir: &Path, name: &str) -> Self {
-        let path = state_dir.join(DIRECTORY_NAME).join(name);
-        Self { path }
+        Self(CacheFile::new(state_dir.join(DIRECTORY_NAME).join(name)))
     }
 
     pub(crate) fn name(&self) -> String {
-        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        let name = self.path().file_name().unwrap_or_default();
+        name.to_string_lossy().into_owned()
     }
 
     /// Lists the conversations on this host that have been active within `period`. This looks at every state file, so
     /// use an [`Editor`](super::editors::Editor) where there is one.
     pub(crate) fn list_active(state_dir: &Path, period: Duration) -> impl Iterator<Item = Self> + use<> {
-        notes::all(&state_dir.join(DIRECTORY_NAME))
+        state_file::list(&state_dir.join(DIRECTORY_NAME))
             .into_iter()
             .filter(move |path| !is_idle_for(path, period))
-            .map(|path| Self { path })
+            .map(|path| Self(CacheFile::new(path)))
     }
 
     pub(crate) fn exists(&self) -> bool {
-        self.path.exists()
-    }
-
-    /// Reads the state. This creates the file if it's missing.
-    pub(crate) fn read(&self) -> ConversationState {
-        cache_file::read(&self.path)
-    }
-
-    /// Changes the state. Other hooks wait in the meantime, so `change` has to be quick.
-    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut ConversationState) -> T) -> T {
-        cache_file::update(&self.path, change)
-    }
-
-    /// Like [`update`](Self::update), but keeps the conversation's hooks waiting until the returned file is dropped.
-    /// Returns `None` if the change can't be stored.
-    pub(crate) fn update_and_hold<T>(&self, change: impl FnOnce(&mut ConversationState) -> T) -> Option<(T, Note)> {
-        let mut file = Note::open(&self.path).ok()?;
-        let mut state = serde_json::from_str(&file.read().ok()?).unwrap_or_default();
-
-        let result = change(&mut state);
-        file.write(&serde_json::to_string(&state).ok()?).ok()?;
-        Some((result, file))
+        self.path().exists()
     }
 
     /// Records that the model is being told about `topic`. Returns false if it already has been.
@@ -90,12 +75,12 @@ impl StateFile {
             pending: Vec<String>,
         }
 
-        !cache_file::read::<OnlyPending>(&self.path).pending.is_empty()
+        !CacheFile::<OnlyPending>::new(self.path()).read().pending.is_empty()
     }
 
     pub(crate) fn remove(&self) {
         // A file that can't be opened already counts as empty.
-        if let Ok(file) = Note::open(&self.path) {
+        if let Ok(file) = LockedFile::open(self.path()) {
             file.remove();
         }
     }

@@ -9,7 +9,7 @@ use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
 use agentcoord_git::{CommitId, raw_path};
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::conversation::StateFile;
@@ -57,23 +57,16 @@ pub(crate) fn are_related(owner: &str, other: &str) -> bool {
 
 /// The file that lists the editors of one path, oldest first.
 #[derive(Debug)]
-pub(crate) struct EditorsFile {
-    path: PathBuf,
-}
+pub(crate) struct EditorsFile(CacheFile<Vec<Editor>>);
 
 impl EditorsFile {
     pub(crate) fn new(state_dir: &Path, file: &LockPath) -> Self {
         let name = &sha256(file.as_str().as_bytes())[..32];
-        let path = state_dir.join(DIRECTORY_NAME).join(name);
-        Self { path }
+        Self(CacheFile::new(state_dir.join(DIRECTORY_NAME).join(name)))
     }
 
     pub(crate) fn read(&self) -> Vec<Editor> {
-        // Reading would create the file.
-        if !self.path.exists() {
-            return Vec::new();
-        }
-        cache_file::read(&self.path)
+        self.0.read_existing().unwrap_or_default()
     }
 
     /// Adds an editor in place of the checkout's previous one, and returns the editors in other checkouts.
@@ -92,6 +85,6 @@ impl EditorsFile {
     }
 
     pub(crate) fn update<T>(&self, change: impl FnOnce(&mut Vec<Editor>) -> T) -> T {
-        cache_file::update(&self.path, change)
+        self.0.update(change)
     }
 }

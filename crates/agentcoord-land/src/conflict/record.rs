@@ -1,9 +1,8 @@
 //! What we remember about a rebase or merge that we started, from one `land` to the next.
 
-use std::path::PathBuf;
-
-use agentcoord_git::{Checkout, CommitId, Operation, branch_ref, state_file};
+use agentcoord_git::{Checkout, CommitId, Operation, branch_ref};
 use agentcoord_system::files;
+use agentcoord_util::state_file::{self, DurableFile};
 use serde::{Deserialize, Serialize};
 
 use super::stop::Stop;
@@ -50,7 +49,7 @@ impl Record {
     /// Loads the record if its operation is still open, or the agent has finished it by hand.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
         adopt_legacy(checkout)?;
-        let Some(mut record) = state_file::read::<Self>(&path(checkout))? else {
+        let Some(mut record) = record_file(checkout).read()? else {
             return Ok(None);
         };
 
@@ -105,12 +104,12 @@ impl Record {
     }
 
     pub(crate) fn remove(checkout: &Checkout) -> Result<()> {
-        Ok(state_file::remove(&path(checkout))?)
+        Ok(state_file::remove(record_file(checkout).path())?)
     }
 
     pub(super) fn save(&self, checkout: &Checkout) -> Result<()> {
         checkout.private_dir("")?;
-        Ok(state_file::write(&path(checkout), self)?)
+        Ok(record_file(checkout).write(self)?)
     }
 
     /// Claims the operation that's in progress as ours.
@@ -135,8 +134,8 @@ impl Record {
     }
 }
 
-fn path(checkout: &Checkout) -> PathBuf {
-    checkout.git_dir.join("agentcoord/conflict.json")
+fn record_file(checkout: &Checkout) -> DurableFile<Record> {
+    DurableFile::new(checkout.git_dir.join("agentcoord/conflict.json"))
 }
 
 /// Includes the file's time, because someone could abort our merge and start their own with the same commit.

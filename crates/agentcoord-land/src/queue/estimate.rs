@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::ids::Id;
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 
 use crate::submission::{State, Submission};
 
@@ -20,14 +20,14 @@ const MAX_OVERRUN: u32 = 3;
 const OVERDUE_DIVISOR: u32 = 10;
 const MIN_ESTIMATE: Duration = Duration::from_secs(1);
 
-const DURATIONS_FILE: &str = "check-durations";
-
 /// The durations of the latest checks for each target, oldest first.
-type Durations = BTreeMap<String, Vec<Duration>>;
+fn durations_file(queue_dir: &Path) -> CacheFile<BTreeMap<String, Vec<Duration>>> {
+    CacheFile::new(queue_dir.join("check-durations"))
+}
 
 /// Remembers how long a check took to pass. Failed checks often stop early, so they aren't counted.
 pub(super) fn record_duration(queue_dir: &Path, target: &str, duration: Duration) {
-    cache_file::update(&queue_dir.join(DURATIONS_FILE), |durations: &mut Durations| {
+    durations_file(queue_dir).update(|durations| {
         let recent = durations.entry(target.to_owned()).or_default();
         recent.push(duration);
         recent.drain(..recent.len().saturating_sub(MAX_SAMPLES));
@@ -36,7 +36,7 @@ pub(super) fn record_duration(queue_dir: &Path, target: &str, duration: Duration
 
 /// Returns the median duration of a target's recent checks, if it has had any.
 pub(super) fn typical_duration(queue_dir: &Path, target: &str) -> Option<Duration> {
-    let mut recent = cache_file::read::<Durations>(&queue_dir.join(DURATIONS_FILE)).remove(target)?;
+    let mut recent = durations_file(queue_dir).read().remove(target)?;
     recent.sort();
     recent.get(recent.len() / 2).copied()
 }

@@ -10,9 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Id;
-use agentcoord_git::{Checkout, raw_path, state_file};
+use agentcoord_git::{Checkout, raw_path};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
+use agentcoord_util::state_file::DurableFile;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{LandError, Result};
@@ -136,8 +137,12 @@ impl Queue {
         self.dir_of(id).join(format!("check-{}.log", &key[..8]))
     }
 
+    fn file(&self) -> DurableFile<Contents> {
+        DurableFile::new(self.dir.join("submissions.json"))
+    }
+
     pub(crate) fn read(&self) -> Result<Contents> {
-        Ok(state_file::read(&self.dir.join("submissions.json"))?.unwrap_or_default())
+        Ok(self.file().read()?.unwrap_or_default())
     }
 
     /// Changes the state. Every other landing waits in the meantime, so `change` must be quick.
@@ -148,7 +153,7 @@ impl Queue {
         let mut contents = before.clone();
         let result = change(&mut contents);
         if contents != before {
-            state_file::write(&self.dir.join("submissions.json"), &contents)?;
+            self.file().write(&contents)?;
             self.wake_workers();
         }
         Ok(result)

@@ -3,11 +3,11 @@
 //! They're cached in the checkout's own git directory. A worktree that's created later needs a full install anyway, so
 //! it starts with none.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_git::{Checkout, CommitId, Git, checkout_roots, git_dir_of, read_head};
-use agentcoord_util::cache_file;
 use agentcoord_util::duration::now_millis;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::installs::{Install, find_installs};
@@ -84,7 +84,7 @@ fn try_record(checkout: &Checkout, submission: &Submission, [base, commit]: [&Co
             continue;
         }
 
-        cache_file::update(&cache_path(&root), |changes: &mut Vec<Change>| {
+        changes_file(&root).update(|changes| {
             changes.retain(|known| known.commit != change.commit);
             changes.push(change.clone());
             changes.drain(..changes.len().saturating_sub(MAX_CHANGES));
@@ -98,14 +98,10 @@ fn try_record(checkout: &Checkout, submission: &Submission, [base, commit]: [&Co
 ///
 /// Hooks call this often, so it starts git only if there's such a change and `HEAD` has moved.
 pub fn announce_reinstall(root: &Path, reader: &Reader, show: impl FnOnce(&ReinstallNotice) -> bool) {
-    // Reading would create the file.
-    let path = cache_path(root);
-    if !path.exists() {
-        return;
-    }
+    let file = changes_file(root);
+    let Some(mut news) = file.read_existing() else { return };
 
     let now = now_millis();
-    let mut news: Vec<Change> = cache_file::read(&path);
     news.retain(|change| change.is_news_to(reader, now));
     let Some(head) = read_head(root) else { return };
     news.retain(|change| change.absent_from.as_ref() != Some(&head));
@@ -118,7 +114,7 @@ pub fn announce_reinstall(root: &Path, reader: &Reader, show: impl FnOnce(&Reins
     let is_among = |group: &[&Change], change: &Change| group.iter().any(|other| other.commit == change.commit);
 
     // The notice is shown under the file's lock, so that two hooks of one agent can't both show it.
-    cache_file::update(&path, |changes: &mut Vec<Change>| {
+    file.update(|changes| {
         for change in changes.iter_mut() {
             if is_among(&absent, change) {
                 change.absent_from = Some(head.clone());
@@ -149,8 +145,8 @@ fn includes(git: &Git, head: &CommitId, commit: &CommitId) -> bool {
     head == commit || git.is_ancestor(commit, head).unwrap_or(false)
 }
 
-fn cache_path(root: &Path) -> PathBuf {
-    git_dir_of(root).join("agentcoord/dependency-changes")
+fn changes_file(root: &Path) -> CacheFile<Vec<Change>> {
+    CacheFile::new(git_dir_of(root).join("agentcoord/dependency-changes"))
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::time::Duration;
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::store::Backend;
 use agentcoord_core::{Result, boxed};
-use agentcoord_fs::notes::Note;
 use agentcoord_system::machine::file_clock;
+use agentcoord_util::state_file::LockedFile;
 
 use super::Connection;
 use crate::spelling::Spelling;
@@ -52,7 +52,7 @@ impl Connection {
         }
 
         // Other processes wait until this is dropped.
-        let mut state_file = Note::open(&self.config().state_dir.join(RECENT_FILE))?;
+        let mut state_file = LockedFile::open(&self.config().state_dir.join(RECENT_FILE))?;
         let now = file_clock().as_secs();
         let mut recent = parse_recent(&state_file.read()?, now);
 

@@ -7,7 +7,8 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::sessions::LeaderLock;
-use agentcoord_util::{cache_file, duration};
+use agentcoord_util::duration;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::retention;
@@ -82,8 +83,8 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
     let retention = Duration::from_millis(connection.config().retention.older_than);
     let prune_interval = retention.clamp(UPKEEP_INTERVAL, PRUNE_INTERVAL);
 
-    let schedule_file = namespace.upkeep_file();
-    let (should_seal, should_prune) = cache_file::update(schedule_file, |last: &mut Schedule| {
+    let schedule_file = CacheFile::<Schedule>::new(namespace.upkeep_file());
+    let (should_seal, should_prune) = schedule_file.update(|last| {
         (
             take_if_due(&mut last.sealed_at, UPKEEP_INTERVAL),
             take_if_due(&mut last.pruned_at, prune_interval),
@@ -101,7 +102,7 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
     while should_prune && prune_step(connection).await? {
         if started.elapsed() >= UPKEEP_BUDGET {
             // Let the next call carry on.
-            cache_file::update(schedule_file, |last: &mut Schedule| last.pruned_at = 0);
+            schedule_file.update(|last| last.pruned_at = 0);
             break;
         }
     }

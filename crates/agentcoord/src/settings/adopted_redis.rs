@@ -3,10 +3,10 @@
 //! That variable often points to the database of the application being worked on, so it may not be meant for us.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_redis::RedisUrl;
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use crate::config::BackendChoice;
@@ -27,7 +27,7 @@ pub enum Channel {
 }
 
 /// The most visible notice so far.
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Announcement {
     url: String,
     channel: Channel,
@@ -38,7 +38,7 @@ struct Announcement {
 pub struct AdoptedRedis {
     /// The URL, without its password.
     url: String,
-    state_file: PathBuf,
+    state_file: CacheFile<Option<Announcement>>,
 }
 
 impl AdoptedRedis {
@@ -52,17 +52,15 @@ impl AdoptedRedis {
         Some(Self {
             // An invalid URL is reported when connecting.
             url: RedisUrl::parse(url).ok()?.to_string(),
-            state_file: state_dir.join("adopted-redis"),
+            state_file: CacheFile::new(state_dir.join("adopted-redis")),
         })
     }
 
     /// Returns whether the notice has already appeared on this channel, or on a more visible one.
     #[must_use]
     pub fn was_announced(&self, channel: Channel) -> bool {
-        // Reading would create the file, along with the state directory.
-        self.state_file.exists()
-            && cache_file::read::<Option<Announcement>>(&self.state_file)
-                .is_some_and(|last| last.url == self.url && last.channel >= channel)
+        let last = self.state_file.read_existing().flatten();
+        last.is_some_and(|last| last.url == self.url && last.channel >= channel)
     }
 
     /// Calls `announce`, unless the notice has already appeared. The callback returns whether it actually showed it.
@@ -72,7 +70,8 @@ impl AdoptedRedis {
         }
 
         let url = self.url.clone();
-        cache_file::update(&self.state_file, |last| *last = Some(Announcement { url, channel }));
+        self.state_file
+            .update(|last| *last = Some(Announcement { url, channel }));
     }
 
     /// Logs the notice as a warning, unless it has already appeared.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use agentcoord_core::op::sha256;
 use agentcoord_util::environment::Environment;
-use agentcoord_util::private_file;
+use agentcoord_util::state_file;
 
 use super::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 use super::file::SettingsFile;
@@ -157,7 +157,7 @@ impl Trust {
         let lines = format!("{everything}\n{without_setup}\n{setup_only}\n{without_commands}");
 
         let stored = match &self.approvals_file {
-            Some(path) => private_file::append_line(path, &lines),
+            Some(path) => state_file::append_private(path, &lines),
             None => Err(io::Error::other("neither HOME nor XDG_STATE_HOME is set")),
         };
         stored.map_err(|cause| SettingsError::ApprovalNotStored(Arc::new(cause)))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::outcome::LandingResult;
-use agentcoord_util::cache_file;
+use agentcoord_util::state_file::CacheFile;
 use serde_json::{Value, json};
 
 use super::{add_task, landing, texts};
@@ -40,7 +40,7 @@ fn branches_wait_get_checked_and_fail_until_they_are_fixed() {
     // An estimate needs an earlier check to go by, and one that was slow enough not to be overtaken by this test.
     let durations = json!({"main": [Duration::from_secs(600)]});
     let file = project.path("repo/.git/agentcoord/land/check-durations");
-    cache_file::update(&file, |stored: &mut Value| *stored = durations);
+    CacheFile::new(file).update(|stored: &mut Value| *stored = durations);
     browser.find("//ol/li[1][contains(., 'Checking for')][contains(., 'm left')]");
     browser.find("//ol/li[2][contains(., 'Waiting, about')]");
     assert_nothing_is_wider_than_the_screen(&browser);

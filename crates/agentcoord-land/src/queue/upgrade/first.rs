@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::notes;
-use agentcoord_git::{Checkout, CommitId, RepoPath, checkout_roots, git_dir_of, state_file};
+use agentcoord_git::{Checkout, CommitId, RepoPath, checkout_roots, git_dir_of};
+use agentcoord_util::state_file::{self, DurableFile};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -68,7 +68,7 @@ enum Outcome {
 }
 
 pub(super) fn list_workers(queue: &Queue, checkout: &Checkout) -> Vec<OlderWorker> {
-    if !notes::is_open(&outcome_file(&checkout.root)) {
+    if !state_file::is_open(&outcome_file(&checkout.root)) {
         return Vec::new();
     }
 
@@ -104,7 +104,7 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
     let mut has_worker = false;
     for root in checkout_roots(&checkout.common_dir) {
         let outcome_file = outcome_file(&root);
-        if notes::is_open(&outcome_file) {
+        if state_file::is_open(&outcome_file) {
             has_worker = true;
         } else if let Some(worktree) = Checkout::open(&root).filter(|_| outcome_file.exists()) {
             let old = contents.entries.iter().find(|entry| entry.root == worktree.root);
@@ -192,5 +192,5 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     if path.metadata().map_or(true, |found| found.len() == 0) {
         return Ok(None);
     }
-    Ok(state_file::read(path)?)
+    Ok(DurableFile::new(path).read()?)
 }

@@ -5,7 +5,8 @@ use std::time::SystemTime;
 
 use agentcoord::core::ids::Id;
 use agentcoord_check::digest;
-use agentcoord_git::{CommitId, Git, raw_path, state_file};
+use agentcoord_git::{CommitId, Git, raw_path};
+use agentcoord_util::state_file::{self, DurableFile};
 use serde::Deserialize;
 
 use super::older_worker::OlderWorker;
@@ -94,7 +95,8 @@ pub(super) fn import(queue: &Queue, git: &Git) -> Result<()> {
     }
 
     let old = read(queue)?;
-    let handoffs: Vec<Handoff> = state_file::read(&queue.dir.join(HANDOFFS_FILE))?.unwrap_or_default();
+    let handoffs_file = DurableFile::<Vec<Handoff>>::new(queue.dir.join(HANDOFFS_FILE));
+    let handoffs = handoffs_file.read()?.unwrap_or_default();
     let mut submissions: Vec<Submission> = old.entries.into_iter().map(|entry| convert(queue, entry)).collect();
     for handoff in handoffs {
         add_handoff(git, &mut submissions, handoff)?;
@@ -108,7 +110,7 @@ pub(super) fn import(queue: &Queue, git: &Git) -> Result<()> {
         }
     })?;
     state_file::remove(&queue.dir.join(STATE_FILE))?;
-    Ok(state_file::remove(&queue.dir.join(HANDOFFS_FILE))?)
+    Ok(state_file::remove(handoffs_file.path())?)
 }
 
 fn convert(queue: &Queue, entry: Entry) -> Submission {
@@ -183,7 +185,8 @@ fn add_handoff(git: &Git, submissions: &mut Vec<Submission>, handoff: Handoff) -
 }
 
 fn read(queue: &Queue) -> Result<Contents> {
-    Ok(state_file::read(&queue.dir.join(STATE_FILE))?.unwrap_or_default())
+    let file = DurableFile::new(queue.dir.join(STATE_FILE));
+    Ok(file.read()?.unwrap_or_default())
 }
 
 fn branch_dir(queue: &Queue, branch: &str) -> PathBuf {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::ids::Id;
 use agentcoord_util::environment::Environment;
-use agentcoord_util::private_file;
+use agentcoord_util::state_file::write_private;
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;
 
@@ -35,7 +35,7 @@ impl Topics {
         };
 
         let contents = format!("{}\n{}\n", topics.messages, topics.answers);
-        private_file::write(&state_file()?, &contents)
+        write_private(&state_file()?, &contents)
             .map_err(|cause| CliError::internal("could not save the ntfy topics", cause))?;
         Ok(topics)
     }
