@@ -11,7 +11,6 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod configured;
-mod digest;
 mod error;
 mod log;
 mod manifest;
@@ -20,7 +19,6 @@ mod runner;
 mod scratch;
 
 pub use configured::find_shell;
-pub use digest::digest;
 pub use error::{CheckError, Result};
 pub use log::{last_lines, read_log_end};
 pub use manifest::{Ecosystem, Manifest};

@@ -1,8 +1,7 @@
 //! The commands that check a tree.
 
 use agentcoord_git::TreeId;
-
-use crate::digest::digest;
+use agentcoord_util::digest::short_digest;
 
 /// The commands that check a tree. A person has approved both.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +33,7 @@ pub enum Step {
 impl Recipe {
     /// Identifies the result of running these commands on a tree.
     pub fn key_for(&self, tree: &TreeId) -> String {
-        digest([tree.as_str(), &self.check, self.command(Step::Setup)])
+        short_digest([tree.as_str(), &self.check, self.command(Step::Setup)])
     }
 
     /// Returns the command of a step, which is empty if the recipe lacks that step.

@@ -7,6 +7,7 @@ use agentcoord::core::lock::LockPath;
 use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
+use agentcoord_util::text::summarize;
 
 const MAX_LISTED_CONFLICTS: usize = 5;
 
@@ -116,17 +117,8 @@ fn list_conflicts(conflicts: &[Conflict]) -> String {
 }
 
 fn list_with_agents(conflicts: &[(impl Display, impl Display)]) -> String {
-    let listed = conflicts
-        .iter()
-        .take(MAX_LISTED_CONFLICTS)
-        .map(|(path, agent)| format!("{path} ({agent})"))
-        .collect::<Vec<_>>()
-        .join(", ");
-
-    match conflicts.len().saturating_sub(MAX_LISTED_CONFLICTS) {
-        0 => listed,
-        more => format!("{listed} and {more} more"),
-    }
+    let entries = conflicts.iter().map(|(path, agent)| format!("{path} ({agent})"));
+    summarize(entries, MAX_LISTED_CONFLICTS)
 }
 
 #[cfg(test)]

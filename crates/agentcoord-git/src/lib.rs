@@ -48,7 +48,7 @@ pub use merge::{Attributes, MERGE_SETTINGS, MergedTree};
 pub use notes::NotesRef;
 pub use operation::Operation;
 pub use partial::TreeChanges;
-pub use path::{RepoPath, raw_path, summarize_paths};
+pub use path::{RepoPath, raw_path};
 pub use path_list::{list_in_batches, pathspec_file};
 pub use refs::{branch_name, branch_ref};
 pub use scratch::ScratchWorktree;

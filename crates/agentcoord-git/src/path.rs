@@ -143,22 +143,6 @@ impl Stored {
     }
 }
 
-/// Lists the first few paths, for a message.
-pub fn summarize_paths(paths: &[RepoPath]) -> String {
-    const MAX_SHOWN: usize = 10;
-
-    let shown = paths
-        .iter()
-        .take(MAX_SHOWN)
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(", ");
-    match paths.len().saturating_sub(MAX_SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,8 +8,9 @@ use agentcoord::settings::SettingsError;
 use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_commit::CommitError;
-use agentcoord_git::{CommitId, GitError, Operation, RepoPath, summarize_paths};
+use agentcoord_git::{CommitId, GitError, Operation, RepoPath};
 use agentcoord_util::state_file::StateFileError;
+use agentcoord_util::text::summarize_paths;
 
 /// The result of a step of a landing.
 pub type Result<T, E = LandError> = std::result::Result<T, E>;

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::ids::Token;
-use agentcoord_git::{Checkout, summarize_paths};
+use agentcoord_git::Checkout;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_util::text::summarize_paths;
 
 use crate::branch::{find_free_name, find_way_back};
 use crate::error::Result;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use agentcoord::core::limits;
+use agentcoord_util::text::truncate;
 
 /// The most items or tasks that one warning names.
 const MAX_NAMED_ITEMS: usize = 5;
@@ -212,10 +213,7 @@ impl Mismatch {
 
 /// Shortens a text so that a warning can quote it.
 pub(crate) fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(MAX_EXCERPT_CHARS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    truncate(text, MAX_EXCERPT_CHARS)
 }
 
 /// Joins the first few entries, and counts the rest.

@@ -8,11 +8,11 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::Caller;
 use agentcoord_check::last_lines;
-use agentcoord_git::summarize_paths;
 use agentcoord_land::{
     AutoMergeScope, Conflicts, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice, Withdrawal,
     Worker, WorkerError, describe_outcome,
 };
+use agentcoord_util::text::summarize_paths;
 use serde_json::json;
 
 use crate::error::Result;

@@ -12,6 +12,8 @@ use std::fmt::Display;
 use agentcoord_core::invisible::is_invisible;
 use agentcoord_system::quote::shell_quote;
 
+use crate::text::truncate;
+
 /// The maximum number of characters of another agent's text to show to a model.
 const MAX_EXCERPT_CHARS: usize = 300;
 
@@ -96,12 +98,7 @@ pub fn excerpt(text: &str) -> String {
 
 fn shorten(text: &str) -> String {
     let one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-
-    let mut shortened: String = one_line.chars().take(MAX_EXCERPT_CHARS).collect();
-    if shortened.len() < one_line.len() {
-        shortened.push('…');
-    }
-    shortened
+    truncate(&one_line, MAX_EXCERPT_CHARS)
 }
 
 fn escape(text: &str, kept: &[char]) -> String {

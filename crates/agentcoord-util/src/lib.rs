@@ -2,10 +2,12 @@
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 
+pub mod digest;
 pub mod duration;
 pub mod environment;
 pub mod escape;
 pub mod priority;
 pub mod state_file;
 pub mod suggest;
+pub mod text;
 pub mod timestamp;

@@ -10,6 +10,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::record::Event;
 use agentcoord_core::time::LeaseMs;
 use agentcoord_core::{Result, Store, boxed};
+use agentcoord_util::text::truncate;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -241,11 +242,7 @@ fn refusal_subject(who: &str) -> String {
 /// Cuts every text and list, so that any outcome fits in a request.
 fn shorten(value: &mut Value) {
     match value {
-        Value::String(text) => {
-            if let Some((end, _)) = text.char_indices().nth(MAX_CHARS) {
-                text.replace_range(end.., "…");
-            }
-        }
+        Value::String(text) => *text = truncate(text, MAX_CHARS),
         Value::Array(items) => {
             items.truncate(MAX_ITEMS);
             items.iter_mut().for_each(shorten);

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_git::{Checkout, RepoPath, summarize_paths};
+use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_util::digest::short_digest;
+use agentcoord_util::text::summarize_paths;
 
 use super::copies::{find_unmatched_manifests, why_not_relocatable};
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
 use super::tracked::TrackedFiles;
-use crate::digest::digest;
 use crate::error::{CheckError, Result};
 
 const SETUP_ADVICE: &str = "add a `setup` command to .agentcoord/config.toml; `agentcoord init` can suggest one";
@@ -118,7 +119,7 @@ impl Imports {
 
         let copies = self.entries.iter().filter(is_visible_copy);
         let files = copies.flat_map(|entry| ignored::find_code(&entry.source));
-        digest(files.map(|file| std::fs::read(file).unwrap_or_default()))
+        short_digest(files.map(|file| std::fs::read(file).unwrap_or_default()))
     }
 }
 

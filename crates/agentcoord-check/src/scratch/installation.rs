@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use agentcoord_git::{RepoPath, TreeEntry};
+use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 
 use super::settings::matches;
-use crate::digest::digest;
 use crate::recipe::Setup;
 
 /// What tools write among installed dependencies while they run.
@@ -24,7 +24,7 @@ pub(super) fn hash_inputs(setup: &Setup, files: &[TreeEntry]) -> Option<String> 
         .flat_map(|file| [file.path.as_bytes(), file.id.as_str().as_bytes()])
         .collect();
 
-    (!parts.is_empty()).then(|| digest([setup.command.as_bytes()].iter().chain(&parts)))
+    (!parts.is_empty()).then(|| short_digest([setup.command.as_bytes()].iter().chain(&parts)))
 }
 
 /// What a setup command has installed in a scratch worktree.
@@ -52,7 +52,7 @@ impl Installation {
 
 fn hash_contents(root: &Path, paths: &[RepoPath]) -> String {
     let files = paths.iter().flat_map(|path| list_installed_files(&path.under(root)));
-    digest(files.map(|file| format!("{file:?}")))
+    short_digest(files.map(|file| format!("{file:?}")))
 }
 
 /// Lists the path, size and modification time of each file that can be read, except for runtime caches.

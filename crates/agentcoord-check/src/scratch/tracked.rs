@@ -7,11 +7,11 @@ use std::time::SystemTime;
 
 use agentcoord_git::{Checkout, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
 use agentcoord_system::files;
+use agentcoord_util::digest::short_digest;
 
 use super::mirror;
 use super::settings::{Contents, DEFAULT_CACHES, Purpose, ScratchSettings};
 use super::submodules::{Submodules, Superproject};
-use crate::digest::digest;
 use crate::error::{CheckError, Result};
 use crate::manifest::Manifest;
 
@@ -91,7 +91,7 @@ impl<'a> TrackedFiles<'a> {
             .iter()
             .filter(|entry| entry.path.file_name() == ".gitattributes");
         let parts = attributes.flat_map(|entry| [entry.path.as_bytes(), entry.id.as_str().as_bytes()]);
-        digest(parts.chain([if self.has_lfs_content() { b"1" } else { b"0" }.as_slice()]))
+        short_digest(parts.chain([if self.has_lfs_content() { b"1" } else { b"0" }.as_slice()]))
     }
 
     /// Makes git write every file again, which it doesn't do by itself when their filters change.

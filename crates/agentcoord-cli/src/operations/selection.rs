@@ -6,10 +6,11 @@ use agentcoord::settings::keys::AGENT;
 use agentcoord::settings::{Origin, Setting};
 use agentcoord_caller::LockOwner;
 use agentcoord_commit::{Choice, CommitError, Journal, PathMapper, Selection, to_argument};
-use agentcoord_git::{Checkout, RepoPath, summarize_paths};
+use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::mention;
+use agentcoord_util::text::summarize_paths;
 use serde::Serialize;
 
 use crate::context::Context;

@@ -3,9 +3,9 @@
 use std::fs::Metadata;
 use std::path::Path;
 
-use agentcoord_check::digest;
 use agentcoord_git::{Mode, RepoPath};
 use agentcoord_system::files::is_executable;
+use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
 /// A hook has no time to read a larger file.
@@ -55,13 +55,13 @@ impl FileState {
 
         let is_small_file = metadata.is_file() && metadata.len() <= MAX_HASHED_BYTES;
         let content = is_small_file.then(|| std::fs::read(path))?.ok()?;
-        Some(Self::File(digest([content]), is_executable(metadata)))
+        Some(Self::File(short_digest([content]), is_executable(metadata)))
     }
 
     pub(super) fn of_blob(mode: Mode, content: &[u8]) -> Self {
         match mode {
-            Mode::Symlink => Self::Link(digest([content])),
-            _ => Self::File(digest([content]), mode == Mode::Executable),
+            Mode::Symlink => Self::Link(short_digest([content])),
+            _ => Self::File(short_digest([content]), mode == Mode::Executable),
         }
     }
 

@@ -10,6 +10,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::outcome::Refusal;
 use agentcoord_shell::Doubt;
 use agentcoord_util::escape::mention;
+use agentcoord_util::text::summarize;
 
 use super::objection::Objection;
 use crate::context::agent::Agent;
@@ -51,7 +52,7 @@ pub(crate) async fn check_tree_wide(agent: &Agent, checkouts: Checkouts<'_>) -> 
         return Ok(Some(Objection {
             problem: format!(
                 "`{command}` affects the whole checkout{place}, where other agents are editing files: {}.",
-                join_first_few(&files)
+                summarize(&files, MAX_LISTED_FILES)
             ),
             advice: "Name individual files, or use your own worktree: git worktree add".to_owned(),
             cause: Refusal {
@@ -82,7 +83,7 @@ pub(crate) async fn warn_of_doubt(agent: &Agent, checkouts: Checkouts<'_>, doubt
     }
     Ok(Some(format!(
         "{problem} Make sure that it leaves other agents' files alone: {}.",
-        join_first_few(&files)
+        summarize(&files, MAX_LISTED_FILES)
     )))
 }
 
@@ -112,27 +113,4 @@ async fn list_endangered_files(agent: &Agent, checkout: &Id) -> Result<Vec<Endan
         }));
     }
     Ok(files)
-}
-
-fn join_first_few(files: &[impl ToString]) -> String {
-    let files: Vec<String> = files.iter().map(ToString::to_string).collect();
-
-    match files.split_at_checked(MAX_LISTED_FILES) {
-        None | Some((_, [])) => files.join(", "),
-        Some((listed, rest)) => format!("{} and {} more", listed.join(", "), rest.len()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_list_of_files_is_cut_short() {
-        let files = ["a", "b", "c", "d", "e", "f", "g"].map(str::to_owned);
-
-        assert_eq!(join_first_few(&files[..1]), "a");
-        assert_eq!(join_first_few(&files[..5]), "a, b, c, d, e");
-        assert_eq!(join_first_few(&files), "a, b, c, d, e and 2 more");
-    }
 }

@@ -1,7 +1,8 @@
 //! Lands a stack that has passed the check.
 
 use agentcoord::core::ids::Id;
-use agentcoord_git::{CommitId, Interrupt, summarize_paths};
+use agentcoord_git::{CommitId, Interrupt};
+use agentcoord_util::text::summarize_paths;
 
 use super::checking::Pass;
 use super::environment::{Environment, PEOPLE};

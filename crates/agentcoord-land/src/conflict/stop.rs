@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_check::digest;
 use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile, list_in_batches};
 use agentcoord_system::files::path_of;
+use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
 use crate::auto_merge::AutoMerge;
@@ -298,7 +298,7 @@ fn read_regular_file(checkout: &Checkout, path: &RepoPath) -> Vec<u8> {
 fn fingerprint(checkout: &Checkout, path: &RepoPath) -> Option<String> {
     let file = path.under(&checkout.root);
     match file.read_link() {
-        Ok(target) => Some(digest([b"link", target.as_os_str().as_encoded_bytes()])),
-        Err(_) => Some(digest([std::fs::read(file).ok()?])),
+        Ok(target) => Some(short_digest([b"link", target.as_os_str().as_encoded_bytes()])),
+        Err(_) => Some(short_digest([std::fs::read(file).ok()?])),
     }
 }

@@ -1,6 +1,7 @@
 //! Moves a branch, and the worktree that has it, to the commit that it landed as.
 
-use agentcoord_git::{Checkout, CommitId, branch_ref, summarize_paths};
+use agentcoord_git::{Checkout, CommitId, branch_ref};
+use agentcoord_util::text::summarize_paths;
 
 use super::obstacles::{find_ignored_in_the_way, find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::checkout_updates::CheckoutUpdate;

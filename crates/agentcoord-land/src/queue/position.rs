@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord_git::{Git, summarize_paths};
+use agentcoord_git::Git;
+use agentcoord_util::text::summarize_paths;
 
 use super::estimate::{estimate_wait, record_duration, typical_duration};
 use super::store::{Contents, Queue};

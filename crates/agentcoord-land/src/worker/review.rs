@@ -10,10 +10,11 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::LAND_REVIEW_TIMEOUT;
 use agentcoord_caller::session_variables;
-use agentcoord_check::{digest, find_shell};
+use agentcoord_check::find_shell;
 use agentcoord_git::CommitId;
 use agentcoord_system::signals::Signal;
 use agentcoord_system::supervisor::Supervisor;
+use agentcoord_util::digest::short_digest;
 use tokio::process::Command;
 
 use crate::batch::Environment;
@@ -89,7 +90,7 @@ fn identify_change(own: &Submission, command: &str, diff: &[u8]) -> String {
     let is_content = |line: &&[u8]| has_binary_file || !(line.starts_with(b"@@") || line.starts_with(b"index "));
 
     let subject = format!("{command} {:?} {}", own.options.task, own.conflicts);
-    digest(
+    short_digest(
         [subject.as_bytes()]
             .into_iter()
             .chain(lines.into_iter().filter(is_content)),

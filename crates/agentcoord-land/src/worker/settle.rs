@@ -11,7 +11,8 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::{AgentLocks, CommitCredits};
-use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, summarize_paths};
+use agentcoord_git::{Checkout, CommitId, Mode, RepoPath};
+use agentcoord_util::text::summarize_paths;
 
 use super::recording::record_finish;
 use crate::auto_merge::warn_of_moved_entries;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::truncate;
 
 use super::model::{Node, NodeState, TaskGraph};
 
@@ -100,10 +101,7 @@ fn name_node(node: &Node) -> String {
 
 /// Labels are read as Markdown. Starting with the ID keeps a title such as `1. Set up` from becoming a list.
 fn label_node(node: &Node) -> String {
-    let mut title: String = node.title().chars().take(MAX_TITLE_CHARS).collect();
-    if title.len() < node.title().len() {
-        title.push('…');
-    }
+    let title = truncate(node.title(), MAX_TITLE_CHARS);
 
     let mut status = node.describe_state();
     if node.hidden_blockers > 0 {

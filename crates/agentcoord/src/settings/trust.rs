@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use agentcoord_core::op::sha256;
+use agentcoord_util::digest::digest;
 use agentcoord_util::environment::Environment;
 use agentcoord_util::state_file;
 
@@ -258,16 +258,6 @@ fn locate_approvals(settings_file: &Path, workspace: &Workspace, environment: &E
 fn read_approvals(path: &Path) -> Vec<String> {
     let bytes = read_named("trust", path).unwrap_or_default();
     String::from_utf8_lossy(&bytes).split('\n').map(str::to_owned).collect()
-}
-
-/// Hashes each part together with its length, so that different lists can't have the same digest.
-fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
-    let mut bytes = Vec::new();
-    for part in parts {
-        bytes.extend((part.len() as u64).to_le_bytes());
-        bytes.extend(part);
-    }
-    sha256(&bytes)
 }
 
 #[cfg(test)]

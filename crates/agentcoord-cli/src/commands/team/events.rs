@@ -6,6 +6,7 @@ use agentcoord_plan::shorten_title;
 use agentcoord_team::{Event, TaskName};
 use agentcoord_util::duration::format_short;
 use agentcoord_util::escape::{escape_line, excerpt};
+use agentcoord_util::text::truncate;
 
 use crate::clock::Stamp;
 use crate::context::Context;
@@ -115,8 +116,6 @@ fn describe(event: &Event) -> String {
 }
 
 pub(super) fn label(task: &TaskName) -> String {
-    let title = shorten_title(&task.title);
-    let start: String = title.chars().take(MAX_TITLE_CHARS).collect();
-    let ellipsis = if start.len() < title.len() { "…" } else { "" };
-    format!("{} {}{ellipsis}", task.id, escape_line(&start))
+    let title = truncate(shorten_title(&task.title), MAX_TITLE_CHARS);
+    format!("{} {}", task.id, escape_line(&title))
 }

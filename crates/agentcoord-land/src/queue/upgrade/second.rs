@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use agentcoord::core::ids::Id;
-use agentcoord_check::digest;
 use agentcoord_git::{CommitId, Git, raw_path};
+use agentcoord_util::digest::short_digest;
 use agentcoord_util::state_file::{self, DurableFile};
 use serde::Deserialize;
 
@@ -190,5 +190,5 @@ fn read(queue: &Queue) -> Result<Contents> {
 }
 
 fn branch_dir(queue: &Queue, branch: &str) -> PathBuf {
-    queue.dir.join("branches").join(&digest([branch])[..16])
+    queue.dir.join("branches").join(&short_digest([branch])[..16])
 }

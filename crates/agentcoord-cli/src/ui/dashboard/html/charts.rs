@@ -1,6 +1,7 @@
 //! Renders the pieces that the timeline, the merge queue and the task graph share.
 
 use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::truncate;
 use maud::{Markup, html};
 
 use super::style::label_class;
@@ -13,10 +14,7 @@ const MAX_TEXT_CHARS: usize = 120;
 
 /// Shortens and escapes an agent's text.
 pub(super) fn clip(text: &str) -> String {
-    match text.char_indices().nth(MAX_TEXT_CHARS) {
-        Some((end, _)) => escape_line(&text[..end]) + "…",
-        None => escape_line(text),
-    }
+    escape_line(&truncate(text, MAX_TEXT_CHARS))
 }
 
 /// The class that gives a kind its color, pattern and symbol.

@@ -9,9 +9,10 @@ pub fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
         hash.update((part.as_ref().len() as u64).to_le_bytes());
         hash.update(part);
     }
-    hash.finalize()
-        .iter()
-        .take(16)
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    format!("{:x}", hash.finalize())
+}
+
+/// The first 32 of the 64 hex digits of [`digest`].
+pub fn short_digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
+    digest(parts)[..32].to_owned()
 }
