@@ -81,11 +81,5 @@ macro_rules! convert_through_land_error {
         }
     )*};
 }
-convert_through_land_error!(
-    agentcoord::Error,
-    CallerError,
-    CheckError,
-    GitError,
-    SettingsError,
-    StateFileError
-);
+convert_through_land_error!(agentcoord::Error, CallerError, CheckError);
+convert_through_land_error!(GitError, SettingsError, StateFileError);

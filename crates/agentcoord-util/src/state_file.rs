@@ -12,14 +12,8 @@ use serde::de::DeserializeOwned;
 
 /// A JSON file that's updated in place, under a lock. If it can't be read it counts as empty, and a failed write is
 /// only logged, so correctness mustn't depend on it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct CacheFile<T>(PathBuf, PhantomData<fn() -> T>);
-
-impl<T> Clone for CacheFile<T> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone(), PhantomData)
-    }
-}
 
 impl<T: Default + DeserializeOwned> CacheFile<T> {
     /// Names a file without opening it.

@@ -15,11 +15,8 @@ const MAX_REMEMBERED_CHECKOUTS: usize = 500;
 impl BuildQueue<'_> {
     /// Returns the number of the slot called `name` that this checkout had last.
     pub(super) fn last_slot(self, name: &str) -> Option<usize> {
-        self.last_slots_file()
-            .read()
-            .get(&self.settings.root)?
-            .get(name)
-            .copied()
+        let slots = self.last_slots_file().read();
+        slots.get(&self.settings.root)?.get(name).copied()
     }
 
     pub(super) fn remember_slot(self, name: &str, number: usize) {

@@ -19,9 +19,6 @@ use super::tracked::TrackedFiles;
 use super::variables::{Overrides, choose_overrides};
 use crate::error::{CheckError, Result};
 
-fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
-    DurableFile::new(worktree.git_dir.join("inventory.json"))
-}
 /// Smaller files are simply copied again each time.
 const MIN_KEPT_FILE_BYTES: u64 = 1 << 20;
 /// A setup that takes this long is worth skipping.
@@ -154,6 +151,10 @@ impl Filling {
         self.inventory.installation = Some(Installation::record(root, inputs, paths));
         Ok(inventory_file(worktree).write(&self.inventory)?)
     }
+}
+
+fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
+    DurableFile::new(worktree.git_dir.join("inventory.json"))
 }
 
 /// Copies or links the ignored files, and returns the source of each one that's worth keeping for the next run.

@@ -23,11 +23,12 @@ pub(crate) fn is_diff(text: &str) -> bool {
 /// Returns a number with its noun, as in "1 entry" and "2 entries".
 pub(crate) fn count(number: impl Into<i128>, noun: &str) -> String {
     let number = number.into();
+    let is_after_vowel = |stem: &str| stem.ends_with(['a', 'e', 'i', 'o', 'u']);
     match (number, noun.strip_suffix('y')) {
         (1, _) => format!("1 {noun}"),
-        (_, Some(stem)) => format!("{number} {stem}ies"),
-        (_, None) if noun.ends_with('s') => format!("{number} {noun}es"),
-        (_, None) => format!("{number} {noun}s"),
+        (_, Some(stem)) if !is_after_vowel(stem) => format!("{number} {stem}ies"),
+        _ if noun.ends_with('s') => format!("{number} {noun}es"),
+        _ => format!("{number} {noun}s"),
     }
 }
 
@@ -100,5 +101,6 @@ mod tests {
     fn noun_agrees_with_its_number() {
         let shown = [(0, "task"), (1, "entry"), (2, "entry"), (2, "process")].map(|(n, noun)| count(n, noun));
         assert_eq!(shown, ["0 tasks", "1 entry", "2 entries", "2 processes"]);
+        assert_eq!([count(2, "key"), count(2, "day")], ["2 keys", "2 days"]);
     }
 }

@@ -24,7 +24,7 @@ use crate::event::change::Change;
 pub(super) const DIRECTORY_NAME: &str = "hooks";
 
 /// The file that holds a [`ConversationState`].
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct StateFile(CacheFile<ConversationState>);
 
 impl Deref for StateFile {

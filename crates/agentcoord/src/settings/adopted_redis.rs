@@ -27,7 +27,7 @@ pub enum Channel {
 }
 
 /// The most visible notice so far.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Announcement {
     url: String,
     channel: Channel,
