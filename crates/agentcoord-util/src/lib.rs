@@ -2,6 +2,8 @@
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 pub mod digest;
 pub mod duration;
 pub mod environment;
