@@ -109,11 +109,8 @@ pub(crate) fn list_paths(paths: &[RepoPath]) -> String {
 }
 
 fn list_conflicts(conflicts: &[Conflict]) -> String {
-    let pairs: Vec<_> = conflicts
-        .iter()
-        .map(|conflict| (&conflict.path, &conflict.holder))
-        .collect();
-    list_with_agents(&pairs)
+    let pairs = conflicts.iter().map(|conflict| (&conflict.path, &conflict.holder));
+    list_with_agents(&Vec::from_iter(pairs))
 }
 
 fn list_with_agents(conflicts: &[(impl Display, impl Display)]) -> String {
