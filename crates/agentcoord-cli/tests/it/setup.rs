@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::terminal::{Repository, Said, Terminal, Transcript};
 
 const CLAUDE_SETTINGS: &str = ".claude/settings.json";
 const CODEX_HOOKS: &str = ".codex/hooks.json";
@@ -61,6 +61,17 @@ fn read_file(root: &Path, file: &str) -> String {
     std::fs::read_to_string(root.join(file)).unwrap()
 }
 
+fn write_with_mode(path: &Path, text: &str, mode: u32) {
+    std::fs::write(path, text).unwrap();
+    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
+}
+
+#[track_caller]
+fn assert_output(output: &Said, exit: i32, text: &str) {
+    assert_eq!(output.exit, exit, "{}{}", output.stdout, output.stderr);
+    assert!(output.stdout.contains(text), "{}", output.stdout);
+}
+
 #[test]
 fn init_installs_hooks_for_the_coding_agents_it_finds() {
     let repository = Repository::new();
@@ -105,11 +116,10 @@ fn existing_hooks_and_comments_are_preserved() {
     let repository = Repository::new();
     let root = repository.root();
     let terminal = repository.terminal();
-    let user_config = "{\n  // mine\n  \"hooks\": {\n    \"Stop\": [{\"hooks\": [{\"type\": \"command\", \"command\": \"beep\"}]}]\n  },\n  \
-               \"model\": \"opus\"\n}\n";
+    let user_config = "{\n  // mine\n  \"hooks\": {\n    \
+        \"Stop\": [{\"hooks\": [{\"type\": \"command\", \"command\": \"beep\"}]}]\n  },\n  \"model\": \"opus\"\n}\n";
     std::fs::create_dir(root.join(".claude")).unwrap();
-    std::fs::write(root.join(CLAUDE_SETTINGS), user_config).unwrap();
-    std::fs::set_permissions(root.join(CLAUDE_SETTINGS), PermissionsExt::from_mode(0o666)).unwrap();
+    write_with_mode(&root.join(CLAUDE_SETTINGS), user_config, 0o666);
 
     assert_eq!(terminal.run(&["init", "--host", "claude-code", "--yes"]).exit, 0);
     let mode = root.join(CLAUDE_SETTINGS).metadata().unwrap().permissions().mode();
@@ -121,12 +131,7 @@ fn existing_hooks_and_comments_are_preserved() {
         "{text}"
     );
 
-    assert_eq!(
-        terminal
-            .run(&["init", "--host", "claude-code", "--yes", "--remove"])
-            .exit,
-        0
-    );
+    terminal.data(&["init", "--host", "claude-code", "--yes", "--remove"]);
     assert_eq!(read_file(&root, CLAUDE_SETTINGS), user_config);
 }
 
@@ -167,13 +172,8 @@ fn every_coding_agent_can_be_set_up_and_removed() {
         "{windsurf}"
     );
 
-    let cline_mode = root
-        .join(".clinerules/hooks/PreToolUse")
-        .metadata()
-        .unwrap()
-        .permissions()
-        .mode();
-    assert_eq!(cline_mode & 0o111, 0o111, "Cline runs it");
+    let cline_hook = root.join(".clinerules/hooks/PreToolUse").metadata().unwrap();
+    assert_eq!(cline_hook.permissions().mode() & 0o111, 0o111, "Cline runs it");
 
     assert!(terminal.data(&args)["written"] == false, "a second run changes nothing");
 
@@ -234,22 +234,14 @@ fn unsafe_file_is_skipped_without_blocking_the_others() {
 
     let assert_codex_is_skipped = |reason: &str| {
         let output = terminal.run(&init);
-        assert!(
-            output.exit == 2 && output.stdout.contains("missing .codex/") && output.stdout.contains(reason),
-            "{}",
-            output.stdout
-        );
+        assert_output(&output, 2, "missing .codex/");
+        assert_output(&output, 2, reason);
         assert!(
             root.join(CLAUDE_SETTINGS).exists() && !output.stdout.contains("keep    .codex/hooks.json"),
             "{}",
             output.stdout
         );
-        assert_eq!(
-            terminal
-                .run(&["init", "--host", "claude-code", "--remove", "--yes"])
-                .exit,
-            0
-        );
+        terminal.data(&["init", "--host", "claude-code", "--remove", "--yes"]);
     };
 
     std::fs::create_dir(root.join(".codex")).unwrap();
@@ -264,8 +256,7 @@ fn unsafe_file_is_skipped_without_blocking_the_others() {
         assert_eq!(read_file(&root, CODEX_HOOKS), text);
     }
 
-    std::fs::write(root.join(CODEX_HOOKS), "{}").unwrap();
-    std::fs::set_permissions(root.join(CODEX_HOOKS), std::fs::Permissions::from_mode(0o444)).unwrap();
+    write_with_mode(&root.join(CODEX_HOOKS), "{}", 0o444);
     assert_codex_is_skipped("it is read-only");
 
     std::fs::remove_file(root.join(CODEX_HOOKS)).unwrap();
@@ -289,8 +280,7 @@ fn files_from_earlier_versions_are_upgraded_in_place() {
                 &name
             });
             std::fs::create_dir_all(file.parent().unwrap()).unwrap();
-            std::fs::write(&file, text).unwrap();
-            std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o755)).unwrap();
+            write_with_mode(&file, &text, 0o755);
         }
         repository
     };
@@ -323,11 +313,8 @@ fn hooks_that_only_sh_understands_are_replaced() {
     let old = Repository::new();
     let new = Repository::new();
     std::fs::create_dir(old.root().join(".claude")).unwrap();
-    std::fs::write(
-        old.root().join(CLAUDE_SETTINGS),
-        include_str!("../../../../compat/setup-for-sh/settings.json"),
-    )
-    .unwrap();
+    let old_settings = include_str!("../../../../compat/setup-for-sh/settings.json");
+    std::fs::write(old.root().join(CLAUDE_SETTINGS), old_settings).unwrap();
     for repository in [&old, &old, &new] {
         repository.terminal().data(&["init", "--host", "claude-code", "--yes"]);
     }
@@ -360,11 +347,8 @@ fn hooks_find_the_binary_where_installers_put_it() {
             .stdin(Stdio::piped())
             .spawn()
             .unwrap();
-        hook.stdin
-            .take()
-            .unwrap()
-            .write_all(event.to_string().as_bytes())
-            .unwrap();
+        let input = event.to_string();
+        hook.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
         String::from_utf8(hook.wait_with_output().unwrap().stdout).unwrap()
     };
 
@@ -443,18 +427,10 @@ fn unmodifiable_git_hook_is_reported_with_a_fix() {
 
     let assert_init = |exit: i32, reason: &str| {
         let output = terminal.run(&["init", "--host", "claude-code", "--yes"]);
-        assert!(
-            output.exit == exit && output.stdout.contains(reason),
-            "{} {}",
-            output.exit,
-            output.stdout
-        );
+        assert_output(&output, exit, reason);
         assert!(root.join(CLAUDE_SETTINGS).exists());
     };
-    let write_hook = |text: &str, mode: u32| {
-        std::fs::write(&hook, text).unwrap();
-        std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(mode)).unwrap();
-    };
+    let write_hook = |text: &str, mode: u32| write_with_mode(&hook, text, mode);
 
     write_hook("#!/usr/bin/env python3\n", 0o755);
     assert_init(2, "it is a `python3` script; make it run `agentcoord commit --check`");
@@ -471,22 +447,15 @@ fn unmodifiable_git_hook_is_reported_with_a_fix() {
     write_hook("#!/bin/sh -e\n", 0o755);
     assert_init(0, "change  .git/hooks/pre-commit");
 
-    std::fs::write(
-        root.join(".git/config"),
-        format!("[core]\nhooksPath = {}\n", shared.display()),
-    )
-    .unwrap();
+    let git_config = format!("[core]\nhooksPath = {}\n", shared.display());
+    std::fs::write(root.join(".git/config"), git_config).unwrap();
     assert_init(
         2,
         "shared/pre-commit: `core.hooksPath` points outside this repository; add this line to the file: agentcoord ",
     );
 
-    std::fs::write(
-        shared.join("pre-commit"),
-        "#!/bin/sh\nagentcoord commit --check || [ $? -ne 4 ] || exit 1\n",
-    )
-    .unwrap();
-    std::fs::set_permissions(shared.join("pre-commit"), std::fs::Permissions::from_mode(0o755)).unwrap();
+    let script = "#!/bin/sh\nagentcoord commit --check || [ $? -ne 4 ] || exit 1\n";
+    write_with_mode(&shared.join("pre-commit"), script, 0o755);
     assert_init(0, "keep    .claude/settings.json");
 }
 
@@ -500,15 +469,9 @@ fn git_hook_moved_by_pre_commit_is_found_and_removed() {
 
     let hook = root.join(".git/hooks/pre-commit");
     std::fs::rename(&hook, hook.with_extension("legacy")).unwrap();
-    std::fs::write(&hook, "#!/bin/sh\n").unwrap();
-    std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(0o755)).unwrap();
+    write_with_mode(&hook, "#!/bin/sh\n", 0o755);
 
-    let output = terminal.run(&init);
-    assert!(
-        output.exit == 0 && output.stdout.contains("keep    .git/hooks/pre-commit.legacy"),
-        "{}",
-        output.stdout
-    );
+    assert_output(&terminal.run(&init), 0, "keep    .git/hooks/pre-commit.legacy");
     assert_eq!(
         read_file(&root, ".git/hooks/pre-commit"),
         "#!/bin/sh\n",
@@ -547,13 +510,8 @@ fn confirming_init_also_trusts_its_check() {
 
     let read_check = |terminal: &Terminal| {
         let settings = terminal.data(&["config", "show"])["items"].take();
-        let check = settings
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|item| item["key"] == "check")
-            .unwrap()
-            .clone();
+        let mut items = settings.as_array().unwrap().iter();
+        let check = items.find(|item| item["key"] == "check").unwrap();
         (check["value"].clone(), check["counts"].clone())
     };
     assert_eq!(read_check(&terminal), (json!("make test"), json!(true)));
@@ -575,23 +533,11 @@ fn only_people_approve_the_check_and_it_trusts_no_other_setting() {
     let init = ["init", "--host", "codex", "--yes"];
 
     let output = terminal.clone().variable("AI_AGENT", "1").run(&init);
-    assert!(
-        output.exit == 0
-            && output
-                .stdout
-                .contains("needs to approve the check once: agentcoord trust"),
-        "{}",
-        output.stdout
-    );
+    assert_output(&output, 0, "needs to approve the check once: agentcoord trust");
 
     let user_config = "# ours\nnamespace = 'shop'\n\n[hooks]\nmode = 'warn'\n";
     std::fs::write(root.join(CONFIG_FILE), user_config).unwrap();
-    let output = terminal.run(&init);
-    assert!(
-        output.exit == 0 && output.stdout.contains("agentcoord trust"),
-        "{}",
-        output.stdout
-    );
+    assert_output(&terminal.run(&init), 0, "agentcoord trust");
     assert_eq!(terminal.run(&["tasks"]).exit, 5, "nobody has seen the namespace");
     assert!(
         read_file(&root, CONFIG_FILE).ends_with(user_config),
