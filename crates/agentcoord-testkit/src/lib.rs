@@ -20,6 +20,7 @@ pub mod differential;
 pub mod disturbance;
 #[cfg(unix)]
 pub mod fault_proxy;
+pub mod git;
 pub mod harness;
 pub mod history;
 pub mod list;

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use rusqlite::Connection;
 
+use crate::git::{command_with_author, git};
 use crate::place::{FILE, Place, timed};
 use crate::{Outcome, Rounds};
 
@@ -174,7 +175,7 @@ pub(crate) async fn commit(place: &Place, against: Option<&Path>) -> Outcome<Rou
         let mut taken = [0.0; 2];
         for (taken, (dir, program)) in taken.iter_mut().zip(dirs.iter().zip(programs)) {
             change(dir)?;
-            let mut command = as_someone(program, dir);
+            let mut command = command_with_author(program, dir);
             command
                 .args(["commit", "--quiet", "--message", "change", FILE])
                 .env("AGENTCOORD_BACKEND", "files");
@@ -183,22 +184,4 @@ pub(crate) async fn commit(place: &Place, against: Option<&Path>) -> Outcome<Rou
         rounds.push(taken);
     }
     Ok(rounds.split_off(1))
-}
-
-fn git(dir: &Path, words: &[&str]) -> Outcome<()> {
-    let mut git = as_someone("git", dir);
-    git.args(words);
-    run(git)
-}
-
-/// Builds a command that runs in a repository, with the author that commits need.
-fn as_someone(program: impl AsRef<OsStr>, dir: &Path) -> Command {
-    let mut command = Command::new(program);
-    for side in ["AUTHOR", "COMMITTER"] {
-        command
-            .env(format!("GIT_{side}_NAME"), "Bench")
-            .env(format!("GIT_{side}_EMAIL"), "bench@localhost");
-    }
-    command.current_dir(dir);
-    command
 }

@@ -8,78 +8,59 @@ use crate::terminal::{Repository, configure};
 
 #[test]
 fn log_of_a_file_names_its_agents_and_commits() {
-    let repository = Repository::new();
+    let repository = Repository::init();
     configure(&repository.root(), "commit.trailer = \"Agent\"\n");
-    for (name, value) in [("user.name", "ada"), ("user.email", "ada@localhost")] {
-        assert!(
-            repository
-                .terminal()
-                .program("git")
-                .args(["config", name, value])
-                .status()
-                .unwrap()
-                .success()
-        );
-    }
-    let (person, finch) = (repository.terminal(), repository.terminal().agent("finch"));
-    let coding = Conversation::new(&repository, "claude-code", "one");
-    coding.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": "Read the config"}));
-    coding.edit("src/a.rs");
-    std::fs::write(repository.root().join("src/a.rs"), "fn a() {}\n").unwrap();
-    coding.edited("src/a.rs");
-    coding.fire("SessionEnd");
+    let person = repository.terminal();
+    let finch = repository.terminal().agent("finch");
+
+    let conversation = Conversation::new(&repository, "claude-code", "one");
+    conversation.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": "Read the config"}));
+    conversation.edit("src/a.rs");
+    repository.write("src/a.rs", "fn a() {}\n");
+    conversation.edited("src/a.rs");
+    conversation.fire("SessionEnd");
+
     finch.data(&["locks", "acquire", "src/a.rs", "src/b.rs", "-m", "rename"]);
     finch.data(&["commit", "-m", "Rename a", "src/a.rs"]);
     finch.data(&["locks", "acquire", "src/c.rs"]);
 
     let items = person.data(&["log", "src/a.rs"])["items"].take();
-    let told: Vec<[&str; 2]> = items
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|one| ["by", "what"].map(|field| one[field].as_str().unwrap()))
-        .collect();
-    let name = format!("agent:{}", coding.name());
-    // The times of commits have no milliseconds.
-    let (mut told, mut expected) = (
-        told,
-        vec![
-            ["agent:finch", "Rename a"],
-            ["agent:finch", "locked: rename"],
-            [&name, "started editing"],
-        ],
-    );
-    told.sort_unstable();
+    let mut entries = Vec::new();
+    for item in items.as_array().unwrap() {
+        entries.push(["by", "what"].map(|field| item[field].as_str().unwrap()));
+    }
+    let name = format!("agent:{}", conversation.name());
+    let mut expected = [
+        ["agent:finch", "Rename a"],
+        ["agent:finch", "locked: rename"],
+        [&name, "started editing"],
+    ];
+
+    // Commit times are whole seconds, so the order varies.
+    entries.sort_unstable();
     expected.sort_unstable();
-    assert_eq!(told, expected);
-    let shown = person.run(&["log", "src/a.rs", "--since", "1h"]).stdout;
-    assert!(shown.lines().nth(1).unwrap().starts_with("20"), "{shown}");
+    assert_eq!(entries, expected);
+
+    let table = person.run(&["log", "src/a.rs", "--since", "1h"]).stdout;
+    assert!(table.lines().nth(1).unwrap().starts_with("20"), "{table}");
     assert_eq!(person.data(&["log", "src/none.rs"])["items"], json!([]));
-    assert_eq!(
-        person.data(&["log", "src/", "-n", "2"])["items"]
-            .as_array()
-            .unwrap()
-            .len(),
-        2
-    );
-    let all = person.run(&["history"]).stdout;
+    let limited = person.data(&["log", "src/", "-n", "2"]);
+    assert_eq!(limited["items"].as_array().unwrap().len(), 2);
+
+    let history = person.run(&["history"]).stdout;
     assert!(
-        all.contains("locked src/c.rs") && all.contains("Read the config"),
-        "{all}"
+        history.contains("locked src/c.rs") && history.contains("Read the config"),
+        "{history}"
     );
-    assert!(!all.contains("leases") && !all.contains("agent/"), "{all}");
+    assert!(!history.contains("leases") && !history.contains("agent/"), "{history}");
 }
 
 #[test]
-fn name_of_a_trailer_is_checked() {
+fn invalid_trailer_name_is_rejected() {
     let repository = Repository::new();
-    let said = repository
+    let output = repository
         .terminal()
         .variable("AGENTCOORD_COMMIT_TRAILER", "my agent")
         .run(&["status"]);
-    assert!(
-        said.exit == 2 && said.stderr.contains("letters, digits and dashes"),
-        "{}",
-        said.stderr
-    );
+    output.assert_exit(2, "letters, digits and dashes");
 }

@@ -2,19 +2,19 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
-use std::process::{Child, ChildStderr};
+use std::process::ChildStderr;
 
 use agentcoord::core::limits;
 use serde_json::{Value, json};
 
 use crate::http::{self, JSON, TOKEN, bearer};
-use crate::terminal::{Repository, Terminal};
+use crate::terminal::{Repository, Running, Terminal};
 
-const MCP: &str = "mcp --http 127.0.0.1:0";
+const MCP_COMMAND: &str = "mcp --http 127.0.0.1:0";
 
 /// A server that may only open a limited number of files.
 struct Server {
-    child: Child,
+    _process: Running,
     _stderr: BufReader<ChildStderr>,
     address: String,
 }
@@ -22,20 +22,18 @@ struct Server {
 impl Server {
     fn start(terminal: &Terminal, command: &str, max_files: usize) -> Self {
         let script = format!("ulimit -n {max_files}; exec \"$0\" {command}");
-        let mut child = terminal
-            .program("/bin/sh")
-            .args(["-c", &script, env!("CARGO_BIN_EXE_agentcoord")])
-            .envs([("AGENTCOORD_MCP_TOKEN", TOKEN), ("AGENTCOORD_SERVE_TOKEN", TOKEN)])
-            .spawn()
-            .unwrap();
+        let mut shell = terminal.program("/bin/sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_agentcoord")]);
+        shell.envs([("AGENTCOORD_MCP_TOKEN", TOKEN), ("AGENTCOORD_SERVE_TOKEN", TOKEN)]);
+        let mut process = Running::spawn(&mut shell);
 
-        let mut stderr = BufReader::new(child.stderr.take().unwrap());
+        let mut stderr = BufReader::new(process.child().stderr.take().unwrap());
         let mut line = String::new();
         stderr.read_line(&mut line).unwrap();
         let address = line.split('/').nth(2).expect(&line).to_owned();
 
         Self {
-            child,
+            _process: process,
             _stderr: stderr,
             address,
         }
@@ -63,18 +61,11 @@ impl Server {
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-    }
-}
-
 #[test]
 fn results_keep_their_digits_and_text_stays_text() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let server = Server::start(&terminal, MCP, 256);
+    let server = Server::start(&terminal, MCP_COMMAND, 256);
 
     for (argument, value) in [("result", "[3.10,123456789012345678901234]"), ("note", "[x] 3.10")] {
         server.call("task_create", &json!({"title": argument})).unwrap();
@@ -98,10 +89,9 @@ fn short_token_is_refused() {
         .terminal()
         .variable("AGENTCOORD_MCP_TOKEN", "only-15-letters");
 
-    let said = terminal.run(&["mcp", "--http", "127.0.0.1:0"]);
+    let output = terminal.run(&["mcp", "--http", "127.0.0.1:0"]);
 
-    assert_eq!(said.exit, 2);
-    assert!(said.stderr.contains("at least 16 characters"), "{}", said.stderr);
+    output.assert_exit(2, "at least 16 characters");
 }
 
 #[test]
@@ -109,7 +99,7 @@ fn servers_keep_responding_with_more_idle_connections_than_they_can_open() {
     let repository = Repository::new();
     let terminal = repository.terminal();
 
-    let mcp = Server::start(&terminal, MCP, 128);
+    let mcp = Server::start(&terminal, MCP_COMMAND, 128);
     let idle = mcp.open_idle_connections(130);
     mcp.call("task_list", &json!({})).unwrap();
     drop(idle);
@@ -122,7 +112,7 @@ fn servers_keep_responding_with_more_idle_connections_than_they_can_open() {
 #[test]
 fn server_recovers_from_running_out_of_file_descriptors() {
     let repository = Repository::new();
-    let server = Server::start(&repository.terminal(), MCP, 40);
+    let server = Server::start(&repository.terminal(), MCP_COMMAND, 40);
 
     let _idle = server.open_idle_connections(50);
 
@@ -134,7 +124,7 @@ fn server_recovers_from_running_out_of_file_descriptors() {
 fn argument_of_any_size_reaches_its_command() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let server = Server::start(&terminal, MCP, 256);
+    let server = Server::start(&terminal, MCP_COMMAND, 256);
     let huge = "x".repeat(200_000);
 
     for (tool, arguments, limit) in [
@@ -161,14 +151,14 @@ fn argument_of_any_size_reaches_its_command() {
 
 #[test]
 fn landing_that_is_not_waited_for_is_reported_by_a_later_call() {
-    let repository = Repository::new();
+    let repository = Repository::init();
+    repository.commit("start");
+    repository.git(&["switch", "--create", "work"]);
+    repository.write("new", "");
+    repository.commit("new");
+
     let terminal = repository.terminal().variable("AGENTCOORD_CHECK", "true");
-    let script = "git init -b main && git config user.name t && git config user.email t@example.invalid && \
-                  git add --all && git commit --allow-empty -m start && git switch -c work && touch new && \
-                  git add new && git commit -m new";
-    let setup = terminal.program("sh").args(["-c", script]).output().unwrap();
-    assert!(setup.status.success(), "{setup:?}");
-    let server = Server::start(&terminal, MCP, 256);
+    let server = Server::start(&terminal, MCP_COMMAND, 256);
 
     let queued = server.call("land", &json!({"no_wait": true})).unwrap();
     assert!(queued.starts_with("queued work"), "{queued}");
@@ -187,7 +177,7 @@ fn reference_lists_every_tool_and_parameter() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/mcp-tools.md");
     let page = std::fs::read_to_string(path).unwrap();
     let repository = Repository::new();
-    let server = Server::start(&repository.terminal(), MCP, 256);
+    let server = Server::start(&repository.terminal(), MCP_COMMAND, 256);
 
     let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
     let reply = server.send("POST /amber", &request.to_string());
@@ -219,7 +209,7 @@ fn refused_lock_is_recorded_under_the_client() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     terminal.agent("raven").data(&["locks", "acquire", "a.rs"]);
-    let server = Server::start(&terminal, MCP, 256);
+    let server = Server::start(&terminal, MCP_COMMAND, 256);
 
     let reply = server.call("lock_acquire", &json!({"paths": ["a.rs"], "intent": "x"}));
 

@@ -1,115 +1,143 @@
-//! A terminal in a scratch repository: runs the binary in a clean environment, and returns its output.
+//! Runs the binary and other programs in a temporary repository, with a clean environment.
 
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, Stdio};
+use std::thread::JoinHandle;
 use std::time::Instant;
 
 use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::git::TestRepository;
 use serde_json::Value;
-use tempfile::TempDir;
 
-/// A scratch git repository.
-pub(crate) struct Repository {
-    dir: TempDir,
+const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
+
+/// A temporary git repository with an empty `src` directory, in which tests open terminals.
+pub(crate) struct Repository(TestRepository);
+
+impl Deref for Repository {
+    type Target = TestRepository;
+
+    fn deref(&self) -> &TestRepository {
+        &self.0
+    }
 }
 
-/// The output and the exit code of a command.
+impl From<TestRepository> for Repository {
+    fn from(repository: TestRepository) -> Self {
+        std::fs::create_dir(repository.root().join("src")).unwrap();
+        Self(repository)
+    }
+}
+
+impl Repository {
+    /// Creates a stub repository, whose terminals have no git identity.
+    pub(crate) fn new() -> Self {
+        TestRepository::stub().into()
+    }
+
+    /// Creates a repository with `git init`, whose terminals can commit.
+    pub(crate) fn init() -> Self {
+        TestRepository::init().into()
+    }
+
+    /// Returns a terminal that uses SQLite.
+    pub(crate) fn terminal(&self) -> Terminal {
+        self.bare().variable("AGENTCOORD_BACKEND", "files")
+    }
+
+    /// Returns a terminal that uses a Redis server which several hosts may share.
+    pub(crate) fn on_redis(&self, url: &str) -> Terminal {
+        self.bare()
+            .variable("AGENTCOORD_BACKEND", "redis")
+            .variable("AGENTCOORD_NAMESPACE", "shared")
+            .variable("AGENTCOORD_REDIS_URL", url)
+    }
+
+    /// Returns a terminal without any AgentCoord settings.
+    pub(crate) fn bare(&self) -> Terminal {
+        let terminal = Terminal {
+            cwd: self.root(),
+            flags: Vec::new(),
+            variables: Vec::new(),
+        };
+        terminal
+            .variable("HOME", self.home().to_str().unwrap())
+            .variable("PATH", &std::env::var("PATH").unwrap())
+            .variable("COLUMNS", "100")
+    }
+}
+
+/// The output and exit code of a command.
 pub(crate) struct Said {
     pub(crate) stdout: String,
     pub(crate) stderr: String,
     pub(crate) exit: i32,
 }
 
-/// A terminal: the flags and variables of every call.
-#[derive(Clone)]
-pub(crate) struct Terminal {
-    cwd: PathBuf,
-    flags: Vec<String>,
-    variables: Vec<(String, String)>,
-}
-
-impl Repository {
-    pub(crate) fn new() -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        repository(&dir.path().join("repo"));
-        std::fs::create_dir_all(dir.path().join("repo/src")).unwrap();
-        std::fs::create_dir_all(dir.path().join("home")).unwrap();
-        Self { dir }
+impl Said {
+    /// Returns stdout followed by stderr.
+    pub(crate) fn text(&self) -> String {
+        format!("{}{}", self.stdout, self.stderr)
     }
 
-    /// Makes another repository beside this one.
-    pub(crate) fn neighbour(&self, name: &str) -> PathBuf {
-        let root = self.root().with_file_name(name);
-        repository(&root);
-        root
+    /// Parses the output of a command that ran with `--json`.
+    #[track_caller]
+    pub(crate) fn data(&self) -> Value {
+        serde_json::from_str::<Value>(&self.stdout).unwrap()["data"].take()
     }
 
-    pub(crate) fn root(&self) -> PathBuf {
-        self.dir.path().canonicalize().unwrap().join("repo")
+    /// Asserts that the command succeeded, and returns its stdout.
+    #[track_caller]
+    pub(crate) fn expect_success(self) -> String {
+        assert_eq!(self.exit, 0, "{}", self.text());
+        self.stdout
     }
 
-    /// Returns a terminal on the embedded engine.
-    pub(crate) fn terminal(&self) -> Terminal {
-        self.bare().variable("AGENTCOORD_BACKEND", "files")
-    }
-
-    /// Returns a terminal on a Redis that several hosts may share.
-    pub(crate) fn on_redis(&self, url: &str) -> Terminal {
-        let terminal = self
-            .bare()
-            .variable("AGENTCOORD_BACKEND", "redis")
-            .variable("AGENTCOORD_NAMESPACE", "shared");
-        terminal.variable("AGENTCOORD_REDIS_URL", url)
-    }
-
-    /// Returns a terminal without any flags.
-    pub(crate) fn bare(&self) -> Terminal {
-        let home = self.dir.path().join("home").display().to_string();
-        Terminal {
-            cwd: self.root(),
-            flags: Vec::new(),
-            variables: Vec::new(),
-        }
-        .variable("HOME", &home)
-        .variable("PATH", &std::env::var("PATH").unwrap())
-        .variable("COLUMNS", "100")
+    /// Asserts the exit code, and that stderr contains `message`.
+    #[track_caller]
+    pub(crate) fn assert_exit(&self, exit: i32, message: &str) {
+        assert_eq!(self.exit, exit, "{}", self.text());
+        assert!(
+            self.stderr.contains(message),
+            "expected `{message}` in: {}",
+            self.stderr
+        );
     }
 }
 
-/// Makes the directories by which git knows a repository.
-fn repository(root: &Path) {
-    for dir in ["objects", "refs"] {
-        std::fs::create_dir_all(root.join(".git").join(dir)).unwrap();
-    }
-    std::fs::write(root.join(".git/HEAD"), "ref: refs/heads/main\n").unwrap();
-}
-
-/// Makes a named pipe. macOS has no system call for it that `rustix` knows.
+/// Creates a named pipe. `rustix` has no call for this on macOS.
 pub(crate) fn named_pipe(path: &Path) {
     assert!(Command::new("mkfifo").arg(path).status().unwrap().success());
 }
 
-/// Writes the configuration of a repository.
+/// Writes a repository's settings file.
 pub(crate) fn configure(root: &Path, text: &str) {
     std::fs::create_dir_all(root.join(".agentcoord")).unwrap();
     std::fs::write(root.join(".agentcoord/config.toml"), text).unwrap();
 }
 
-/// Calls a hook with a text on stdin.
-pub(crate) fn hook(terminal: &Terminal, words: &[&str], text: &[u8]) -> Said {
-    let mut child = terminal.command(words).stdin(Stdio::piped()).spawn().unwrap();
-    // A hook that does not know its program reads nothing.
-    drop(child.stdin.take().unwrap().write_all(text));
-    let output = child.wait_with_output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Said {
-        stdout: text(output.stdout),
-        stderr: text(output.stderr),
-        exit: output.status.code().unwrap(),
-    }
+/// Runs `agentcoord` with `input` on stdin, the way a coding agent calls a hook.
+pub(crate) fn hook(terminal: &Terminal, args: &[&str], input: &[u8]) -> Said {
+    run_with_input(&mut terminal.command(args), input)
+}
+
+pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Said {
+    let mut running = Running::spawn(command.stdin(Stdio::piped()));
+    // The process may exit without reading, as a hook does for an unknown coding agent.
+    drop(running.0.stdin.take().unwrap().write_all(input));
+    running.finish()
+}
+
+/// The directory, flags and environment variables that commands run with.
+#[derive(Clone)]
+pub(crate) struct Terminal {
+    cwd: PathBuf,
+    flags: Vec<String>,
+    variables: Vec<(String, String)>,
 }
 
 impl Terminal {
@@ -119,9 +147,15 @@ impl Terminal {
     }
 
     pub(crate) fn variable(mut self, name: &str, value: &str) -> Self {
-        self.variables.retain(|(known, _)| known != name);
+        self.variables.retain(|(existing, _)| existing != name);
         self.variables.push((name.to_owned(), value.to_owned()));
         self
+    }
+
+    /// Lets scripts and git hooks find `agentcoord`.
+    pub(crate) fn with_binary_on_path(self) -> Self {
+        let dir = Path::new(BINARY).parent().unwrap();
+        self.variable("PATH", &format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()))
     }
 
     /// Returns the same terminal, used by an agent.
@@ -129,96 +163,102 @@ impl Terminal {
         self.clone().variable("AGENTCOORD_AGENT", name)
     }
 
-    pub(crate) fn directory(mut self, below: impl AsRef<Path>) -> Self {
-        self.cwd = self.cwd.join(below);
+    pub(crate) fn directory(mut self, path: impl AsRef<Path>) -> Self {
+        self.cwd = self.cwd.join(path);
         self
     }
 
-    /// Returns its directory.
     pub(crate) fn cwd(&self) -> &Path {
         &self.cwd
     }
 
-    pub(crate) fn command(&self, words: &[&str]) -> Command {
-        let mut command = self.program(env!("CARGO_BIN_EXE_agentcoord"));
-        command.args(&self.flags).args(words);
+    pub(crate) fn command(&self, args: &[&str]) -> Command {
+        let mut command = self.program(BINARY);
+        command.args(&self.flags).args(args);
         command
     }
 
-    /// Returns a command for another program than `agentcoord`, in the same environment.
+    /// Returns a command that runs another program in the same environment.
     pub(crate) fn program(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.current_dir(&self.cwd).env_clear().stdin(Stdio::null());
-        command.envs(self.variables.iter().map(|(k, v)| (k, v)));
+        command.envs(self.variables.iter().cloned());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
 
-    /// Runs a command to its end.
-    pub(crate) fn run(&self, words: &[&str]) -> Said {
-        Running(self.command(words).spawn().unwrap()).finish()
+    /// Runs `agentcoord` and waits for it to exit.
+    pub(crate) fn run(&self, args: &[&str]) -> Said {
+        self.start(args).finish()
     }
 
-    /// Runs a command with stdin and stderr on a terminal, and types a line.
-    pub(crate) fn typing(&self, line: &str, words: &[&str]) -> Said {
-        let (mut person, screen) = terminal_device();
-        let mut command = self.command(words);
-        command.stdin(screen.try_clone().unwrap()).stderr(screen);
-        person.write_all(format!("{line}\n").as_bytes()).unwrap();
-        let running = Running(command.spawn().unwrap());
-        // The terminal ends with its last process, which causes a read error.
-        drop(command);
-        let mut shown = Vec::new();
-        let mut bytes = [0; 4096];
-        while let Ok(read @ 1..) = person.read(&mut bytes) {
-            shown.extend_from_slice(&bytes[..read]);
-        }
+    /// Runs another program and waits for it to exit.
+    pub(crate) fn run_program(&self, program: impl AsRef<OsStr>, args: &[&str]) -> Said {
+        Running::spawn(self.program(program).args(args)).finish()
+    }
+
+    /// Runs a git command that must succeed, and returns its output.
+    #[track_caller]
+    pub(crate) fn git(&self, args: &[&str]) -> String {
+        self.run_program("git", args).expect_success()
+    }
+
+    /// Runs `agentcoord` with stdin and stderr on a pseudoterminal, and types a line.
+    pub(crate) fn typing(&self, line: &str, args: &[&str]) -> Said {
+        let (mut controller, device) = open_pty();
+        controller.write_all(format!("{line}\n").as_bytes()).unwrap();
+        let running = Running::spawn(self.command(args).stdin(device.try_clone().unwrap()).stderr(device));
+
+        // Reading ends with an error when the last process closes the device.
+        let mut screen = Vec::new();
+        drop(controller.read_to_end(&mut screen));
+
         Said {
-            stderr: String::from_utf8(shown).unwrap(),
+            stderr: String::from_utf8(screen).unwrap(),
             ..running.finish()
         }
     }
 
-    /// Starts a command.
-    pub(crate) fn start(&self, words: &[&str]) -> Running {
-        Running(self.command(words).spawn().unwrap())
+    /// Starts `agentcoord` in the background.
+    pub(crate) fn start(&self, args: &[&str]) -> Running {
+        Running::spawn(&mut self.command(args))
     }
 
     /// Runs a command that must succeed, and returns its JSON data.
-    pub(crate) fn data(&self, words: &[&str]) -> Value {
-        let words: Vec<&str> = ["--json"].iter().chain(words).copied().collect();
-        let said = self.run(&words);
-        assert_eq!(said.exit, 0, "{words:?}: {}", said.stderr);
-        serde_json::from_str::<Value>(&said.stdout).unwrap()["data"].take()
+    #[track_caller]
+    pub(crate) fn data(&self, args: &[&str]) -> Value {
+        let said = self.run(&[&["--json"], args].concat());
+        assert_eq!(said.exit, 0, "{args:?}: {}", said.stderr);
+        said.data()
     }
 
-    /// Repeats a command until its data fulfil a condition.
-    pub(crate) fn until(&self, words: &[&str], condition: impl Fn(&Value) -> bool) -> Value {
+    /// Repeats a command until its data meets a condition.
+    pub(crate) fn until(&self, args: &[&str], condition: impl Fn(&Value) -> bool) -> Value {
         let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
-            let data = self.data(words);
+            let data = self.data(args);
             if condition(&data) {
                 return data;
             }
-            assert!(Instant::now() < deadline, "{words:?} never came true: {data}");
+            assert!(Instant::now() < deadline, "timed out waiting for {args:?}: {data}");
         }
     }
 }
 
-/// Returns the person's end of a new terminal, and the program's end.
-fn terminal_device() -> (File, File) {
+/// Opens a pseudoterminal, and returns the test's end and the program's end.
+fn open_pty() -> (File, File) {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-    let person = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
-    grantpt(&person).unwrap();
-    unlockpt(&person).unwrap();
-    let name = ptsname(&person, Vec::new()).unwrap().into_string().unwrap();
-    (
-        File::from(person),
-        File::options().read(true).write(true).open(name).unwrap(),
-    )
+
+    let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
+    grantpt(&controller).unwrap();
+    unlockpt(&controller).unwrap();
+
+    let path = ptsname(&controller, Vec::new()).unwrap().into_string().unwrap();
+    let device = File::options().read(true).write(true).open(path).unwrap();
+    (controller.into(), device)
 }
 
-/// A running command, which is killed when the test fails.
+/// A running command, which is killed on drop.
 pub(crate) struct Running(pub(crate) Child);
 
 impl From<Child> for Running {
@@ -228,12 +268,16 @@ impl From<Child> for Running {
 }
 
 impl Running {
+    pub(crate) fn spawn(command: &mut Command) -> Self {
+        Self(command.spawn().unwrap())
+    }
+
     pub(crate) fn signal(&self, signal: rustix::process::Signal) {
         let pid = rustix::process::Pid::from_child(&self.0);
         rustix::process::kill_process(pid, signal).unwrap();
     }
 
-    /// Reads stderr until a line contains some text.
+    /// Reads stderr until a line contains `text`.
     pub(crate) fn read_error_up_to(&mut self, text: &str) {
         let lines = BufReader::new(self.0.stderr.as_mut().unwrap()).lines();
         assert!(
@@ -247,22 +291,16 @@ impl Running {
     }
 
     pub(crate) fn finish(mut self) -> Said {
-        let read = |stream: Option<Box<dyn Read + Send>>| {
-            std::thread::spawn(move || {
-                let mut bytes = Vec::new();
-                if let Some(mut stream) = stream {
-                    stream.read_to_end(&mut bytes).unwrap();
-                }
-                String::from_utf8(bytes).unwrap()
-            })
-        };
-        let stdout = read(self.0.stdout.take().map(|s| Box::new(s) as Box<dyn Read + Send>));
-        let stderr = read(self.0.stderr.take().map(|s| Box::new(s) as Box<dyn Read + Send>));
+        let stdout = read_in_background(self.0.stdout.take());
+        let stderr = read_in_background(self.0.stderr.take());
         let status = self.0.wait().unwrap();
+
         Said {
             stdout: stdout.join().unwrap(),
             stderr: stderr.join().unwrap(),
-            exit: code(status),
+            exit: status
+                .code()
+                .unwrap_or_else(|| panic!("the process was killed: {status}")),
         }
     }
 }
@@ -276,14 +314,11 @@ impl Drop for Running {
     }
 }
 
-fn code(status: ExitStatus) -> i32 {
-    use std::os::unix::process::ExitStatusExt;
-    status
-        .code()
-        .unwrap_or_else(|| panic!("ended by signal {:?}", status.signal()))
+fn read_in_background(stream: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
+    std::thread::spawn(|| stream.map_or_else(String::new, |stream| std::io::read_to_string(stream).unwrap()))
 }
 
-/// Calls and answers, in the form of a snapshot.
+/// Commands and their output, collected for a snapshot.
 pub(crate) struct Transcript {
     text: String,
     root: String,
@@ -297,42 +332,40 @@ impl Transcript {
         }
     }
 
-    /// Runs a command, and records the call, its answer and its exit code.
-    pub(crate) fn run(&mut self, who: &str, terminal: &Terminal, words: &[&str]) -> Said {
-        let said = terminal.run(words);
-        self.note(who, words, &said);
+    /// Runs a command, and records it with its output and exit code.
+    pub(crate) fn run(&mut self, user: &str, terminal: &Terminal, args: &[&str]) -> Said {
+        let said = terminal.run(args);
+        self.note(user, args, &said);
         said
     }
 
-    pub(crate) fn note(&mut self, who: &str, words: &[&str], said: &Said) {
-        let words: Vec<String> = words
-            .iter()
-            .map(|w| {
-                if w.contains([' ', '"']) || w.is_empty() {
-                    format!("'{w}'")
-                } else {
-                    (*w).to_owned()
-                }
-            })
-            .collect();
-        self.text
-            .push_str(&format!("{who}$ agentcoord {}\n{}", words.join(" "), said.stdout));
+    pub(crate) fn note(&mut self, user: &str, args: &[&str], said: &Said) {
+        let quote = |arg: &&str| {
+            if arg.contains([' ', '"']) || arg.is_empty() {
+                format!("'{arg}'")
+            } else {
+                (*arg).to_owned()
+            }
+        };
+        let command = Vec::from_iter(args.iter().map(quote)).join(" ");
+
+        self.text += &format!("{user}$ agentcoord {command}\n{}", said.stdout);
         for line in said.stderr.lines() {
-            self.text.push_str(&format!("! {line}\n"));
+            self.text += &format!("! {line}\n");
         }
-        self.text.push_str(&format!("= {}\n\n", said.exit));
+        self.text += &format!("= {}\n\n", said.exit);
     }
 
-    /// Compares with the stored snapshot.
+    /// Compares the transcript with the stored snapshot.
     pub(crate) fn check(self, name: &str) {
         check_snapshot(name, &self.text, &self.root);
     }
 }
 
-/// Compares a text with the stored snapshot. Parts that differ between runs are masked, at the same width.
+/// Compares `text` with the stored snapshot. Parts that differ between runs are masked, at the same width.
 pub(crate) fn check_snapshot(name: &str, text: &str, root: &str) {
     let mut settings = insta::Settings::clone_current();
-    settings.add_filter(&regex_escape(root), "[repo]");
+    settings.add_filter(&escape_regex(root), "[repo]");
     settings.add_filter(r"\d{4}-\d\d-\d\dT[0-9:.]+Z", "[time]");
     settings.add_filter(r"\w{3} \d{4}-\d\d-\d\d \d\d:\d\d \w+ ?", "[moment] ");
     settings.add_filter(r"\b[0-9a-f]{32}\b", "[session]");
@@ -343,19 +376,19 @@ pub(crate) fn check_snapshot(name: &str, text: &str, root: &str) {
     settings.add_filter(r"\b[0-9a-f]{8}\b", "[ id   ]");
     settings.add_filter(r"approval [0-9a-f]+…", "approval [id]…");
     settings.add_filter(r"\b\d+[sm] ago\b", "[age]");
+
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
     settings.bind(|| insta::assert_snapshot!(name, text));
 }
 
-fn regex_escape(text: &str) -> String {
-    text.chars()
-        .flat_map(|c| {
-            if c.is_alphanumeric() || c == '/' {
-                vec![c]
-            } else {
-                vec!['\\', c]
-            }
-        })
-        .collect()
+fn escape_regex(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        if !character.is_alphanumeric() && character != '/' {
+            escaped.push('\\');
+        }
+        escaped.push(character);
+    }
+    escaped
 }

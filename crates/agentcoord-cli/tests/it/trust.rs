@@ -1,57 +1,53 @@
-//! `agentcoord trust`: the shells that it asks, and what an approval covers.
+//! `agentcoord trust`: who may approve settings, and what an approval covers.
 
-use std::path::Path;
-use std::process::Command;
+use agentcoord_testkit::git::git;
 
 use crate::terminal::{Repository, Terminal, configure};
 use crate::untrusted::not_trusted;
 
-fn agree(terminal: &Terminal) -> String {
-    let said = terminal.typing("y", &["trust"]);
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    said.stderr
-}
-
-fn git(dir: &Path, words: &[&str]) {
-    let mut git = Command::new("git");
-    git.args(["-c", "user.name=m", "-c", "user.email=m@m"])
-        .args(words)
-        .current_dir(dir);
-    assert!(git.output().unwrap().status.success(), "git {words:?}");
+/// Confirms the prompt of `trust`, and returns what it displayed.
+fn approve_settings(terminal: &Terminal) -> String {
+    let output = terminal.typing("y", &["trust"]);
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+    output.stderr
 }
 
 #[test]
 fn changing_a_setting_or_a_file_it_refers_to_revokes_trust() {
     let repository = Repository::new();
-    let (root, terminal) = (repository.root(), repository.terminal());
-    let first = "approvers = '.agentcoord/approvers'\nnamespace = 'shop'\n";
-    let list = |text: &str| std::fs::write(root.join(".agentcoord/approvers"), text).unwrap();
-    configure(&root, first);
-    list("# ada\n");
+    let root = repository.root();
+    let terminal = repository.terminal();
+    let settings = "approvers = '.agentcoord/approvers'\nnamespace = 'shop'\n";
+    configure(&root, settings);
+    repository.write(".agentcoord/approvers", "# ada\n");
+
     assert_eq!(terminal.typing("n", &["trust"]).exit, 5);
     not_trusted(&terminal.run(&["tasks"]));
-    let shown = agree(&terminal);
+
+    let text = approve_settings(&terminal);
     for part in ["# ada", "namespace = shop", "[y/N]"] {
-        assert!(shown.contains(part), "{part}: {shown}");
+        assert!(text.contains(part), "{part}: {text}");
     }
     terminal.data(&["tasks", "add", "Sell"]);
     assert!(root.join(".git/agentcoord/namespaces/shop").is_dir());
 
-    list("# ada and mallory\n");
+    repository.write(".agentcoord/approvers", "# ada and mallory\n");
     not_trusted(&terminal.run(&["tasks"]));
-    agree(&terminal);
+    approve_settings(&terminal);
     terminal.data(&["tasks"]);
-    configure(&root, &first.replace("shop", "shop2"));
+
+    configure(&root, &settings.replace("shop", "shop2"));
     not_trusted(&terminal.run(&["tasks"]));
 }
 
 #[test]
-fn answer_does_not_cover_a_key_that_the_program_does_not_know() {
+fn approval_does_not_cover_unknown_keys() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     configure(&repository.root(), "namespace = 'shop'\n");
     let digest = terminal.typing("y", &["-o", "id", "trust"]).stdout;
-    // A version that knows the key has another digest, and asks again.
+
+    // A version that knows this key would compute a different digest, and ask again.
     configure(
         &repository.root(),
         "namespace = 'shop'\nnew_server = 'redis://elsewhere'\n",
@@ -61,14 +57,15 @@ fn answer_does_not_cover_a_key_that_the_program_does_not_know() {
 }
 
 #[test]
-fn value_that_was_agreed_to_before_does_not_ask_again() {
+fn previously_approved_value_stays_trusted() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    // As on two branches with different values.
+
+    // This is like switching between two branches with different values.
     let branches = ["namespace = 'shop'\n", "namespace = 'shop2'\n"];
     for branch in branches {
         configure(&repository.root(), branch);
-        agree(&terminal);
+        approve_settings(&terminal);
     }
     for branch in branches {
         configure(&repository.root(), branch);
@@ -80,20 +77,20 @@ fn value_that_was_agreed_to_before_does_not_ask_again() {
 fn trust_is_shared_between_worktrees_but_not_between_repositories() {
     let repository = Repository::new();
     let dir = repository.root();
-    for words in [&["init", "-q", "one"][..], &["init", "-q", "other"]] {
-        git(&dir, words);
-    }
+
     for name in ["one", "other"] {
+        repository.git(&["init", name]);
         configure(&dir.join(name), "namespace = 'shop'\n");
         git(&dir.join(name), &["add", "-A"]);
         git(&dir.join(name), &["commit", "-qm", "x"]);
     }
     git(&dir.join("one"), &["worktree", "add", "-q", "../linked"]);
-    let at = |name: &str| repository.terminal().directory(name);
-    agree(&at("one"));
-    at("one").data(&["tasks"]);
-    at("linked").data(&["tasks"]);
-    not_trusted(&at("other").run(&["tasks"]));
+
+    let terminal_in = |name: &str| repository.terminal().directory(name);
+    approve_settings(&terminal_in("one"));
+    terminal_in("one").data(&["tasks"]);
+    terminal_in("linked").data(&["tasks"]);
+    not_trusted(&terminal_in("other").run(&["tasks"]));
 }
 
 #[test]
@@ -101,31 +98,35 @@ fn agents_cannot_trust_settings_and_are_not_shown_a_workaround() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
     let person = repository.terminal();
-    let told = person.agent("amber").run(&["tasks"]).stderr;
-    assert!(told.contains("Ask a person to run `agentcoord trust`"), "{told}");
-    let agents = "was not started by an agent";
+
+    let hint = person.agent("amber").run(&["tasks"]).stderr;
+    assert!(hint.contains("Ask a person to run `agentcoord trust`"), "{hint}");
+
+    let agent_reason = "was not started by an agent";
     let shells = [
-        (person.agent("amber"), agents),
-        (person.clone().flag("--as").flag("amber"), agents),
-        (person.clone().variable("CLAUDE_CODE_CHILD_SESSION", "1"), agents),
-        (person.clone().variable("AI_AGENT", "1"), agents),
+        (person.agent("amber"), agent_reason),
+        (person.clone().flag("--as").flag("amber"), agent_reason),
+        (person.clone().variable("CLAUDE_CODE_CHILD_SESSION", "1"), agent_reason),
+        (person.clone().variable("AI_AGENT", "1"), agent_reason),
         (person.clone().flag("--no-input"), "must be confirmed by a person"),
     ];
-    for (shell, why) in shells {
+
+    for (shell, reason) in shells {
         let refused = shell.typing("y", &["trust"]);
-        assert!(refused.exit == 5 && refused.stderr.contains(why), "{}", refused.stderr);
-        let told = shell.run(&["tasks"]);
-        not_trusted(&told);
-        for way in ["env -u", "AGENTCOORD_TRUST", "unset"] {
-            assert!(!refused.stderr.contains(way) && !told.stderr.contains(way), "{way}");
+        refused.assert_exit(5, reason);
+
+        let blocked = shell.run(&["tasks"]);
+        not_trusted(&blocked);
+        for workaround in ["env -u", "AGENTCOORD_TRUST", "unset"] {
+            assert!(
+                !refused.stderr.contains(workaround) && !blocked.stderr.contains(workaround),
+                "{workaround}"
+            );
         }
     }
+
     let script = person.run(&["trust"]);
-    assert!(
-        script.exit == 5 && script.stderr.contains("a person at a terminal"),
-        "{}",
-        script.stderr
-    );
+    script.assert_exit(5, "a person at a terminal");
     not_trusted(&person.run(&["tasks"]));
 }
 
@@ -133,13 +134,16 @@ fn agents_cannot_trust_settings_and_are_not_shown_a_workaround() {
 fn trust_digest_stops_working_when_the_settings_change() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
-    let agreed = repository.terminal().typing("y", &["-o", "id", "trust"]);
+    let approval = repository.terminal().typing("y", &["-o", "id", "trust"]);
+
     let machine = repository
         .terminal()
         .variable("XDG_STATE_HOME", repository.root().join("fresh").to_str().unwrap());
     not_trusted(&machine.run(&["tasks"]));
-    let machine = machine.variable("AGENTCOORD_TRUST", agreed.stdout.trim());
+
+    let machine = machine.variable("AGENTCOORD_TRUST", approval.stdout.trim());
     machine.data(&["tasks"]);
+
     configure(
         &repository.root(),
         "namespace = 'shop'\nredis_url = 'redis://elsewhere'\n",
@@ -154,7 +158,7 @@ fn trust_digest_stops_working_when_the_settings_change() {
 }
 
 #[test]
-fn flags_variables_and_own_configuration_need_no_answer() {
+fn flags_variables_and_user_settings_need_no_approval() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     configure(
@@ -162,11 +166,12 @@ fn flags_variables_and_own_configuration_need_no_answer() {
         "namespace = 'shop'\noutput = 'json'\ncolor = 'never'\n",
     );
     not_trusted(&terminal.run(&["tasks"]));
-    let said = terminal.clone().flag("--namespace").flag("mine").run(&["tasks"]);
+
+    let output = terminal.clone().flag("--namespace").flag("mine").run(&["tasks"]);
     assert!(
-        said.exit == 0 && said.stdout.starts_with('{'),
-        "what only concerns the output counts: {}",
-        said.stderr
+        output.exit == 0 && output.stdout.starts_with('{'),
+        "output settings apply without approval: {}",
+        output.stderr
     );
     terminal
         .clone()
@@ -174,16 +179,17 @@ fn flags_variables_and_own_configuration_need_no_answer() {
         .data(&["tasks"]);
 
     std::fs::remove_file(repository.root().join(".agentcoord/config.toml")).unwrap();
-    let own = repository.neighbour("own");
-    std::fs::create_dir(own.join("agentcoord")).unwrap();
+    let config_home = repository.neighbour("config");
+    std::fs::create_dir(config_home.join("agentcoord")).unwrap();
     std::fs::write(
-        own.join("agentcoord/config.toml"),
+        config_home.join("agentcoord/config.toml"),
         "state_dir = 'state'\nsigning_key = '~/.ssh/key'\n",
     )
     .unwrap();
-    let terminal = terminal.variable("XDG_CONFIG_HOME", own.to_str().unwrap());
+
+    let terminal = terminal.variable("XDG_CONFIG_HOME", config_home.to_str().unwrap());
     terminal.data(&["tasks"]);
-    assert!(own.join("agentcoord/state/namespaces").is_dir());
+    assert!(config_home.join("agentcoord/state/namespaces").is_dir());
 }
 
 #[test]
@@ -191,40 +197,33 @@ fn repository_cannot_set_the_agent_name_or_signing_key() {
     let repository = Repository::new();
     for key in ["agent", "signing_key"] {
         configure(&repository.root(), &format!("{key} = 'x'\n"));
-        let said = repository.terminal().run(&["status"]);
+        let output = repository.terminal().run(&["status"]);
         let variable = format!("AGENTCOORD_{}", key.to_uppercase());
-        assert!(
-            said.exit == 2 && said.stderr.contains(&variable),
-            "{} {}",
-            said.exit,
-            said.stderr
-        );
+        output.assert_exit(2, &variable);
     }
 }
 
 #[test]
-fn origin_tells_what_does_not_count_yet() {
+fn config_marks_unapproved_settings() {
     let repository = Repository::new();
     configure(
         &repository.root(),
         "namespace = 'shop'\noutput = 'table'\nredis_url = 'redis://u:s3cret@there'\n",
     );
     let terminal = repository.terminal();
+
     let settings = terminal.data(&["config", "show"]);
-    let waiting = settings["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter(|item| item["counts"] == false);
-    assert_eq!(
-        waiting.map(|item| item["key"].as_str().unwrap()).collect::<Vec<_>>(),
-        ["namespace", "redis_url"]
-    );
-    let shown = terminal.run(&["config"]).stdout;
+    let items = settings["items"].as_array().unwrap();
+    let unapproved = items.iter().filter(|item| item["counts"] == false);
+    let keys: Vec<_> = unapproved.map(|item| &item["key"]).collect();
+    assert_eq!(keys, ["namespace", "redis_url"]);
+
+    let text = terminal.run(&["config"]).stdout;
     assert!(
-        shown.contains("shop (not approved yet)") && !shown.contains("s3cret"),
-        "{shown}"
+        text.contains("shop (not approved yet)") && !text.contains("s3cret"),
+        "{text}"
     );
+
     let refused = terminal.run(&["status"]).stderr;
     assert!(
         refused.contains(".agentcoord/config.toml sets `namespace`, `redis_url`"),
@@ -235,20 +234,23 @@ fn origin_tells_what_does_not_count_yet() {
 #[test]
 fn untrusted_check_is_refused_but_other_commands_still_work() {
     let repository = Repository::new();
-    let (root, terminal) = (repository.root(), repository.terminal());
-    std::fs::write(root.join("a.rs"), "").unwrap();
-    git(&root, &["add", "-A"]);
-    git(&root, &["commit", "-qm", "x"]);
-    std::fs::write(root.join("a.rs"), "changed\n").unwrap();
-    let ran = repository.neighbour("ran").join("file");
-    configure(&root, &format!("check = 'touch {}'\n", ran.display()));
+    let root = repository.root();
+    let terminal = repository.terminal();
+    repository.write("a.rs", "");
+    repository.commit("x");
+    repository.write("a.rs", "changed\n");
+
+    let marker = repository.neighbour("ran").join("file");
+    configure(&root, &format!("check = 'touch {}'\n", marker.display()));
     let amber = terminal.agent("amber");
     amber.data(&["locks", "acquire", "a.rs"]);
-    for words in [&["try"][..], &["commit", "--try", "-m", "x"]] {
-        not_trusted(&amber.run(words));
+
+    for args in [&["try"][..], &["commit", "--try", "-m", "x"]] {
+        not_trusted(&amber.run(args));
     }
-    assert!(!ran.exists());
-    agree(&terminal);
+    assert!(!marker.exists());
+
+    approve_settings(&terminal);
     assert_eq!(amber.run(&["try"]).exit, 0);
-    assert!(ran.exists());
+    assert!(marker.exists());
 }

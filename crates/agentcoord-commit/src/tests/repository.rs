@@ -2,69 +2,53 @@
 
 use std::cell::RefCell;
 use std::fs;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use agentcoord::core::lock::LockPath;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord_caller::{Invocation, NoticeLog};
-use agentcoord_git::{Checkout, Git, RepoPath};
+use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_system::files;
 use agentcoord_system::machine::HOME;
+use agentcoord_testkit::git::{TestRepository, USER_SETTINGS};
 use agentcoord_util::environment::Environment;
-use tempfile::TempDir;
 
 use crate::{Choice, CommitError, Notice, Reporter, Selection};
 
 /// A repository on `main`, whose only commit has the files `a` and `b`, each containing "old".
 pub(super) struct Repository {
     pub(super) checkout: Checkout,
-    home: PathBuf,
+    inner: TestRepository,
     notices: RefCell<Vec<String>>,
-    _dir: TempDir,
 }
 
 impl Repository {
     pub(super) fn new() -> Self {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let base = files::real(dir.path()).expect("a real path");
-        let root = base.join("shop");
-        let hooks_dir = root.join(".git/hooks");
+        let inner = TestRepository::init();
+        inner.write("a", "old\n");
+        inner.write("b", "old\n");
+        inner.commit("Start");
 
-        let init = Git::at(&base).command(["init", "--quiet", "--initial-branch=main", "--template=", "shop"]);
-        init.run().expect("git creates a repository");
-        for (name, value) in [
-            ("user.name", "Ada"),
-            ("user.email", "ada@example.invalid"),
+        // The code under test runs git with the real user's configuration, which local settings override.
+        let hooks_dir = inner.root().join(".git/hooks").display().to_string();
+        let overrides = [
             ("commit.gpgSign", "false"),
             ("core.autocrlf", "false"),
-            ("core.hooksPath", &hooks_dir.to_string_lossy()),
-        ] {
-            Git::at(&root)
-                .command(["config", name, value])
-                .run()
-                .expect("git stores a setting");
+            ("core.hooksPath", &hooks_dir),
+        ];
+        for (key, value) in USER_SETTINGS.iter().chain(&overrides) {
+            inner.git(&["config", key, value]);
         }
 
-        let repository = Self {
-            checkout: Checkout::discover(&root).expect("a checkout"),
-            home: base.join("home"),
+        Self {
+            checkout: Checkout::discover(&inner.root()).expect("a checkout"),
+            inner,
             notices: RefCell::default(),
-            _dir: dir,
-        };
-        repository.write("a", "old");
-        repository.write("b", "old");
-        repository.git(&["add", "."]);
-        repository.git(&["commit", "--message=Start"]);
-        repository
+        }
     }
 
     pub(super) fn git(&self, args: &[&str]) -> String {
-        self.checkout
-            .git
-            .command(args.iter().copied())
-            .text()
-            .expect("git succeeds")
+        self.inner.git(args).trim_end().to_owned()
     }
 
     pub(super) fn status(&self) -> Vec<String> {
@@ -75,7 +59,7 @@ impl Repository {
     }
 
     pub(super) fn write(&self, file: &str, line: &str) {
-        fs::write(self.checkout.root.join(file), format!("{line}\n")).expect("a writable file");
+        self.inner.write(file, &format!("{line}\n"));
     }
 
     pub(super) fn read(&self, file: &str) -> String {
@@ -115,7 +99,7 @@ impl Repository {
 
     fn settings_for(&self, agent: &str) -> Settings {
         let environment = Environment::fixed([
-            (HOME, self.home.display().to_string()),
+            (HOME, self.inner.home().display().to_string()),
             ("PATH", Environment::process().variable("PATH").unwrap_or_default()),
             ("AGENTCOORD_AGENT", agent.to_owned()),
             ("AGENTCOORD_BACKEND", "sqlite".to_owned()),

@@ -4,7 +4,6 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use agentcoord_git::Git;
 use agentcoord_hooks::integrations::{Integration, Response};
 use agentcoord_hooks::{Event, response_if_abandoned};
 use serde_json::json;
@@ -13,23 +12,13 @@ use crate::guard::{Outcome, Repo};
 
 const WORKTREE: &str = ".claude/worktrees/ada";
 
-fn git(repo: &Repo, arguments: &str) {
-    let git = Git::at(&repo.root).without_hooks().with_config(&[
-        "user.name=Test",
-        "user.email=test@example.com",
-        "commit.gpgSign=false",
-    ]);
-    git.command(arguments.split(' ')).run().expect("git succeeds");
-}
-
 /// Creates a repository with an ignored worktree inside it, in which Ada holds a file.
 fn repo_with_nested_worktree() -> Repo {
     let repo = Repo::new(&[]);
-    fs::write(repo.root.join(".gitignore"), ".claude/worktrees\n").expect("a file");
-    git(&repo, "add .");
-    git(&repo, "commit -m first");
-    git(&repo, &format!("worktree add {WORKTREE}"));
-    git(&repo, "worktree add .claude/worktrees/unused");
+    repo.checkout.write(".gitignore", ".claude/worktrees\n");
+    repo.checkout.commit("first");
+    repo.checkout.git(&["worktree", "add", WORKTREE]);
+    repo.checkout.git(&["worktree", "add", ".claude/worktrees/unused"]);
 
     assert_eq!(repo.edit("ada", &format!("{WORKTREE}/a.rs")), Outcome::Silent);
     repo
@@ -74,7 +63,7 @@ fn removals_that_spare_a_checkout_are_allowed() {
 #[test]
 fn removing_a_directory_affects_other_repositories_below_it() {
     let repo = Repo::new(&[]);
-    git(&repo, "init vendor/deep/library");
+    repo.checkout.git(&["init", "vendor/deep/library"]);
     repo.edit("ada", "vendor/deep/library/a.rs");
 
     repo.run("bob", "rm -r vendor").assert_denied("a.rs (claude-");
@@ -110,7 +99,7 @@ fn command_is_still_checked_when_git_hangs() {
     repo.edit("ada", "a.rs");
 
     // Git blocks when it opens an index that's a named pipe.
-    let index = repo.root.join(".git/index");
+    let index = repo.checkout.root().join(".git/index");
     assert!(Command::new("mkfifo").arg(&index).status().expect("mkfifo").success());
 
     let outcome = repo.run("bob", "git restore '*.md'; echo > a.rs");
@@ -160,7 +149,7 @@ fn recently_held_file_is_protected_from_commands_during_an_outage() {
             .expect("a directory")
             .map(|entry| entry.expect("an entry").path())
     };
-    for file in list(repo.root.join(".git/agentcoord/namespaces")).flat_map(list) {
+    for file in list(repo.checkout.root().join(".git/agentcoord/namespaces")).flat_map(list) {
         if file.to_string_lossy().contains("agentcoord.db") {
             fs::remove_file(file).expect("a part of the database");
         }

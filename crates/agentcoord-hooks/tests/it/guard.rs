@@ -1,20 +1,15 @@
 //! The edit guard, driven in process by two Claude Code conversations in one repository.
 
-use std::fs;
-use std::path::PathBuf;
-
-use agentcoord_git::Git;
 use agentcoord_hooks::integrations::{Integration, Response};
 use agentcoord_hooks::{Event, HookOptions, handle_event};
+use agentcoord_testkit::git::TestRepository;
 use agentcoord_util::environment::Environment;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 /// A new git repository, and hooks that see nothing of the test's own environment.
 pub(crate) struct Repo {
-    pub(crate) root: PathBuf,
+    pub(crate) checkout: TestRepository,
     options: HookOptions,
-    _dir: TempDir,
 }
 
 /// What a response means to Claude Code.
@@ -27,23 +22,17 @@ pub(crate) enum Outcome {
 
 impl Repo {
     pub(crate) fn new(variables: &[(&str, &str)]) -> Self {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let root = dir.path().join("repo");
-        fs::create_dir(&root).expect("a directory for the repository");
-        Git::at(&root).command(["init"]).run().expect("git init");
-
         let variables = [("AGENTCOORD_BACKEND", "sqlite")].iter().chain(variables).copied();
         Self {
-            root,
+            checkout: TestRepository::init(),
             options: HookOptions::new(Environment::fixed(variables)),
-            _dir: dir,
         }
     }
 
     fn send(&self, session_id: &str, name: &str, mut json: Value) -> Outcome {
         json["hook_event_name"] = json!(name);
         json["session_id"] = json!(session_id);
-        json["cwd"] = json!(self.root);
+        json["cwd"] = json!(self.checkout.root());
 
         let claude = Integration::find("claude-code").expect("a known coding agent");
         let event = Event::read(claude, json.to_string().as_bytes()).expect("a valid event");

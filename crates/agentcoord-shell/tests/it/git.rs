@@ -2,6 +2,7 @@
 
 use agentcoord_git::Git;
 use agentcoord_shell::{Dialect, StashEntries};
+use agentcoord_testkit::git::git;
 
 use crate::project::Project;
 
@@ -134,21 +135,15 @@ fn history_rewrites_name_the_commit_that_is_kept() {
 #[test]
 fn pathspecs_and_stashed_files_are_looked_up_in_the_repository() {
     let project = Project::new(Dialect::Sh);
-    let git = Git::at(project.root()).without_hooks().with_config(&[
-        "user.name=Test",
-        "user.email=test@example.com",
-        "commit.gpgSign=false",
-    ]);
-    let run = |arguments: &str| git.command(arguments.split(' ')).run().expect("git succeeds");
-
-    run("init");
-    run("add .");
-    run("commit -m first");
+    let root = project.root();
+    git(root, &["init"]);
+    git(root, &["add", "."]);
+    git(root, &["commit", "-m", "first"]);
     project.write("src/a.rs", "changed");
-    run("stash");
+    git(root, &["stash"]);
 
     assert_eq!(project.written_files("git restore '*/c.rs'"), "src/deep/c.rs");
 
     let popped = project.effects("cd src/deep && git stash pop").files;
-    assert_eq!(popped, [git.toplevel().expect("a checkout").join("src/a.rs")]);
+    assert_eq!(popped, [Git::at(root).toplevel().expect("a checkout").join("src/a.rs")]);
 }

@@ -1,6 +1,6 @@
 //! Which changes a commit includes, and where it goes.
 
-use super::fixture::{git, hook, repository, write};
+use super::fixture::{append, hook, repository};
 
 #[test]
 fn commits_of_agents_in_one_worktree_are_all_kept() {
@@ -19,8 +19,8 @@ fn commits_of_agents_in_one_worktree_are_all_kept() {
             });
         }
     });
-    assert_eq!(git(&terminal, &["rev-list", "--count", "HEAD"]).trim(), "21");
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
+    assert_eq!(terminal.git(&["rev-list", "--count", "HEAD"]).trim(), "21");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "");
     assert!(terminal.data(&["locks"])["items"].as_array().unwrap().is_empty());
 }
 
@@ -41,7 +41,7 @@ fn commit_takes_only_the_files_of_its_agent() {
         std::fs::write(root.join(file), "changed").unwrap();
     }
     std::fs::remove_file(root.join("a.rs")).unwrap();
-    git(&terminal, &["add", "b.rs"]);
+    terminal.git(&["add", "b.rs"]);
     let said = amber.run(&["commit", "-m", "all", "a.rs", "b.rs"]);
     assert!(
         said.exit == 4 && said.stderr.contains("b.rs (heron)") && !said.stderr.contains("--no-verify"),
@@ -55,9 +55,9 @@ fn commit_takes_only_the_files_of_its_agent() {
         serde_json::json!(["a.rs"]),
         "the directory may have more files"
     );
-    assert_eq!(git(&terminal, &["log", "-1", "--format=%s"]), "-m \"quoted\"\n");
+    assert_eq!(terminal.git(&["log", "-1", "--format=%s"]), "-m \"quoted\"\n");
     assert_eq!(
-        git(&terminal, &["status", "--porcelain"]),
+        terminal.git(&["status", "--porcelain"]),
         "M  b.rs\n?? HEAD\n",
         "what others have staged stays"
     );
@@ -67,20 +67,17 @@ fn commit_takes_only_the_files_of_its_agent() {
 fn commit_is_refused_where_it_would_land_elsewhere() {
     let (repository, terminal) = repository();
     let root = repository.root();
-    git(&terminal, &["switch", "--quiet", "--create", "topic"]);
+    terminal.git(&["switch", "--quiet", "--create", "topic"]);
     for (branch, line) in [("topic", "one"), ("main", "two")] {
-        git(
-            &terminal,
-            &[
-                "switch",
-                "--quiet",
-                "--force-create",
-                branch,
-                if branch == "main" { "topic~1" } else { "HEAD" },
-            ],
-        );
-        write(root.join("a.rs"), line);
-        git(&terminal, &["commit", "--quiet", "--all", "--message", line]);
+        terminal.git(&[
+            "switch",
+            "--quiet",
+            "--force-create",
+            branch,
+            if branch == "main" { "topic~1" } else { "HEAD" },
+        ]);
+        append(&root.join("a.rs"), line);
+        terminal.git(&["commit", "--quiet", "--all", "--message", line]);
     }
     for (begin, end, reason) in [
         (
@@ -98,18 +95,18 @@ fn commit_is_refused_where_it_would_land_elsewhere() {
         (&["bisect", "start"], &["bisect", "reset"], "a bisect is in progress"),
         (&["switch", "--detach"], &["switch", "main"], "HEAD is detached"),
     ] {
-        terminal.program("git").args(begin).output().unwrap();
-        write(root.join("b.rs"), "of another agent");
+        terminal.run_program("git", begin);
+        append(&root.join("b.rs"), "of another agent");
         let said = terminal.run(&["commit", "-m", "x", "b.rs"]);
         assert!(
             said.exit == 5 && said.stderr.contains(reason),
             "{begin:?}: {}",
             said.stderr
         );
-        git(&terminal, &["checkout", "b.rs"]);
-        git(&terminal, end);
+        terminal.git(&["checkout", "b.rs"]);
+        terminal.git(end);
     }
-    write(root.join("b.rs"), "now");
+    append(&root.join("b.rs"), "now");
     assert_eq!(terminal.data(&["commit", "-m", "x", "b.rs"])["branch"], "main");
 }
 
@@ -117,20 +114,17 @@ fn commit_is_refused_where_it_would_land_elsewhere() {
 fn a_submodule_is_committed_in_its_own_directory() {
     let (repository, terminal) = repository();
     let root = repository.root();
-    git(&terminal, &["clone", "--quiet", ".", "../library"]);
-    git(
-        &terminal,
-        &[
-            "-c",
-            "protocol.file.allow=always",
-            "submodule",
-            "--quiet",
-            "add",
-            "../library",
-            "lib",
-        ],
-    );
-    git(&terminal, &["commit", "--quiet", "--message", "lib"]);
+    terminal.git(&["clone", "--quiet", ".", "../library"]);
+    terminal.git(&[
+        "-c",
+        "protocol.file.allow=always",
+        "submodule",
+        "--quiet",
+        "add",
+        "../library",
+        "lib",
+    ]);
+    terminal.git(&["commit", "--quiet", "--message", "lib"]);
     let below = terminal.clone().directory("lib");
     let (amber, heron) = (below.agent("amber"), below.agent("heron"));
     hook(
@@ -139,7 +133,7 @@ fn a_submodule_is_committed_in_its_own_directory() {
         "git checkout . && agentcoord commit --check",
     );
     for file in ["a.rs", "b.rs"] {
-        write(root.join("lib").join(file), "changed");
+        append(&root.join("lib").join(file), "changed");
     }
     amber.data(&["locks", "acquire", "a.rs"]);
     heron.data(&["locks", "acquire", "b.rs"]);
@@ -160,8 +154,8 @@ fn a_submodule_is_committed_in_its_own_directory() {
         (&commit["files"], &commit["released"]),
         (&serde_json::json!(["lib/a.rs"]), &serde_json::json!(["lib/a.rs"]))
     );
-    assert_eq!(git(&below, &["status", "--porcelain"]), " M b.rs\n");
-    git(&below, &["add", "b.rs"]);
+    assert_eq!(below.git(&["status", "--porcelain"]), " M b.rs\n");
+    below.git(&["add", "b.rs"]);
     assert_eq!(amber.run(&["commit", "--check"]).exit, 4);
     hook(&root.join(".git/hooks"), "pre-commit", "cat lib/a.rs && git add --all");
     assert_eq!(
@@ -204,17 +198,13 @@ fn check_sees_the_changes_of_one_agent_alone() {
     ann.data(&["locks", "acquire", "a.rs"]);
     write("a.rs", "broken\n");
     assert_eq!(ann.run(&["commit", "--try", "-m", "bad"]).exit, 1);
-    assert_eq!(git(&terminal, &["log", "--format=%s"]), "good\nstart\n");
+    assert_eq!(terminal.git(&["log", "--format=%s"]), "good\nstart\n");
     assert_eq!(
         std::fs::read_to_string(repository.root().join("b.rs")).unwrap(),
         "broken\n"
     );
     let said = ben.run(&["try"]);
-    assert!(
-        said.exit == 3 && said.stderr.contains("has no `check` in its settings"),
-        "{}",
-        said.stderr
-    );
+    said.assert_exit(3, "has no `check` in its settings");
 }
 
 #[test]
@@ -222,35 +212,27 @@ fn file_that_git_has_removed_is_committed() {
     let (repository, terminal) = repository();
     let ann = terminal.agent("ann");
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
-    git(&terminal, &["rm", "--quiet", "a.rs"]);
+    terminal.git(&["rm", "--quiet", "a.rs"]);
     std::fs::write(repository.root().join("b.rs"), "changed\n").unwrap();
     assert_eq!(
         ann.data(&["commit", "-m", "x"])["files"],
         serde_json::json!(["a.rs", "b.rs"])
     );
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "");
 }
 
 #[test]
 fn file_that_git_is_set_to_ignore_is_named() {
     let (repository, terminal) = repository();
     let ann = terminal.agent("ann");
-    git(&terminal, &["update-index", "--skip-worktree", "a.rs"]);
+    terminal.git(&["update-index", "--skip-worktree", "a.rs"]);
     std::fs::write(repository.root().join(".git/info/exclude"), "new.rs\n").unwrap();
     for file in ["a.rs", "new.rs"] {
         std::fs::write(repository.root().join(file), "changed\n").unwrap();
         ann.data(&["locks", "acquire", file]);
     }
     let said = ann.run(&["commit", "-m", "x"]);
-    assert!(
-        said.exit == 3 && said.stderr.contains("git is set to ignore changes to new.rs, a.rs"),
-        "{}",
-        said.stderr
-    );
+    said.assert_exit(3, "git is set to ignore changes to new.rs, a.rs");
     let said = terminal.agent("ben").run(&["commit", "-m", "x"]);
-    assert!(
-        said.exit == 3 && said.stderr.contains("none of the files you have locked have changed"),
-        "{}",
-        said.stderr
-    );
+    said.assert_exit(3, "none of the files you have locked have changed");
 }

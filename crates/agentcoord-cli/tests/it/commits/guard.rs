@@ -1,21 +1,13 @@
 //! Our git hook, which stops a plain `git commit` of another agent's files.
 
-use std::os::unix::fs::PermissionsExt;
-
-use super::fixture::{git, repository};
+use super::fixture::{append, hook, repository};
 use crate::terminal::{Repository, Terminal};
 
 /// Commits a change of a file with git alone, and returns its messages, or none when it has committed.
 fn refused(repository: &Repository, terminal: &Terminal, file: &str) -> Option<String> {
-    let path = repository.root().join(file);
-    let text = std::fs::read_to_string(&path).unwrap_or_default();
-    std::fs::write(path, text + "changed\n").unwrap();
-    let output = terminal
-        .program("git")
-        .args(["commit", "--all", "--message", "by git"])
-        .output()
-        .unwrap();
-    (!output.status.success()).then(|| String::from_utf8(output.stderr).unwrap())
+    append(&repository.root().join(file), "changed");
+    let commit = terminal.run_program("git", &["commit", "--all", "--message", "by git"]);
+    (commit.exit != 0).then_some(commit.stderr)
 }
 
 #[test]
@@ -42,20 +34,16 @@ fn git_refuses_to_commit_files_that_another_agent_holds() {
 fn hooks_of_the_user_and_of_hook_managers_go_on_working() {
     let (repository, terminal) = repository();
     let (root, init) = (repository.root(), ["init", "--host", "claude-code", "--yes"]);
-    let own = "#!/bin/sh\necho ran >> .git/ran\n";
     for dir in [".git/hooks", "tools/hooks", ".husky"] {
-        let hook = root.join(dir).join("pre-commit");
-        std::fs::create_dir_all(hook.parent().unwrap()).unwrap();
-        std::fs::write(&hook, own).unwrap();
-        std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(0o755)).unwrap();
+        hook(&root.join(dir), "pre-commit", "echo ran >> .git/ran");
+        let read_hook = || std::fs::read_to_string(root.join(dir).join("pre-commit")).unwrap();
+        let original = read_hook();
         if dir == ".husky" {
             // Husky calls the user's script from a directory of its own.
-            std::fs::create_dir_all(root.join(".husky/_")).unwrap();
-            std::fs::write(root.join(".husky/_/pre-commit"), "#!/bin/sh\nsh .husky/pre-commit\n").unwrap();
-            std::fs::set_permissions(root.join(".husky/_/pre-commit"), std::fs::Permissions::from_mode(0o755)).unwrap();
-            git(&terminal, &["config", "core.hooksPath", ".husky/_"]);
+            hook(&root.join(".husky/_"), "pre-commit", "sh .husky/pre-commit");
+            terminal.git(&["config", "core.hooksPath", ".husky/_"]);
         } else {
-            git(&terminal, &["config", "core.hooksPath", dir]);
+            terminal.git(&["config", "core.hooksPath", dir]);
         }
         assert_eq!(terminal.run(&init).exit, 0);
         terminal.agent("amber").data(&["locks", "acquire", "a.rs"]);
@@ -72,6 +60,6 @@ fn hooks_of_the_user_and_of_hook_managers_go_on_working() {
         );
         std::fs::remove_file(root.join(".git/ran")).unwrap();
         assert_eq!(terminal.run(&["init", "--remove", "--yes"]).exit, 0);
-        assert_eq!(std::fs::read_to_string(&hook).unwrap(), own, "{dir}");
+        assert_eq!(read_hook(), original, "{dir}");
     }
 }

@@ -11,7 +11,8 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 use serde_json::Value;
 
-use super::shared_checkout::{Agent, SharedCheckout, append};
+use super::fixture::append;
+use super::shared_checkout::{Agent, SharedCheckout};
 
 const AGENTS: [&str; 3] = ["ann", "bob", "cid"];
 const STEPS: usize = 30;

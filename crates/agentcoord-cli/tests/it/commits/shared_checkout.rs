@@ -1,15 +1,13 @@
 //! A checkout in which agents work through their hooks, the way Claude Code calls them.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Said, Terminal};
+use super::fixture::append;
+use crate::terminal::{Repository, Said, Terminal, run_with_input};
 
-const START: &str = "git config --global user.name t; git config --global user.email t@example.invalid
-    git init --quiet; git switch --quiet --create main; mkdir -p src @types
+const START: &str = "mkdir -p src @types
     for file in src/a src/b src/c @types/env top 'odd name'; do echo \"$file\" > \"$file\"; done
     agentcoord init --yes --host claude-code; git add --all; git commit --quiet --message start";
 
@@ -20,7 +18,7 @@ pub(super) struct SharedCheckout {
 
 impl SharedCheckout {
     pub(super) fn new() -> Self {
-        let repository = Repository::new();
+        let repository = Repository::init();
         let program = std::env::var("AGENTCOORD_TEST_PROGRAM").unwrap_or(env!("CARGO_BIN_EXE_agentcoord").to_owned());
         let bin = Path::new(&program).parent().unwrap();
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
@@ -143,7 +141,7 @@ impl Agent {
     #[track_caller]
     pub(super) fn shell(&self, exit: i32, command: &str) -> String {
         let said = self.try_shell(command).unwrap();
-        let output = format!("{}{}", said.stdout, said.stderr);
+        let output = said.text();
         assert_eq!(said.exit, exit, "{command}: {output}");
         output
     }
@@ -183,15 +181,6 @@ impl Agent {
     }
 }
 
-pub(super) fn append(file: &Path, line: &str) {
-    std::fs::create_dir_all(file.parent().unwrap()).unwrap();
-    let mut file = std::fs::File::options().append(true).create(true).open(file).unwrap();
-    writeln!(file, "{line}").unwrap();
-}
-
 fn run(terminal: &Terminal, script: &str, input: &str) -> Said {
-    let mut shell = terminal.program("bash");
-    let mut child = shell.args(["-c", script]).stdin(Stdio::piped()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-    Running::from(child).finish()
+    run_with_input(terminal.program("bash").args(["-c", script]), input.as_bytes())
 }

@@ -1,6 +1,6 @@
 //! Commits that complete a task.
 
-use super::fixture::{git, repository};
+use super::fixture::repository;
 
 #[test]
 fn commit_ends_the_task_and_answers_with_the_next_one() {
@@ -12,13 +12,9 @@ fn commit_ends_the_task_and_answers_with_the_next_one() {
     std::fs::write(repository.root().join("a.rs"), "changed\n").unwrap();
     ann.data(&["locks", "acquire", "a.rs", "b.rs"]);
     let refused = ann.run(&["commit", "-m", "x", "--done"]);
-    assert!(
-        refused.exit == 3 && refused.stderr.contains("no claimed task"),
-        "{}",
-        refused.stderr
-    );
+    refused.assert_exit(3, "no claimed task");
     assert_eq!(
-        git(&terminal, &["log", "--format=%s"]),
+        terminal.git(&["log", "--format=%s"]),
         "start\n",
         "nothing was committed"
     );
@@ -63,6 +59,6 @@ fn commit_that_ends_the_task_of_an_issue_can_close_it() {
         ann.data(&["locks", "acquire", "a.rs"]);
         std::fs::write(repository.root().join("a.rs"), expected).unwrap();
         ann.data(&["commit", "-m", "Change a", "--done", "--closes"]);
-        assert_eq!(git(&terminal, &["log", "-1", "--format=%B"]).trim_end(), expected);
+        assert_eq!(terminal.git(&["log", "-1", "--format=%B"]).trim_end(), expected);
     }
 }

@@ -1,7 +1,7 @@
 //! How `commit` runs the user's git hooks while other agents keep editing.
 
-use super::fixture::{git, hook, repository, write};
-use crate::terminal::named_pipe;
+use super::fixture::{append, hook, repository};
+use crate::terminal::{Running, named_pipe};
 
 #[test]
 fn hooks_of_a_commit_change_no_file_that_others_edit() {
@@ -15,21 +15,21 @@ fn hooks_of_a_commit_change_no_file_that_others_edit() {
         gate.display()
     );
     hook(&root.join(".git/hooks"), "pre-commit", &text);
-    write(root.join("a.rs"), "of amber");
-    write(root.join("b.rs"), "first");
-    write(root.join("new"), "untracked");
-    git(&terminal, &["add", "b.rs"]);
+    append(&root.join("a.rs"), "of amber");
+    append(&root.join("b.rs"), "first");
+    append(&root.join("new"), "untracked");
+    terminal.git(&["add", "b.rs"]);
     let running = amber.start(&["commit", "-m", "one", "a.rs"]);
     // Opening a pipe for writing waits for its reader.
     let mut opened = std::fs::File::options().write(true).open(&gate).unwrap();
-    write(root.join("b.rs"), "second");
+    append(&root.join("b.rs"), "second");
     std::io::Write::write_all(&mut opened, b"go\n").unwrap();
     let said = running.finish();
     assert_eq!(said.exit, 0, "{}", said.stderr);
     assert_eq!(std::fs::read_to_string(root.join("b.rs")).unwrap(), "first\nsecond\n");
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "MM b.rs\n?? new\n");
-    assert_eq!(git(&terminal, &["show", "--format=%s", "--name-only"]), "one\n\na.rs\n");
-    assert_eq!(git(&terminal, &["worktree", "list"]).lines().count(), 1);
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "MM b.rs\n?? new\n");
+    assert_eq!(terminal.git(&["show", "--format=%s", "--name-only"]), "one\n\na.rs\n");
+    assert_eq!(terminal.git(&["worktree", "list"]).lines().count(), 1);
 }
 
 #[test]
@@ -41,42 +41,38 @@ fn a_commit_never_undoes_one_that_was_made_while_its_hooks_ran() {
         format!("cd {}\nrm .git/hooks/{hook}\n{commit}", root.display())
     };
     hook(&root.join(".git/hooks"), "pre-commit", &others("pre-commit"));
-    write(root.join("a.rs"), "mine");
-    write(root.join("b.rs"), "of others");
+    append(&root.join("a.rs"), "mine");
+    append(&root.join("b.rs"), "of others");
     let said = terminal.run(&["commit", "-m", "mine", "a.rs"]);
-    assert!(
-        said.exit == 5 && said.stderr.contains("another commit was made"),
-        "{}",
-        said.stderr
-    );
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), " M a.rs\n");
+    said.assert_exit(5, "another commit was made");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), " M a.rs\n");
     assert_eq!(terminal.run(&["commit", "-m", "mine", "a.rs"]).exit, 0);
-    let log = || git(&terminal, &["log", "--format=%s", "--name-only"]);
+    let log = || terminal.git(&["log", "--format=%s", "--name-only"]);
     assert_eq!(log(), "mine\n\na.rs\nother\n\nb.rs\nstart\n\na.rs\nb.rs\n");
     // The last hook runs when the branch has moved.
     hook(&root.join(".git/hooks"), "post-commit", &others("post-commit"));
-    write(root.join("a.rs"), "mine");
-    write(root.join("b.rs"), "of others");
+    append(&root.join("a.rs"), "mine");
+    append(&root.join("b.rs"), "of others");
     let commit = terminal.data(&["commit", "-m", "below", "a.rs"]);
     assert!(log().starts_with("other\n\nb.rs\nbelow\n\na.rs\n"), "{}", log());
     assert_eq!(
         commit["commit"],
-        git(&terminal, &["rev-parse", "--short", "HEAD~1"]).trim()
+        terminal.git(&["rev-parse", "--short", "HEAD~1"]).trim()
     );
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "");
 }
 
 #[test]
 fn hooks_see_the_commit_as_in_the_checkout() {
     let (repository, terminal) = repository();
     let root = repository.root();
-    write(root.join(".gitignore"), "deps/\ntarget/\n.env");
+    append(&root.join(".gitignore"), "deps/\ntarget/\n.env");
     for file in ["deps/tool", "target/output", ".env"] {
         std::fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
-        write(root.join(file), "here");
+        append(&root.join(file), "here");
     }
-    write(root.join("b.rs"), "of others");
-    git(&terminal, &["config", "core.hooksPath", "tools"]);
+    append(&root.join("b.rs"), "of others");
+    terminal.git(&["config", "core.hooksPath", "tools"]);
     hook(
         &root.join("tools"),
         "pre-commit",
@@ -92,7 +88,7 @@ fn hooks_see_the_commit_as_in_the_checkout() {
     assert_eq!(said.exit, 0, "{}", said.stderr);
     assert_eq!(said.stderr, "here\nhere\nA  .gitignore\nlast main: one\n");
     assert!(said.stdout.contains(" on main: .gitignore"), "{}", said.stdout);
-    assert!(git(&terminal, &["reflog", "-1"]).contains("HEAD@{0}: commit: main: one"));
+    assert!(terminal.git(&["reflog", "-1"]).contains("HEAD@{0}: commit: main: one"));
 }
 
 #[test]
@@ -106,7 +102,7 @@ fn changes_of_hooks_reach_the_files_that_nobody_has_edited_meanwhile() {
         &format!("{format}\necho late >> {}/b.rs", root.display()),
     );
     for file in ["a.rs", "b.rs"] {
-        write(root.join(file), "mine");
+        append(&root.join(file), "mine");
     }
     let said = terminal.run(&["--json", "commit", "-m", "one", "a.rs", "b.rs"]);
     let answer: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
@@ -121,8 +117,8 @@ fn changes_of_hooks_reach_the_files_that_nobody_has_edited_meanwhile() {
         [read("a.rs"), read("b.rs"), read("log")],
         ["mine\nformatted\n", "mine\nlate\n", "formatted\n"]
     );
-    assert_eq!(git(&terminal, &["show", "HEAD:b.rs"]), "mine\nformatted\n");
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), " M b.rs\n");
+    assert_eq!(terminal.git(&["show", "HEAD:b.rs"]), "mine\nformatted\n");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), " M b.rs\n");
     // What a hook takes out of the commit is still in the checkout.
     hook(
         &root.join(".git/hooks"),
@@ -133,18 +129,18 @@ fn changes_of_hooks_reach_the_files_that_nobody_has_edited_meanwhile() {
         terminal.data(&["commit", "-m", "two", "b.rs"])["files"],
         serde_json::json!(["c.rs"])
     );
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), " M b.rs\n");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), " M b.rs\n");
 }
 
 #[test]
 fn a_hook_that_fails_leaves_everything_as_it_was() {
     let (repository, terminal) = repository();
     let root = repository.root();
-    write(root.join("a.rs"), "staged");
-    git(&terminal, &["add", "a.rs"]);
-    write(root.join("a.rs"), "not staged");
-    write(root.join("new ä"), "");
-    let state = || git(&terminal, &["diff", "HEAD"]) + &git(&terminal, &["diff"]) + &git(&terminal, &["status", "-z"]);
+    append(&root.join("a.rs"), "staged");
+    terminal.git(&["add", "a.rs"]);
+    append(&root.join("a.rs"), "not staged");
+    append(&root.join("new ä"), "");
+    let state = || terminal.git(&["diff", "HEAD"]) + &terminal.git(&["diff"]) + &terminal.git(&["status", "-z"]);
     let before = state();
     for (name, text, exit) in [
         (
@@ -169,7 +165,7 @@ fn a_hook_that_fails_leaves_everything_as_it_was() {
     }
     hook(&root.join(".git/hooks"), "pre-commit", "true");
     assert_eq!(terminal.run(&["commit", "-m", "one", "a.rs", "new ä"]).exit, 0);
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "");
 }
 
 #[test]
@@ -183,10 +179,10 @@ fn a_formatter_that_refuses_the_commit_has_formatted_the_files() {
         "grep -q formatted a.rs || { echo formatted | tee -a a.rs b.rs; exit 1; }",
     );
     for file in ["a.rs", "b.rs"] {
-        write(root.join(file), "mine");
+        append(&root.join(file), "mine");
     }
     assert_eq!(terminal.run(&["commit", "-m", "one", "a.rs"]).exit, 1);
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), " M a.rs\n M b.rs\n");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), " M a.rs\n M b.rs\n");
     assert_eq!(terminal.run(&["commit", "-m", "one", "a.rs"]).exit, 0);
     let read = |file| std::fs::read_to_string(root.join(file)).unwrap();
     assert_eq!([read("a.rs"), read("b.rs")], ["mine\nformatted\n", "mine\n"]);
@@ -207,13 +203,13 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
         "pre-commit",
         &format!("echo > {reached}; read line < {gate}"),
     );
-    write(root.join("a.rs"), "one");
-    write(root.join("b.rs"), "two");
+    append(&root.join("a.rs"), "one");
+    append(&root.join("b.rs"), "two");
     let script = format!(
         "exec 9> {end}; exec {} commit -m killed a.rs",
         env!("CARGO_BIN_EXE_agentcoord")
     );
-    let mut running = crate::terminal::Running::from(terminal.program("sh").args(["-c", &script]).spawn().unwrap());
+    let mut running = Running::spawn(terminal.program("sh").args(["-c", &script]));
     let mut ended = std::fs::File::open(&gates[2]).unwrap();
     std::fs::read(&gates[0]).unwrap();
     running.signal(rustix::process::Signal::KILL);
@@ -228,9 +224,9 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
         0,
         "git has ended"
     );
-    assert_eq!(git(&terminal, &["log", "--format=%s"]), "next\nstart\n");
+    assert_eq!(terminal.git(&["log", "--format=%s"]), "next\nstart\n");
     assert_eq!(terminal.run(&["commit", "-m", "again", "a.rs"]).exit, 0);
-    assert_eq!(git(&terminal, &["status", "--porcelain"]), "");
+    assert_eq!(terminal.git(&["status", "--porcelain"]), "");
     let all = std::fs::read_dir(root.with_file_name("home/.local/state/agentcoord/worktrees"))
         .unwrap()
         .flatten();

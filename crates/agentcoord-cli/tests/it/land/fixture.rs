@@ -2,11 +2,11 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
+use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 
 use agentcoord_testkit::TEST_TIMEOUT;
-use serde_json::Value;
 
 use crate::terminal::{Repository, Running, Said, Terminal, named_pipe};
 
@@ -46,9 +46,6 @@ sign_commits() {
 land() { agentcoord land --wait "$PATIENCE" "$@"; }
 "#;
 
-const GIT_CONFIG: &str = "[user]\nname = t\nemail = t@example.invalid\n[init]\ndefaultBranch = main\n\
-                          [protocol \"file\"]\nallow = always\n[maintenance]\nauto = false\n";
-
 /// A repository with main checked out in `repo`. Its first commit, `start`, has the file `f`.
 pub(crate) struct Project {
     repository: Repository,
@@ -63,22 +60,19 @@ impl Project {
 
     /// Like `new`, but leaves the check to the settings files.
     pub(crate) fn without_check(script: &str) -> Self {
-        let repository = Repository::new();
+        let repository = Repository::init();
         let root = repository.root();
         let top = root.parent().unwrap();
-        std::fs::write(top.join("home/.gitconfig"), GIT_CONFIG).unwrap();
-
-        let bin = Path::new(env!("CARGO_BIN_EXE_agentcoord")).parent().unwrap();
-        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
         let terminal = repository
             .terminal()
-            .variable("PATH", &path)
+            .with_binary_on_path()
             .variable("GIT_CONFIG_NOSYSTEM", "1")
             .variable("TOP", top.to_str().unwrap())
             .variable("PATIENCE", &format!("{}s", TEST_TIMEOUT.as_secs()));
 
         let project = Self { repository, terminal };
-        project.sh("repo", &format!("git init --quiet; put f old; save start\n{script}"));
+        let setup = "git config --global protocol.file.allow always; put f old; save start";
+        project.sh("repo", &format!("{setup}\n{script}"));
         project
     }
 
@@ -108,13 +102,11 @@ impl Project {
 
     /// Starts a script as the agent in `dir`.
     pub(crate) fn start(&self, dir: &str, script: &str) -> Running {
-        self.agent(dir)
-            .program("sh")
-            .arg("-c")
-            .arg(format!("{PRELUDE}{script}"))
-            .spawn()
-            .unwrap()
-            .into()
+        Running::spawn(
+            self.agent(dir)
+                .program("sh")
+                .args(["-c", &format!("{PRELUDE}{script}")]),
+        )
     }
 
     /// Runs a script and asserts its exit code.
@@ -126,7 +118,7 @@ impl Project {
     /// Runs a script that must succeed, and returns its output without the final newline.
     #[track_caller]
     pub(crate) fn sh(&self, dir: &str, script: &str) -> String {
-        self.expect(dir, 0, script).0.stdout.trim_end_matches('\n').to_owned()
+        self.expect(dir, 0, script).stdout.trim_end_matches('\n').to_owned()
     }
 
     /// Runs `land` and asserts its exit code.
@@ -138,8 +130,7 @@ impl Project {
     /// Approves the settings in `dir`, as a person.
     #[track_caller]
     pub(crate) fn trust(&self, dir: &str) {
-        let said = self.person(dir).typing("y", &["trust"]);
-        assert_eq!(said.exit, 0, "{}", said.stderr);
+        self.person(dir).typing("y", &["trust"]).expect_success();
     }
 
     /// Returns a file as it is on main.
@@ -175,30 +166,28 @@ impl Project {
 #[track_caller]
 pub(crate) fn expect_exit(script: Running, exit: i32) -> Output {
     let output = Output(script.finish());
-    assert_eq!(output.0.exit, exit, "{}", output.text());
+    assert_eq!(output.exit, exit, "{}", output.text());
     output
 }
 
 /// What a script printed.
 pub(crate) struct Output(pub(crate) Said);
 
-impl Output {
-    pub(crate) fn text(&self) -> String {
-        format!("{}{}", self.0.stdout, self.0.stderr)
-    }
+impl Deref for Output {
+    type Target = Said;
 
+    fn deref(&self) -> &Said {
+        &self.0
+    }
+}
+
+impl Output {
     #[track_caller]
     pub(crate) fn assert_mentions(&self, names: &[&str]) {
         let text = self.text();
         for name in names {
             assert!(text.contains(name), "`{name}` is missing from:\n{text}");
         }
-    }
-
-    /// Parses the output of a command that ran with `--json`.
-    #[track_caller]
-    pub(crate) fn data(&self) -> Value {
-        serde_json::from_str::<Value>(&self.0.stdout).unwrap()["data"].take()
     }
 
     /// Returns the files of a conflict that `land --json` reported, sorted.

@@ -138,8 +138,7 @@ fn verbose_output_shows_what_the_worker_runs() {
 
     let landed = project.start("ann", "land -v --json").finish();
 
-    assert_eq!(landed.exit, 0, "{}", landed.stderr);
-    assert!(landed.stderr.contains(": the-check"), "{}", landed.stderr);
+    landed.assert_exit(0, ": the-check");
     project
         .expect("ann", 0, "change y y; land")
         .assert_mentions(&[": the-check"]);

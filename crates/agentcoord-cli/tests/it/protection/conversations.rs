@@ -50,13 +50,9 @@ fn in_program(scene: &Scene, name: &str, script: &str) -> String {
     std::os::unix::fs::symlink("/bin/sh", &program).unwrap();
     let event = r#"event() { printf '{"session_id":"%s","cwd":"%s","hook_event_name":"%s","tool_name":"Edit","tool_input":{"file_path":"%s/src/a.rs"}}' "$1" "$PWD" "$2" "$PWD" | $AC hook claude-code; }"#;
     let terminal = scene.terminal.clone().variable("AC", env!("CARGO_BIN_EXE_agentcoord"));
-    let output = terminal
-        .program(program)
-        .args(["-c", &format!("{event}\n{script}\ntrue")])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    terminal
+        .run_program(program, &["-c", &format!("{event}\n{script}\ntrue")])
+        .expect_success()
 }
 
 #[test]

@@ -7,24 +7,19 @@ use serde_json::{Value, json};
 
 use super::fixture::Scene;
 use crate::hooks::PLACE;
-use crate::terminal::hook;
+use crate::terminal::{Running, hook};
 
 /// An event ends with its last brace, and the program may keep its pipe open.
 #[test]
 fn event_is_complete_with_its_last_brace() {
     let scene = Scene::new();
-    let mut child = scene
-        .terminal
-        .command(&["hook", "claude-code"])
-        .stdin(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut running = Running::spawn(scene.terminal.command(&["hook", "claude-code"]).stdin(Stdio::piped()));
     let event = json!({"hook_event_name": "SessionStart", "session_id": "s", "cwd": scene.path(".")});
-    let mut pipe = child.stdin.take().unwrap();
+    let mut pipe = running.child().stdin.take().unwrap();
     pipe.write_all(event.to_string().as_bytes()).unwrap();
-    let output = child.wait_with_output().unwrap();
+    let output = running.finish();
     drop(pipe);
-    assert!(String::from_utf8(output.stdout).unwrap().contains("You are claude-"));
+    assert!(output.stdout.contains("You are claude-"));
 }
 
 /// Events that have nothing for a hook leave no problem for `doctor`, and unreadable ones do.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::conversation::Conversation;
 use crate::terminal::{Repository, Terminal};
 
-/// A repository of git with two worktrees, one of them inside of the first.
+/// A repository with two linked worktrees, one of which is inside the main checkout.
 pub(crate) struct Scene {
     pub(super) repository: Repository,
     pub(crate) terminal: Terminal,
@@ -15,48 +15,27 @@ pub(crate) struct Scene {
 
 impl Scene {
     pub(crate) fn new() -> Self {
-        let repository = Repository::new();
-        std::fs::write(
-            repository.root().with_file_name("home").join(".gitconfig"),
-            "[user]\nname = t\nemail = t@t\n",
-        )
-        .unwrap();
-        let scene = Self {
+        let repository = Repository::init();
+        for file in ["a.rs", "b.rs", "src/a.rs", "src/b.rs", "src/deep/c.rs"] {
+            repository.write(file, "old\n");
+        }
+        repository.commit("start");
+        repository.git(&["worktree", "add", "../linked"]);
+        repository.git(&["worktree", "add", ".claude/worktrees/nested"]);
+
+        Self {
             terminal: repository.terminal(),
             repository,
-        };
-        scene.git(".", &["init", "--quiet", "--initial-branch", "main"]);
-        for file in ["a.rs", "b.rs", "src/a.rs", "src/b.rs", "src/deep/c.rs"] {
-            let path = scene.path(file);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, "old\n").unwrap();
         }
-        scene.git(".", &["add", "."]);
-        scene.git(".", &["commit", "--quiet", "--message", "start"]);
-        scene.git(".", &["worktree", "add", "--quiet", "../linked"]);
-        scene.git(".", &["worktree", "add", "--quiet", ".claude/worktrees/nested"]);
-        scene
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
         self.repository.root().join(file)
     }
 
-    pub(crate) fn git(&self, directory: &str, words: &[&str]) -> String {
-        let output = self
-            .terminal
-            .clone()
-            .directory(directory)
-            .program("git")
-            .args(words)
-            .output()
-            .unwrap();
-        assert!(
-            output.status.success(),
-            "git {words:?}: {}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        String::from_utf8(output.stdout).unwrap()
+    #[track_caller]
+    pub(crate) fn git(&self, directory: &str, args: &[&str]) -> String {
+        self.terminal.clone().directory(directory).git(args)
     }
 
     /// Lands the branch of a worktree as a person, with a check that always passes.
@@ -80,10 +59,10 @@ impl Scene {
     }
 }
 
-/// Returns whether a program's answer refuses the tool.
-pub(super) fn is_refused(answer: &Value) -> bool {
-    answer["hookSpecificOutput"]["permissionDecision"] == "deny"
-        || answer["decision"] == "deny"
-        || answer["permission"] == "deny"
-        || answer["cancel"] == true
+/// Returns whether a hook's response refuses the tool.
+pub(super) fn is_refused(response: &Value) -> bool {
+    response["hookSpecificOutput"]["permissionDecision"] == "deny"
+        || response["decision"] == "deny"
+        || response["permission"] == "deny"
+        || response["cancel"] == true
 }

@@ -78,13 +78,8 @@ fn rebase_of_another_agent_takes_no_commits() {
         scene.agent("claude-code", "two", "."),
     );
     one.shell("PreToolUse", "git rebase topic");
-    let rebase = scene
-        .terminal
-        .program("git")
-        .args(["rebase", "topic"])
-        .output()
-        .unwrap();
-    assert!(!rebase.status.success(), "it stops at a conflict");
+    let rebase = scene.terminal.run_program("git", &["rebase", "topic"]);
+    assert_ne!(rebase.exit, 0, "it stops at a conflict");
     one.shell("PostToolUse", "git rebase topic");
     let answer = two.shell("PreToolUse", "git add b.rs && git commit -m x");
     assert!(

@@ -1,4 +1,4 @@
-//! The fields of JSON answers, and the exit codes, which scripts read.
+//! The JSON fields and exit codes that scripts rely on.
 
 use std::collections::BTreeSet;
 
@@ -8,206 +8,185 @@ use serde_json::Value;
 use crate::land::fixture::Project;
 use crate::terminal::{Repository, Terminal, hook};
 
-/// The shapes of the answers of commands.
+/// The fields and exit codes that commands have produced.
 #[derive(Default)]
-struct Answers(BTreeSet<String>);
+struct Shapes(BTreeSet<String>);
 
-impl Answers {
-    /// Runs a command, notes its answer, and returns it.
-    fn of(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> Value {
-        let words = Vec::from_iter(
-            ["--json"]
-                .into_iter()
-                .chain(command.split(' '))
-                .chain(rest.iter().copied()),
-        );
-        let said = terminal.run(&words);
-        let text = if said.stdout.is_empty() {
-            &said.stderr
+impl Shapes {
+    /// Runs a command, records the shape of its response, and returns the response.
+    fn run(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> Value {
+        let mut args = vec!["--json"];
+        args.extend(command.split(' '));
+        args.extend(rest);
+        let output = terminal.run(&args);
+
+        let text = if output.stdout.is_empty() {
+            &output.stderr
         } else {
-            &said.stdout
+            &output.stdout
         };
-        // Notes for people may come before it.
-        let answer = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
-        let answer: Value = answer.unwrap_or_else(|| panic!("{words:?}: {text}"));
-        self.0.insert(format!("{command}: exit {}", said.exit));
-        self.0.extend(
-            released::fields(&answer)
-                .into_iter()
-                .map(|field| match field.strip_prefix("data.") {
-                    Some(field) => format!("{command}: {field}"),
-                    None => format!("every answer: {field}"),
-                }),
-        );
-        answer
+        // Notes for people may come before the JSON.
+        let response = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
+        let response: Value = response.unwrap_or_else(|| panic!("{args:?}: {text}"));
+
+        self.0.insert(format!("{command}: exit {}", output.exit));
+        for field in released::fields(&response) {
+            self.0.insert(match field.strip_prefix("data.") {
+                Some(field) => format!("{command}: {field}"),
+                None => format!("every answer: {field}"),
+            });
+        }
+        response
     }
 
-    /// The same, for a command that answers with an id somewhere below `data`.
-    fn id(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> String {
-        let answer = self.of(terminal, command, rest);
-        let record = answer["data"]
-            .as_object()
-            .unwrap()
-            .values()
-            .find(|value| value["id"].is_string());
-        record.unwrap_or_else(|| panic!("{answer}"))["id"]
-            .as_str()
-            .unwrap()
-            .to_owned()
+    /// Like `run`, but returns the id of the record that the command creates.
+    fn create(&mut self, terminal: &Terminal, command: &str, rest: &[&str]) -> String {
+        let response = self.run(terminal, command, rest);
+        let mut records = response["data"].as_object().unwrap().values();
+        let id = records.find_map(|record| record["id"].as_str());
+        id.unwrap_or_else(|| panic!("{response}")).to_owned()
     }
 }
 
 #[test]
-fn fields_of_answers_and_exit_codes_stay() {
+fn json_fields_and_exit_codes_are_stable() {
     let repository = Repository::new();
-    std::fs::write(repository.root().join("a.rs"), "").unwrap();
+    repository.write("a.rs", "");
     let person = repository.terminal();
-    let (ann, bob) = (person.agent("ann"), person.agent("bob"));
-    let mut all = Answers::default();
+    let ann = person.agent("ann");
+    let bob = person.agent("bob");
+    let mut shapes = Shapes::default();
 
-    all.of(
+    shapes.run(
         &ann,
         "agents register",
         &["--role", "Engineer", "--capability", "rust", "--working-on", "keys"],
     );
-    all.of(
+    shapes.run(
         &bob,
         "agents register",
         &["--watch-pid", &std::process::id().to_string()],
     );
-    let handle = all.of(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["handle"].to_string();
-    all.of(&bob, "locks acquire", &["a.rs"]);
-    all.of(&bob, "locks acquire", &["--any", "a.rs", "c.rs"]);
-    all.of(&bob, "locks wait", &["a.rs", "--timeout", "0"]);
-    all.of(&person, "locks", &[]);
-    all.of(&person, "locks show", &["a.rs", "b.rs"]);
-    all.of(&ann, "locks renew", &["a.rs"]);
-    all.of(&ann, "locks verify", &["a.rs", "--token", "1"]);
-    all.of(&ann, "locks verify", &["a.rs", "--token", handle.trim_matches('"')]);
-    all.of(&person, "locks revoke", &["a.rs", "--reason", "x"]);
-    all.of(&ann, "locks release", &["a.rs"]);
-    all.of(&ann, "locks acquire", &["b.rs"]);
-    all.of(&ann, "locks release", &["--all"]);
+    let handle = shapes.run(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["handle"].to_string();
+    shapes.run(&bob, "locks acquire", &["a.rs"]);
+    shapes.run(&bob, "locks acquire", &["--any", "a.rs", "c.rs"]);
+    shapes.run(&bob, "locks wait", &["a.rs", "--timeout", "0"]);
+    shapes.run(&person, "locks", &[]);
+    shapes.run(&person, "locks show", &["a.rs", "b.rs"]);
+    shapes.run(&ann, "locks renew", &["a.rs"]);
+    shapes.run(&ann, "locks verify", &["a.rs", "--token", "1"]);
+    shapes.run(&ann, "locks verify", &["a.rs", "--token", handle.trim_matches('"')]);
+    shapes.run(&person, "locks revoke", &["a.rs", "--reason", "x"]);
+    shapes.run(&ann, "locks release", &["a.rs"]);
+    shapes.run(&ann, "locks acquire", &["b.rs"]);
+    shapes.run(&ann, "locks release", &["--all"]);
 
-    let first = all.id(
+    let first = shapes.create(
         &ann,
         "tasks add",
         &["Build", "--max-attempts", "2", "--backoff", "0", "--payload", "{}"],
     );
-    let second = all.id(&ann, "tasks add", &["Deploy", "--depends-on", &first]);
-    all.of(&ann, "tasks", &["--limit", "1"]);
-    all.of(&bob, "tasks claim", &[]);
-    all.of(&bob, "tasks claim", &[]);
-    all.of(&ann, "tasks done", &[&first]);
-    all.of(&bob, "tasks start", &[&first]);
-    all.of(&bob, "tasks progress", &[&first, "--note", "half", "--percent", "50"]);
-    all.of(&bob, "tasks extend", &[&first, "1h"]);
-    all.of(&bob, "tasks fail", &[&first, "--reason", "red"]);
-    all.of(&bob, "tasks claim", &[&first]);
-    all.of(&bob, "tasks release", &[&first]);
-    all.of(&bob, "tasks claim", &[&first]);
-    all.of(&bob, "tasks done", &[&first, "--result", "{}"]);
-    all.of(&ann, "tasks cancel", &[&second]);
-    all.of(&ann, "tasks redrive", &[&second]);
-    all.of(&ann, "tasks show", &[&second]);
-    all.of(&ann, "tasks show", &["ffff"]);
-    all.of(&ann, "tasks wait", &[&first, &second, "--timeout", "0"]);
-    std::fs::write(repository.root().join("plan.jsonl"), "{\"title\": \"Later\"}\n").unwrap();
-    all.of(&ann, "tasks import", &["plan.jsonl"]);
-    all.of(&ann, "tasks graph", &["--all"]);
+    let second = shapes.create(&ann, "tasks add", &["Deploy", "--depends-on", &first]);
+    shapes.run(&ann, "tasks", &["--limit", "1"]);
+    shapes.run(&bob, "tasks claim", &[]);
+    shapes.run(&bob, "tasks claim", &[]);
+    shapes.run(&ann, "tasks done", &[&first]);
+    shapes.run(&bob, "tasks start", &[&first]);
+    shapes.run(&bob, "tasks progress", &[&first, "--note", "half", "--percent", "50"]);
+    shapes.run(&bob, "tasks extend", &[&first, "1h"]);
+    shapes.run(&bob, "tasks fail", &[&first, "--reason", "red"]);
+    shapes.run(&bob, "tasks claim", &[&first]);
+    shapes.run(&bob, "tasks release", &[&first]);
+    shapes.run(&bob, "tasks claim", &[&first]);
+    shapes.run(&bob, "tasks done", &[&first, "--result", "{}"]);
+    shapes.run(&ann, "tasks cancel", &[&second]);
+    shapes.run(&ann, "tasks redrive", &[&second]);
+    shapes.run(&ann, "tasks show", &[&second]);
+    shapes.run(&ann, "tasks show", &["ffff"]);
+    shapes.run(&ann, "tasks wait", &[&first, &second, "--timeout", "0"]);
+    repository.write("plan.jsonl", "{\"title\": \"Later\"}\n");
+    shapes.run(&ann, "tasks import", &["plan.jsonl"]);
+    shapes.run(&ann, "tasks graph", &["--all"]);
 
-    let thread = all.id(
+    let thread = shapes.create(
         &ann,
         "board post",
         &["Plan", "Which?", "--to", "@bob", "--link", "a.rs"],
     );
-    all.of(&bob, "board read", &[]);
-    all.of(&bob, "board read", &["--wait", "0"]);
-    all.of(&bob, "board reply", &[&thread, "This"]);
-    all.of(&ann, "board", &[]);
-    all.of(&ann, "board show", &[&thread]);
-    all.of(&ann, "board search", &["this"]);
-    all.of(&ann, "board update", &[&thread, "--status", "waiting"]);
-    all.of(&ann, "board resolve", &[&thread]);
-    all.of(&ann, "board reopen", &[&thread]);
+    shapes.run(&bob, "board read", &[]);
+    shapes.run(&bob, "board read", &["--wait", "0"]);
+    shapes.run(&bob, "board reply", &[&thread, "This"]);
+    shapes.run(&ann, "board", &[]);
+    shapes.run(&ann, "board show", &[&thread]);
+    shapes.run(&ann, "board search", &["this"]);
+    shapes.run(&ann, "board update", &[&thread, "--status", "waiting"]);
+    shapes.run(&ann, "board resolve", &[&thread]);
+    shapes.run(&ann, "board reopen", &[&thread]);
 
-    let request = |number: &str| {
-        vec![
-            "deploy".to_owned(),
-            format!("Deploy {number}"),
-            "--payload=2".to_owned(),
-        ]
-    };
-    let ask = |all: &mut Answers, number: &str| {
-        all.id(
-            &ann,
-            "approvals request",
-            &Vec::from_iter(request(number).iter().map(String::as_str)),
-        )
-    };
-    let (good, bad, old) = (ask(&mut all, "1"), ask(&mut all, "2"), ask(&mut all, "3"));
-    all.of(&person, "inbox", &[]);
-    all.of(&person, "inbox", &["--check"]);
-    all.of(&person, "status", &[]);
-    all.of(&person, "approvals", &[]);
-    all.of(&person, "approvals show", &[&good]);
-    all.of(&ann, "approvals wait", &[&good, "--timeout", "0"]);
-    all.of(&ann, "approve", &[&good]);
-    all.of(&person, "approve", &[&good]);
-    all.of(&person, "reject", &[&bad, "--reason", "no"]);
-    all.of(&ann, "approvals cancel", &[&old]);
-    for id in [&good, &bad, &old] {
-        all.of(&ann, "approvals wait", &[id]);
+    let [approved, rejected, cancelled] = ["Deploy 1", "Deploy 2", "Deploy 3"]
+        .map(|description| shapes.create(&ann, "approvals request", &["deploy", description, "--payload=2"]));
+    shapes.run(&person, "inbox", &[]);
+    shapes.run(&person, "inbox", &["--check"]);
+    shapes.run(&person, "status", &[]);
+    shapes.run(&person, "approvals", &[]);
+    shapes.run(&person, "approvals show", &[&approved]);
+    shapes.run(&ann, "approvals wait", &[&approved, "--timeout", "0"]);
+    shapes.run(&ann, "approve", &[&approved]);
+    shapes.run(&person, "approve", &[&approved]);
+    shapes.run(&person, "reject", &[&rejected, "--reason", "no"]);
+    shapes.run(&ann, "approvals cancel", &[&cancelled]);
+    for id in [&approved, &rejected, &cancelled] {
+        shapes.run(&ann, "approvals wait", &[id]);
     }
 
-    all.of(&ann, "audit log", &["design", "storage", "one file"]);
-    all.of(&ann, "audit", &[]);
-    all.of(&ann, "audit verify", &[]);
-    all.of(&ann, "audit anchor", &["-"]);
-    all.of(&ann, "me", &[]);
-    all.of(&person, "hung", &[]);
-    all.of(&person, "agents", &[]);
-    all.of(&person, "agents show", &["ann"]);
-    all.of(&ann, "agents heartbeat", &[]);
-    all.of(&ann, "agents update", &["--status", "busy"]);
-    all.of(&ann, "agents deregister", &[]);
-    all.of(&person, "agents evict", &["bob", "--reason", "silent"]);
+    shapes.run(&ann, "audit log", &["design", "storage", "one file"]);
+    shapes.run(&ann, "audit", &[]);
+    shapes.run(&ann, "audit verify", &[]);
+    shapes.run(&ann, "audit anchor", &["-"]);
+    shapes.run(&ann, "me", &[]);
+    shapes.run(&person, "hung", &[]);
+    shapes.run(&person, "agents", &[]);
+    shapes.run(&person, "agents show", &["ann"]);
+    shapes.run(&ann, "agents heartbeat", &[]);
+    shapes.run(&ann, "agents update", &["--status", "busy"]);
+    shapes.run(&ann, "agents deregister", &[]);
+    shapes.run(&person, "agents evict", &["bob", "--reason", "silent"]);
 
-    all.of(&person, "store", &[]);
-    all.of(&person, "store use", &["files"]);
-    all.of(&person, "store prune", &[]);
-    all.of(&person, "store purge", &[]);
-    all.of(&person, "store recover", &[]);
-    all.of(&person, "config", &[]);
-    all.of(&person, "doctor", &[]);
-    all.of(&person, "export", &[]);
-    all.of(&person, "version", &[]);
-    all.of(&person, "init", &["--host", "claude-code", "--dry-run"]);
-    all.of(&person, "demo", &["--agents", "1", "--tasks", "1"]);
-    all.of(&person, "nonsense", &[]);
-    note_ticks(&mut all);
-    note_report(&mut all);
-    released::check("answers", all.0);
+    shapes.run(&person, "store", &[]);
+    shapes.run(&person, "store use", &["files"]);
+    shapes.run(&person, "store prune", &[]);
+    shapes.run(&person, "store purge", &[]);
+    shapes.run(&person, "store recover", &[]);
+    shapes.run(&person, "config", &[]);
+    shapes.run(&person, "doctor", &[]);
+    shapes.run(&person, "export", &[]);
+    shapes.run(&person, "version", &[]);
+    shapes.run(&person, "init", &["--host", "claude-code", "--dry-run"]);
+    shapes.run(&person, "demo", &["--agents", "1", "--tasks", "1"]);
+    shapes.run(&person, "nonsense", &[]);
+
+    record_ticks(&mut shapes);
+    record_report(&mut shapes);
+    released::check("answers", shapes.0);
 }
 
 /// Ticks one item, and fails to find another.
-fn note_ticks(all: &mut Answers) {
+fn record_ticks(shapes: &mut Shapes) {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
-    let plan = repository.root().join("plan.md");
-    std::fs::write(&plan, "- [ ] Parse dates\n- [ ] Print totals\n").unwrap();
+    repository.write("plan.md", "- [ ] Parse dates\n- [ ] Print totals\n");
     ann.data(&["tasks", "import", "plan.md"]);
     for _ in 0..2 {
         let id = ann.run(&["-o", "id", "tasks", "claim"]).stdout;
         ann.data(&["tasks", "done", id.trim()]);
     }
 
-    std::fs::write(&plan, "- [ ] Parse dates\n").unwrap();
-    all.of(&ann, "tasks tick", &[]);
+    repository.write("plan.md", "- [ ] Parse dates\n");
+    shapes.run(&ann, "tasks tick", &[]);
 }
 
 /// Fills in the report's lists, since an empty list has no fields.
-fn note_report(all: &mut Answers) {
+fn record_report(shapes: &mut Shapes) {
     let project = Project::new("branch ann; agentcoord tasks add one; agentcoord tasks add two");
     project.sh(
         "ann",
@@ -217,34 +196,33 @@ fn note_report(all: &mut Answers) {
     project.agent("ann").data(&["locks", "acquire", "a.rs"]);
     let person = project.person("repo");
     assert_eq!(person.agent("bob").run(&["locks", "acquire", "a.rs"]).exit, 4);
-    all.of(&person, "report", &[]);
+    shapes.run(&person, "report", &[]);
 }
 
 #[test]
-fn tools_and_their_arguments_stay() {
+fn mcp_tools_and_their_arguments_are_stable() {
     let lines = [
         r#"{"jsonrpc":"2.0","id":1,"method":"initialize","params":{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"test","version":"1"}}}"#,
         r#"{"jsonrpc":"2.0","method":"notifications/initialized"}"#,
         r#"{"jsonrpc":"2.0","id":2,"method":"tools/list"}"#,
     ];
-    let said = hook(
+    let output = hook(
         &Repository::new().terminal(),
         &["mcp"],
         (lines.join("\n") + "\n").as_bytes(),
     );
-    let answer: Value = serde_json::from_str(said.stdout.lines().last().unwrap()).unwrap();
-    let mut all = BTreeSet::new();
-    for tool in answer["result"]["tools"].as_array().unwrap() {
-        let (name, arguments) = (
-            tool["name"].as_str().unwrap(),
-            tool["inputSchema"]["properties"].as_object(),
-        );
-        all.insert(name.to_owned());
-        for (argument, schema) in arguments.into_iter().flatten() {
-            all.insert(format!("{name} {argument} {}", schema["type"].as_str().unwrap()));
-            let words = schema["enum"].as_array().into_iter().flatten();
-            all.extend(words.map(|word| format!("{name} {argument} {word}")));
+    let response: Value = serde_json::from_str(output.stdout.lines().last().unwrap()).unwrap();
+
+    let mut shapes = BTreeSet::new();
+    for tool in response["result"]["tools"].as_array().unwrap() {
+        let name = tool["name"].as_str().unwrap();
+        shapes.insert(name.to_owned());
+
+        for (argument, schema) in tool["inputSchema"]["properties"].as_object().into_iter().flatten() {
+            shapes.insert(format!("{name} {argument} {}", schema["type"].as_str().unwrap()));
+            let values = schema["enum"].as_array().into_iter().flatten();
+            shapes.extend(values.map(|value| format!("{name} {argument} {value}")));
         }
     }
-    released::check("tools", all);
+    released::check("tools", shapes);
 }

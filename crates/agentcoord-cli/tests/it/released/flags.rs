@@ -1,34 +1,32 @@
-//! Flags and variables of earlier releases that no help shows. Scripts with them go on working.
+//! Flags and variables from earlier releases, which are hidden from the help but still work.
 
 use crate::terminal::Repository;
 
 #[test]
-fn tasks_are_listed_by_their_claimer_under_both_names_of_the_flag() {
+fn claimed_by_is_an_alias_of_by() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let task = terminal.run(&["-o", "id", "tasks", "add", "Sell"]).stdout;
     terminal.run(&["tasks", "add", "Buy"]);
     assert_eq!(terminal.agent("amber").run(&["tasks", "claim", task.trim()]).exit, 0);
-    for words in [
+
+    for args in [
         &["tasks", "--claimed-by"][..],
         &["tasks", "list", "--claimed-by"],
         &["tasks", "--by"],
     ] {
-        let listed = |name| terminal.run(&[&["-o", "id"], words, &[name]].concat()).stdout;
-        assert_eq!(
-            (listed("amber"), listed("heron")),
-            (task.clone(), String::new()),
-            "{words:?}"
-        );
+        let list_tasks = |name| terminal.run(&[&["-o", "id"], args, &[name]].concat()).stdout;
+        assert_eq!(list_tasks("amber"), task, "{args:?}");
+        assert_eq!(list_tasks("heron"), "", "{args:?}");
     }
 }
 
 #[test]
-fn agent_is_also_named_after_the_verb_that_starts_it() {
+fn as_flag_is_accepted_after_the_subcommand() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let said = terminal.run(&["run", "--as", "amber", "--", "sh", "-c", "echo $AGENTCOORD_AGENT"]);
-    assert_eq!(said.stdout, "amber\n", "{}", said.stderr);
+    let output = terminal.run(&["run", "--as", "amber", "--", "sh", "-c", "echo $AGENTCOORD_AGENT"]);
+    assert_eq!(output.stdout, "amber\n", "{}", output.stderr);
     assert_eq!(
         terminal.data(&["agents", "register", "--as", "heron"])["agent"]["name"],
         "heron"
@@ -36,11 +34,11 @@ fn agent_is_also_named_after_the_verb_that_starts_it() {
 }
 
 #[test]
-fn settings_are_listed_with_the_flag_for_their_sources() {
+fn config_show_accepts_the_origin_flag() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let shown = terminal.run(&["config", "show", "--origin"]);
-    assert_eq!((shown.exit, shown.stdout), (0, terminal.run(&["config"]).stdout));
+    let output = terminal.run(&["config", "show", "--origin"]);
+    assert_eq!((output.exit, output.stdout), (0, terminal.run(&["config"]).stdout));
 }
 
 #[test]
@@ -48,56 +46,39 @@ fn demo_says_which_flags_have_no_effect() {
     let repository = Repository::new();
     let scratch = repository.neighbour("scratch");
     let terminal = repository.bare().variable("TMPDIR", scratch.to_str().unwrap());
-    let said = terminal.run(&[
-        "demo",
-        "--agents",
-        "2",
-        "--tasks",
-        "2",
-        "--kill-one",
-        "--chaos",
-        "--repo",
-        ".",
-    ]);
-    assert_eq!(said.exit, 0, "{}", said.stderr);
-    assert!(
-        said.stderr.contains("--chaos, --kill-one and --repo have no effect"),
-        "{}",
-        said.stderr
-    );
+
+    let args = Vec::from_iter("demo --agents 2 --tasks 2 --kill-one --chaos --repo .".split(' '));
+    let output = terminal.run(&args);
+    output.assert_exit(0, "--chaos, --kill-one and --repo have no effect");
 }
 
 #[test]
-fn lock_is_also_named_by_its_token_and_namespace() {
+fn fence_variables_identify_a_lock_by_token_and_namespace() {
     let repository = Repository::new();
     let terminal = repository.terminal().flag("--namespace").flag("shop");
-    let below = |token: &str, namespace: &str| {
+    let add_fenced_task = |token: &str, namespace: &str| {
         let terminal = terminal.clone().variable("AGENTCOORD_FENCE", token);
         terminal
             .variable("AGENTCOORD_FENCE_NAMESPACE", namespace)
             .run(&["tasks", "add", "x"])
             .exit
     };
-    let held = terminal
+    let token = terminal
         .agent("amber")
         .run(&["-o", "id", "locks", "acquire", "a.rs"])
         .stdout;
-    assert_eq!(
-        [below(held.trim(), "shop"), below("5", "shop"), below("5", "elsewhere")],
-        [0, 9, 0]
-    );
-    // Without a namespace it is the token of a claim, or for a resource outside.
-    assert_eq!(below("5", ""), 0);
-    let words = [
-        "locks",
-        "run",
-        "b.rs",
-        "--",
-        "sh",
-        "-c",
-        "echo $AGENTCOORD_FENCE_NAMESPACE",
-    ];
-    assert_eq!(terminal.agent("amber").run(&words).stdout, "shop\n");
+
+    assert_eq!(add_fenced_task(token.trim(), "shop"), 0);
+    assert_eq!(add_fenced_task("5", "shop"), 9);
+    assert_eq!(add_fenced_task("5", "elsewhere"), 0);
+    // Without a namespace, the token belongs to a claim or an external resource.
+    assert_eq!(add_fenced_task("5", ""), 0);
+
+    let script = "echo $AGENTCOORD_FENCE_NAMESPACE";
+    let output = terminal
+        .agent("amber")
+        .run(&["locks", "run", "b.rs", "--", "sh", "-c", script]);
+    assert_eq!(output.stdout, "shop\n");
 }
 
 #[test]
@@ -108,11 +89,8 @@ fn renamed_options_work_in_both_spellings_and_only_the_new_one_is_listed() {
     ann.run(&["locks", "acquire", "held"]);
     ann.run(&["board", "post", "title", "text"]);
     bob.run(&["board", "post", "other", "text"]);
-    ann.run(&[
-        "tasks",
-        "claim",
-        ann.run(&["-o", "id", "tasks", "add", "claimed"]).stdout.trim(),
-    ]);
+    let task = ann.run(&["-o", "id", "tasks", "add", "claimed"]).stdout;
+    ann.run(&["tasks", "claim", task.trim()]);
     let approval = ann.run(&["-o", "id", "approvals", "request", "deploy", "v1"]).stdout;
 
     let assert_renamed = |command: &[&str], [new, old]: [&str; 2], check: &dyn Fn(&[&str])| {
@@ -124,43 +102,43 @@ fn renamed_options_work_in_both_spellings_and_only_the_new_one_is_listed() {
     };
 
     for noun in ["locks", "tasks", "board", "approvals"] {
-        assert_renamed(&[noun, "list"], ["--agent", "--by"], &|words| {
-            let count = |name| bob.data(&[words, &[name]].concat())["items"].as_array().unwrap().len();
-            assert_eq!([count("ann"), count("eve")], [1, 0], "{words:?}");
+        assert_renamed(&[noun, "list"], ["--agent", "--by"], &|args| {
+            let count = |name| bob.data(&[args, &[name]].concat())["items"].as_array().unwrap().len();
+            assert_eq!([count("ann"), count("eve")], [1, 0], "{args:?}");
         });
     }
 
-    assert_renamed(&["locks", "wait", "held"], ["--wait", "--timeout"], &|words| {
-        assert_eq!(bob.run(&[words, &["0"]].concat()).exit, 4);
+    assert_renamed(&["locks", "wait", "held"], ["--wait", "--timeout"], &|args| {
+        assert_eq!(bob.run(&[args, &["0"]].concat()).exit, 4);
     });
     assert_renamed(
         &["approvals", "wait", approval.trim()],
         ["--wait", "--timeout"],
-        &|words| {
-            assert_eq!(ann.run(&[words, &["0"]].concat()).exit, 6);
+        &|args| {
+            assert_eq!(ann.run(&[args, &["0"]].concat()).exit, 6);
         },
     );
 
     assert_renamed(
         &["approvals", "request", "deploy", "v2"],
         ["--ttl", "--timeout"],
-        &|words| {
-            assert_eq!(ann.run(&[words, &["1ms", "--wait", "1h"]].concat()).exit, 11);
+        &|args| {
+            assert_eq!(ann.run(&[args, &["1ms", "--wait", "1h"]].concat()).exit, 11);
         },
     );
-    assert_renamed(&["tasks", "add", "leased"], ["--ttl", "--lease"], &|words| {
-        let id = ann.run(&[words, &["7h", "-o", "id"]].concat()).stdout;
+    assert_renamed(&["tasks", "add", "leased"], ["--ttl", "--lease"], &|args| {
+        let id = ann.run(&[args, &["7h", "-o", "id"]].concat()).stdout;
         let claimed = ann.run(&["tasks", "claim", id.trim()]).stdout;
         assert!(claimed.contains("7h"), "{claimed}");
     });
-    assert_renamed(&["tasks", "claim"], ["--ttl", "--lease"], &|words| {
+    assert_renamed(&["tasks", "claim"], ["--ttl", "--lease"], &|args| {
         ann.run(&["tasks", "add", "next"]);
-        let claimed = ann.run(&[words, &["7h"]].concat()).stdout;
+        let claimed = ann.run(&[args, &["7h"]].concat()).stdout;
         assert!(claimed.contains("7h"), "{claimed}");
     });
-    assert_renamed(&["tasks", "work"], ["--ttl", "--lease"], &|words| {
+    assert_renamed(&["tasks", "work"], ["--ttl", "--lease"], &|args| {
         assert_eq!(
-            ann.run(&[words, &["7h", "--until-empty", "--", "true"]].concat()).exit,
+            ann.run(&[args, &["7h", "--until-empty", "--", "true"]].concat()).exit,
             0
         );
     });
@@ -179,12 +157,8 @@ fn sqlite_is_another_name_for_files() {
             terminal.clone().variable("AGENTCOORD_BACKEND", name),
         ] {
             let settings = terminal.data(&["config"]);
-            let backend = settings["items"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .find(|item| item["key"] == "backend")
-                .unwrap();
+            let items = settings["items"].as_array().unwrap();
+            let backend = items.iter().find(|item| item["key"] == "backend").unwrap();
             assert_eq!(backend["value"], "files");
             assert_eq!(terminal.data(&["store"])["engine"], "files");
             assert_eq!(terminal.data(&["store", "use", name])["engine"], "files");

@@ -1,4 +1,4 @@
-//! Backward compatibility and stored with earlier releases works with this one. `compat/` has it.
+//! Backward compatibility: scripts and data from earlier releases, which are kept in `compat/`, still work.
 
 mod answers;
 mod flags;

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use walkdir::WalkDir;
 
-use super::stored::{begin_epoch, bring, copy, data};
+use super::stored::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
 use crate::conversation::{Conversation, refused, told};
-use crate::terminal::{Repository, Said, Terminal, configure};
+use crate::terminal::{Repository, Running, Said, Terminal, configure};
 
 const RELEASES: [&str; 2] = ["45eb191e", "a40972fd"];
 
@@ -31,7 +31,7 @@ struct Shop {
 
 impl Shop {
     fn restore(release: &str) -> Self {
-        let repository = Repository::new();
+        let repository = Repository::init();
         let check_log = repository.root().with_file_name("checks");
         let terminal = repository.terminal().variable("CHECK_LOG", check_log.to_str().unwrap());
         let shop = Self {
@@ -40,7 +40,7 @@ impl Shop {
             check_log,
         };
 
-        let fixture = data(release, "repository");
+        let fixture = fixture_dir(release, "repository");
         shop.restore_history(&fixture.join("history"));
         shop.restore_state(&fixture.join("git"));
         shop.restore_approval(&fixture.join("trust"));
@@ -48,33 +48,26 @@ impl Shop {
     }
 
     fn restore_history(&self, stream: &Path) {
-        self.git(&["init", "--quiet"]);
-        self.git(&["config", "user.name", "Ada"]);
-        self.git(&["config", "user.email", "ada@example.com"]);
-
-        let mut import = self.terminal.program("git");
-        let imported = import
-            .arg("fast-import")
-            .stdin(File::open(stream).unwrap())
-            .output()
-            .unwrap();
-        assert!(imported.status.success(), "{imported:?}");
+        let stream = File::open(stream).unwrap();
+        let import = Running::spawn(self.terminal.program("git").arg("fast-import").stdin(stream));
+        import.finish().expect_success();
     }
 
     fn restore_state(&self, recorded: &Path) {
         // This runs the program, so it has to come before the checkout has settings that need approval.
-        bring(&recorded.join("agentcoord"), &self.repository);
-        begin_epoch(&self.repository);
+        restore_state_dir(&recorded.join("agentcoord"), &self.repository);
+        advance_epoch(&self.repository);
 
-        self.git(&["reset", "--quiet", "--hard"]);
+        self.terminal.git(&["reset", "--quiet", "--hard"]);
         // Each of these has a branch and an agent of the same name.
         for worktree in fs::read_dir(recorded.join("worktrees")).unwrap() {
             let branch = &worktree.unwrap().file_name().into_string().unwrap();
-            self.git(&["worktree", "add", "--quiet", &format!("../{branch}"), branch]);
+            self.terminal
+                .git(&["worktree", "add", "--quiet", &format!("../{branch}"), branch]);
         }
 
         let root = self.repository.root();
-        copy(&recorded.join("worktrees"), &root.join(".git/worktrees"));
+        copy_dir(&recorded.join("worktrees"), &root.join(".git/worktrees"));
         for file in WalkDir::new(recorded).into_iter().map(Result::unwrap) {
             relocate_paths(
                 &root.join(".git").join(file.path().strip_prefix(recorded).unwrap()),
@@ -86,8 +79,8 @@ impl Shop {
     /// Stores the approval under the name that the release would have given it in this directory.
     fn restore_approval(&self, recorded: &Path) {
         let root = self.repository.root();
-        let trust = root.with_file_name("home").join(".local/state/agentcoord/trust");
-        copy(recorded, &trust);
+        let trust = self.repository.home().join(".local/state/agentcoord/trust");
+        copy_dir(recorded, &trust);
 
         // Finding the recorded file by its name also proves that `approval_name` matches the release.
         fs::rename(
@@ -95,12 +88,6 @@ impl Shop {
             trust.join(approval_name(&root)),
         )
         .unwrap();
-    }
-
-    fn git(&self, args: &[&str]) -> String {
-        let output = self.terminal.program("git").args(args).output().unwrap();
-        assert!(output.status.success(), "git {args:?}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
     }
 
     /// Returns the terminal of a branch's agent, in its worktree.
@@ -122,7 +109,7 @@ impl Shop {
 
     /// Changes a file in the main checkout and runs `try` on it.
     fn try_change(&self, file: &str, text: &str) -> Said {
-        fs::write(self.repository.root().join(file), text).unwrap();
+        self.repository.write(file, text);
         self.terminal.agent("ann").run(&["--json", "try", file])
     }
 
@@ -185,8 +172,7 @@ fn an_approved_check_runs_until_someone_changes_it() {
         fs::remove_file(&shop.check_log).unwrap();
         configure(&shop.repository.root(), "check = \"sh -e check.sh\"\n");
         let changed = shop.try_change("src/new.rs", "fn newer() {}\n");
-        assert_eq!(changed.exit, 5, "{}", changed.stderr);
-        assert_contains(&changed.stderr, "NOT_TRUSTED");
+        changed.assert_exit(5, "NOT_TRUSTED");
         assert!(!shop.has_run_check());
     }
 }
@@ -205,7 +191,7 @@ fn try_does_not_repeat_a_check_that_has_passed() {
 fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
     for shop in RELEASES.map(Shop::restore) {
         let totals = shop.on_branch("totals");
-        let old_main = shop.git(&["rev-parse", "main"]);
+        let old_main = shop.terminal.git(&["rev-parse", "main"]);
 
         let queued = totals.data(&["me"])["landing"].take();
         assert_eq!(queued["branch"], "totals");
@@ -216,11 +202,12 @@ fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
 
         // Only the stored entry knows that the branch's first two commits are on main already, squashed into one.
         assert_eq!(
-            shop.git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]),
+            shop.terminal
+                .git(&["log", "--format=%s", &format!("{}..main", old_main.trim())]),
             "Round the total\n"
         );
         assert_eq!(
-            shop.git(&["show", "main:src/total.rs"]),
+            shop.terminal.git(&["show", "main:src/total.rs"]),
             "fn total() { round(sum()) }\n"
         );
         assert!(
@@ -239,7 +226,8 @@ fn an_unread_success_is_reported_once() {
         let landed = search.data(&["land"]);
         assert_eq!(landed["state"], "landed");
         assert!(
-            shop.git(&["rev-parse", "search"])
+            shop.terminal
+                .git(&["rev-parse", "search"])
                 .starts_with(landed["commit"].as_str().unwrap()),
             "{landed}"
         );
@@ -257,7 +245,7 @@ fn an_unread_failure_is_reported_with_the_output_of_its_check() {
 
         let failed = taxes.run(&["land"]);
 
-        let output = failed.stdout + &failed.stderr;
+        let output = failed.text();
         assert_eq!(failed.exit, 8, "{output}");
         assert_contains(&output, "src/tax.rs:fn tax() { broken() }");
         assert!(!shop.has_run_check());
@@ -318,7 +306,7 @@ fn a_background_landing_continues_and_completes_its_task() {
     shop.resume_queue();
     assert_eq!(refunds.data(&["land", "--wait", "5m"])["state"], "landed");
 
-    assert_eq!(shop.git(&["show", "main:src/refund.rs"]), "fn refund() {}\n");
+    assert_eq!(shop.terminal.git(&["show", "main:src/refund.rs"]), "fn refund() {}\n");
     assert_eq!(shop.task("Allow refunds")["status"], "completed");
 }
 
@@ -329,23 +317,15 @@ fn a_failed_background_landing_is_reported_and_its_fix_completes_the_task() {
     shop.resume_queue();
 
     let failed = gifts.run(&["land", "--wait", "5m"]);
-    let output = failed.stdout + &failed.stderr;
+    let output = failed.text();
     assert_eq!(failed.exit, 8, "{output}");
     assert_contains(&output, "src/gift.rs:fn gift() { broken() }");
     assert_eq!(shop.task("Wrap gifts")["status"], "claimed");
 
-    fs::write(shop.repository.root().join("../gifts/src/gift.rs"), "fn gift() {}\n").unwrap();
-    shop.git(&[
-        "-C",
-        "../gifts",
-        "commit",
-        "--quiet",
-        "--all",
-        "--message",
-        "Fix the gifts",
-    ]);
+    shop.repository.write("../gifts/src/gift.rs", "fn gift() {}\n");
+    gifts.git(&["commit", "--all", "--message", "Fix the gifts"]);
     assert_eq!(gifts.data(&["land", "--wait", "5m"])["state"], "landed");
 
-    assert_eq!(shop.git(&["show", "main:src/gift.rs"]), "fn gift() {}\n");
+    assert_eq!(shop.terminal.git(&["show", "main:src/gift.rs"]), "fn gift() {}\n");
     assert_eq!(shop.task("Wrap gifts")["status"], "completed");
 }

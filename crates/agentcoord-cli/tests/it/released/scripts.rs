@@ -1,52 +1,16 @@
-//! Shell scripts as users write them, run with the present program. `compat/` is only added to.
+//! Shell scripts as users write them, run against the current binary. `compat/` is append-only.
 
-use std::path::Path;
-use std::process::Command;
+use crate::terminal::Repository;
 
-use tempfile::tempdir;
+const SCRIPTS_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/shell");
 
-/// Runs a script of `compat/shell` in a new repository.
+/// Runs a script from `compat/shell` in a new repository.
 fn run(script: &str) {
-    let (dir, binary) = (tempdir().unwrap(), Path::new(env!("CARGO_BIN_EXE_agentcoord")));
-    let (home, repository) = (dir.path().join("home"), dir.path().join("repository"));
-    std::fs::create_dir(&home).unwrap();
-    let path = format!(
-        "{}:{}",
-        binary.parent().unwrap().display(),
-        std::env::var("PATH").unwrap()
-    );
-    let here = |mut command: Command| {
-        command
-            .env_clear()
-            .env("HOME", &home)
-            .env("PATH", &path)
-            .env("AGENTCOORD_BACKEND", "files");
-        command.envs([("GIT_AUTHOR_NAME", "Ann"), ("GIT_AUTHOR_EMAIL", "ann@example.com")]);
-        command.envs([
-            ("GIT_COMMITTER_NAME", "Ann"),
-            ("GIT_COMMITTER_EMAIL", "ann@example.com"),
-        ]);
-        let output = command.output().unwrap();
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        assert!(
-            output.status.success(),
-            "{script}: {}{}",
-            text(&output.stdout),
-            text(&output.stderr)
-        );
-    };
-    let mut init = Command::new("git");
-    init.args(["init", "--quiet"]).arg(&repository);
-    here(init);
-    let mut shell = Command::new("sh");
-    shell
-        .arg(
-            Path::new(env!("CARGO_MANIFEST_DIR"))
-                .join("../../compat/shell")
-                .join(script),
-        )
-        .current_dir(&repository);
-    here(shell);
+    let repository = Repository::init();
+    let terminal = repository.terminal().with_binary_on_path();
+    terminal
+        .run_program("sh", &[&format!("{SCRIPTS_DIR}/{script}")])
+        .expect_success();
 }
 
 macro_rules! scripts {
@@ -60,8 +24,8 @@ macro_rules! scripts {
 
         #[test]
         fn every_script_runs() {
-            let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/shell");
-            let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+            let entries = std::fs::read_dir(SCRIPTS_DIR).unwrap();
+            let files = entries.map(|file| file.unwrap().file_name().into_string().unwrap());
             let mut scripts = Vec::from_iter(files.filter(|file| file.ends_with(".sh")));
             scripts.sort();
             assert_eq!(scripts, [$(concat!(stringify!($name), ".sh")),*]);

@@ -1,7 +1,8 @@
-//! What released versions have stored opens whole. `compat/data` has a small workspace of each release, written by its
-//! own program, and what the listings of that program said.
+//! Data stored by earlier releases opens intact. For each release, `compat/data` has a small workspace that it wrote,
+//! and the output of its list commands.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use agentcoord_testkit::redis_server::RedisServer;
@@ -9,129 +10,139 @@ use serde_json::Value;
 
 use crate::terminal::{Repository, Terminal};
 
-/// The releases, by their commits.
+/// The commit of each release.
 const RELEASES: [&str; 4] = ["9d94254", "1863788", "45eb191e", "a40972fd"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
-const COMPUTED: [&str; 4] = ["deadline", "last_heartbeat", "last_progress", "branch"];
+const COMPUTED_FIELDS: [&str; 4] = ["deadline", "last_heartbeat", "last_progress", "branch"];
 
-pub(super) fn data(release: &str, store: &str) -> PathBuf {
+pub(super) fn fixture_dir(release: &str, fixture: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../compat/data")
         .join(release)
-        .join(store)
+        .join(fixture)
 }
 
-/// Copies a state directory to the place of a repository's own. If it has an id, it keeps it, as a directory does that
-/// stays where it is; so it still owns its namespace in Redis.
-pub(super) fn bring(state: &Path, repository: &Repository) {
-    // The program names this machine and place in the file of a new directory.
+/// Replaces a repository's state directory with a recorded one. The directory keeps its id, as if it had never moved,
+/// so it still owns its namespace in Redis.
+pub(super) fn restore_state_dir(state: &Path, repository: &Repository) {
+    // Let the program record this machine and location in the `host` file.
     repository.terminal().data(&["status"]);
-    let own = repository.root().join(".git/agentcoord");
-    let host = fs::read_to_string(own.join("host")).unwrap();
-    fs::remove_dir_all(&own).unwrap();
-    copy(state, &own);
+    let state_dir = repository.root().join(".git/agentcoord");
+    let host = fs::read_to_string(state_dir.join("host")).unwrap();
+
+    fs::remove_dir_all(&state_dir).unwrap();
+    copy_dir(state, &state_dir);
+
     if let Ok(id) = fs::read_to_string(state.join("host")) {
-        let (_, place) = host.split_once(' ').unwrap();
-        fs::write(own.join("host"), format!("{} {place}", id.trim())).unwrap();
+        let (_, location) = host.split_once(' ').unwrap();
+        fs::write(state_dir.join("host"), format!("{} {location}", id.trim())).unwrap();
     }
 }
 
-pub(super) fn copy(from: &Path, to: &Path) {
-    use std::os::unix::fs::DirBuilderExt;
+pub(super) fn copy_dir(from: &Path, to: &Path) {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let to = to.join(entry.file_name());
         if entry.path().is_dir() {
-            copy(&entry.path(), &to);
+            copy_dir(&entry.path(), &to);
         } else {
             fs::copy(entry.path(), to).unwrap();
         }
     }
 }
 
-/// Compares all listings with those of the release.
-fn assert_whole(terminal: &Terminal, store: &Path) {
-    let listings = fs::read_to_string(store.join("listings")).unwrap();
-    assert!(listings.lines().count() > 10, "{}", store.display());
+/// Compares all listings with the release's recorded output.
+fn assert_intact(terminal: &Terminal, fixture: &Path) {
+    let listings = fs::read_to_string(fixture.join("listings")).unwrap();
+    assert!(listings.lines().count() > 10, "{}", fixture.display());
+
     for line in listings.lines() {
-        let (words, answer) = line.split_once('\t').unwrap();
-        let words: Vec<&str> = serde_json::from_str(words).unwrap();
-        let before: Value = serde_json::from_str(answer).unwrap();
-        let (mut before, mut now) = (before["data"].clone(), terminal.data(&words));
-        if words[0] == "audit" {
-            // A change of the engine adds its own entry.
-            (before, now) = (before["items"].take(), now["items"].take());
-            now.as_array_mut().unwrap().truncate(before.as_array().unwrap().len());
+        let (args, response) = line.split_once('\t').unwrap();
+        let args: Vec<&str> = serde_json::from_str(args).unwrap();
+        let mut recorded = serde_json::from_str::<Value>(response).unwrap()["data"].take();
+        let mut current = terminal.data(&args);
+
+        if args[0] == "audit" {
+            // Switching backends adds an entry.
+            recorded = recorded["items"].take();
+            current = current["items"].take();
+            current
+                .as_array_mut()
+                .unwrap()
+                .truncate(recorded.as_array().unwrap().len());
         }
-        let lost = lost(&before, &now, "");
-        assert!(lost.is_empty(), "{} {words:?}:\n{}", store.display(), lost.join("\n"));
+
+        let changes = find_changes(&recorded, &current, "");
+        assert!(
+            changes.is_empty(),
+            "{} {args:?}:\n{}",
+            fixture.display(),
+            changes.join("\n")
+        );
     }
 }
 
-/// Returns what an answer lacks, or says differently. It may say more.
-fn lost(before: &Value, now: &Value, at: &str) -> Vec<String> {
-    match (before, now) {
-        (Value::Object(before), Value::Object(now)) => {
-            let known = |(name, value): (&String, &Value)| {
-                // The first release has called them setbacks.
-                let today = if name == "setbacks" { "failed_attempts" } else { name };
-                lost(value, now.get(today).unwrap_or(&Value::Null), &format!("{at}.{name}"))
-            };
-            before
+/// Lists the recorded values that are missing or different in the current output. Extra fields are allowed.
+fn find_changes(recorded: &Value, current: &Value, path: &str) -> Vec<String> {
+    let mut changes = Vec::new();
+    match (recorded, current) {
+        (Value::Object(fields), Value::Object(_)) => {
+            for (name, value) in fields
                 .iter()
-                .filter(|(name, _)| !COMPUTED.contains(&name.as_str()))
-                .flat_map(known)
-                .collect()
+                .filter(|(name, _)| !COMPUTED_FIELDS.contains(&name.as_str()))
+            {
+                // The first release called them setbacks.
+                let current_name = if name == "setbacks" { "failed_attempts" } else { name };
+                changes.extend(find_changes(value, &current[current_name], &format!("{path}.{name}")));
+            }
         }
-        (Value::Array(before), Value::Array(now)) if before.len() == now.len() => {
-            let each = before.iter().zip(now).enumerate();
-            each.flat_map(|(index, (before, now))| lost(before, now, &format!("{at}[{index}]")))
-                .collect()
+        (Value::Array(recorded), Value::Array(current)) if recorded.len() == current.len() => {
+            for (index, value) in recorded.iter().enumerate() {
+                changes.extend(find_changes(value, &current[index], &format!("{path}[{index}]")));
+            }
         }
-        // The first release has counted what later ones list.
-        (Value::Number(before), Value::Array(now)) if before.as_u64() == Some(now.len() as u64) => Vec::new(),
-        _ if before == now => Vec::new(),
-        _ => vec![format!("{at}: {before} is {now}")],
+        // The first release printed a count where later ones print a list.
+        (Value::Number(count), Value::Array(items)) if count.as_u64() == Some(items.len() as u64) => {}
+        _ if recorded == current => {}
+        _ => changes.push(format!("{path}: {recorded} is {current}")),
     }
+    changes
 }
 
-/// Goes on with the work that was under way: a waiting lock, a claim, an approval with one of two votes. Then deletes the
-/// copy in the earlier format, if the release had one.
-fn go_on(terminal: &Terminal, release: &str) {
-    let (amber, heron) = (terminal.agent("amber"), terminal.agent("heron"));
-    let token = |terminal: &Terminal| terminal.data(&["locks", "show", "src/token.rs"])["items"][0]["token"].as_u64();
-    let before = token(terminal);
+fn find_task<'a>(tasks: &'a Value, title: &str) -> &'a Value {
+    let items = tasks["items"].as_array().unwrap();
+    items.iter().find(|task| task["title"] == title).unwrap()
+}
+
+/// Resumes the work in progress: a queued lock request, a claim, and an approval with one of two votes. Then prunes the
+/// backup in the earlier format, if the release had one.
+fn resume_work(terminal: &Terminal, release: &str) {
+    let amber = terminal.agent("amber");
+    let heron = terminal.agent("heron");
+
+    let read_token = || terminal.data(&["locks", "show", "src/token.rs"])["items"][0]["token"].as_u64();
+    let old_token = read_token();
     amber.data(&["locks", "release", "src/token.rs"]);
     heron.data(&["locks", "acquire", "src/token.rs", "--wait", "1m"]);
-    assert!(token(terminal) > before, "{:?} {before:?}", token(terminal));
-    let named = |title: &str, tasks: &Value| {
-        tasks["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|task| task["title"] == title)
-            .unwrap()
-            .clone()
-    };
+    assert!(read_token() > old_token, "{:?} {old_token:?}", read_token());
+
     let tasks = terminal.data(&["tasks", "list"]);
-    amber.data(&[
-        "tasks",
-        "done",
-        named("Build the release", &tasks)["id"].as_str().unwrap(),
-    ]);
+    let build = find_task(&tasks, "Build the release");
+    amber.data(&["tasks", "done", build["id"].as_str().unwrap()]);
+    let updated = terminal.data(&["tasks", "list"]);
+    assert_eq!(find_task(&updated, "Deploy the release")["status"], "pending");
+
+    let approvals = terminal.data(&["approvals"]);
+    let id = approvals["items"][0]["id"].as_str().unwrap();
+    terminal.data(&["approve", id, "--by", "ben"]);
     assert_eq!(
-        named("Deploy the release", &terminal.data(&["tasks", "list"]))["status"],
-        "pending"
-    );
-    let approval = terminal.data(&["approvals"])["items"][0]["id"].take();
-    terminal.data(&["approve", approval.as_str().unwrap(), "--by", "ben"]);
-    assert_eq!(
-        terminal.data(&["approvals", "show", approval.as_str().unwrap()])["approval"]["status"],
+        terminal.data(&["approvals", "show", id])["approval"]["status"],
         "approved"
     );
     assert_eq!(terminal.run(&["audit", "verify"]).exit, 0);
+
     for has_copy in [release == "9d94254", false] {
         assert_eq!(
             terminal.data(&["store", "prune", "--older-than", "1000d"])["earlier_copy"],
@@ -142,8 +153,8 @@ fn go_on(terminal: &Terminal, release: &str) {
     }
 }
 
-/// Lets the copied state continue in a later epoch, as after a failover: the time since it was stored ends no leases.
-pub(super) fn begin_epoch(repository: &Repository) {
+/// Starts a new epoch, as a failover does, so that leases don't expire because of the time since the recording.
+pub(super) fn advance_epoch(repository: &Repository) {
     for namespace in fs::read_dir(repository.root().join(".git/agentcoord/namespaces")).unwrap() {
         let database = rusqlite::Connection::open(namespace.unwrap().path().join("agentcoord.db")).unwrap();
         database.execute("UPDATE mode SET epoch = epoch + 1", []).unwrap();
@@ -151,54 +162,54 @@ pub(super) fn begin_epoch(repository: &Repository) {
 }
 
 #[test]
-fn files_of_every_release_open_whole() {
+fn sqlite_database_of_every_release_opens_intact() {
     for release in RELEASES {
-        let (repository, store) = (Repository::new(), data(release, "files"));
-        bring(&store.join("state"), &repository);
-        begin_epoch(&repository);
+        let repository = Repository::new();
+        let fixture = fixture_dir(release, "files");
+        restore_state_dir(&fixture.join("state"), &repository);
+        advance_epoch(&repository);
         let terminal = repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop");
-        assert_whole(&terminal, &store);
-        go_on(&terminal, release);
+        assert_intact(&terminal, &fixture);
+        resume_work(&terminal, release);
     }
 }
 
 #[test]
-fn conversion_without_space_changes_nothing_and_happens_later() {
-    let (repository, store) = (Repository::new(), data("9d94254", "files"));
-    bring(&store.join("state"), &repository);
-    begin_epoch(&repository);
+fn conversion_without_disk_space_changes_nothing_and_is_retried() {
+    let repository = Repository::new();
+    let fixture = fixture_dir("9d94254", "files");
+    restore_state_dir(&fixture.join("state"), &repository);
+    advance_epoch(&repository);
+
     let directory = repository.root().join(".git/agentcoord/namespaces/shop");
-    let (database, files) = (directory.join("agentcoord.db"), || {
-        fs::read_dir(&directory).unwrap().count()
-    });
+    let count_files = || fs::read_dir(&directory).unwrap().count();
     let terminal = repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop");
-    let half = fs::metadata(&database).unwrap().len() / 2;
-    let limited = format!("trap '' XFSZ; ulimit -f {}; exec \"$0\" locks", half / 1024);
-    let mut known = None;
+    let half = fs::metadata(directory.join("agentcoord.db")).unwrap().len() / 2;
+    let script = format!("trap '' XFSZ; ulimit -f {}; exec \"$0\" locks", half / 1024);
+
+    let mut file_count = None;
     for _ in 0..2 {
-        let said = terminal
-            .program("sh")
-            .args(["-c", &limited, env!("CARGO_BIN_EXE_agentcoord")])
-            .output()
-            .unwrap();
-        let text = String::from_utf8(said.stderr).unwrap();
-        assert!(
-            said.status.code() == Some(7) && text.contains("could not copy the database before converting it"),
-            "{text}"
+        let output = terminal.run_program("sh", &["-c", &script, env!("CARGO_BIN_EXE_agentcoord")]);
+        output.assert_exit(7, "could not copy the database before converting it");
+        assert_eq!(
+            *file_count.get_or_insert(count_files()),
+            count_files(),
+            "nothing is left behind"
         );
-        assert_eq!(*known.get_or_insert(files()), files(), "nothing is left behind");
     }
-    assert_whole(&terminal, &store);
+
+    assert_intact(&terminal, &fixture);
 }
 
 #[test]
-fn shared_redis_of_every_release_opens_whole() {
+fn shared_redis_of_every_release_opens_intact() {
     for release in RELEASES {
-        let (repository, store) = (Repository::new(), data(release, "shared"));
-        let server = RedisServer::start_from_dump(&store.join("dump.rdb"));
-        let terminal = in_redis(&repository, &server).variable("AGENTCOORD_BACKEND", "redis");
-        assert_whole(&terminal, &store);
-        go_on(&terminal, release);
+        let repository = Repository::new();
+        let fixture = fixture_dir(release, "shared");
+        let server = RedisServer::start_from_dump(&fixture.join("dump.rdb"));
+        let terminal = redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis");
+        assert_intact(&terminal, &fixture);
+        resume_work(&terminal, release);
         assert_eq!(
             server.command(&["KEYS", "ac:{shop}:*:index"]),
             "*1",
@@ -208,31 +219,33 @@ fn shared_redis_of_every_release_opens_whole() {
 }
 
 #[test]
-fn redis_and_the_files_of_its_host_open_whole() {
+fn redis_with_a_sqlite_fallback_opens_intact() {
     for release in RELEASES {
-        let (repository, store) = (Repository::new(), data(release, "fallback"));
-        bring(&store.join("state"), &repository);
-        let server = RedisServer::start_from_dump(&store.join("dump.rdb"));
-        let terminal = in_redis(&repository, &server);
-        assert_whole(&terminal, &store);
-        go_on(&terminal, release);
+        let repository = Repository::new();
+        let fixture = fixture_dir(release, "fallback");
+        restore_state_dir(&fixture.join("state"), &repository);
+        let server = RedisServer::start_from_dump(&fixture.join("dump.rdb"));
+        let terminal = redis_terminal(&repository, &server);
+        assert_intact(&terminal, &fixture);
+        resume_work(&terminal, release);
     }
 }
 
 #[test]
-fn files_of_every_release_take_over_from_a_redis_that_is_gone() {
+fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
     for release in RELEASES {
-        let (repository, store) = (Repository::new(), data(release, "fallback"));
-        bring(&store.join("state"), &repository);
+        let repository = Repository::new();
+        let fixture = fixture_dir(release, "fallback");
+        restore_state_dir(&fixture.join("state"), &repository);
         let mut server = RedisServer::start();
         server.kill9();
-        let terminal = in_redis(&repository, &server);
-        assert_whole(&terminal, &store);
-        go_on(&terminal, release);
+        let terminal = redis_terminal(&repository, &server);
+        assert_intact(&terminal, &fixture);
+        resume_work(&terminal, release);
     }
 }
 
-pub(super) fn in_redis(repository: &Repository, server: &RedisServer) -> Terminal {
+pub(super) fn redis_terminal(repository: &Repository, server: &RedisServer) -> Terminal {
     let terminal = repository.bare().variable("AGENTCOORD_NAMESPACE", "shop");
     terminal.variable("AGENTCOORD_REDIS_URL", &server.url())
 }

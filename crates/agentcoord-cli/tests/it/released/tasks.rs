@@ -7,7 +7,7 @@ use std::fs;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use super::stored::{begin_epoch, bring, data, in_redis};
+use super::stored::{advance_epoch, fixture_dir, redis_terminal, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
 const RELEASE: &str = "45eb191e";
@@ -15,18 +15,18 @@ const RELEASE: &str = "45eb191e";
 /// Runs a test on each stored workspace: SQLite, a shared Redis, and Redis with SQLite as its fallback.
 fn on_every_backend(test: impl Fn(&Terminal)) {
     let repository = Repository::new();
-    bring(&data(RELEASE, "files").join("state"), &repository);
-    begin_epoch(&repository);
+    restore_state_dir(&fixture_dir(RELEASE, "files").join("state"), &repository);
+    advance_epoch(&repository);
     test(&repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop"));
 
     let repository = Repository::new();
-    let server = RedisServer::start_from_dump(&data(RELEASE, "shared").join("dump.rdb"));
-    test(&in_redis(&repository, &server).variable("AGENTCOORD_BACKEND", "redis"));
+    let server = RedisServer::start_from_dump(&fixture_dir(RELEASE, "shared").join("dump.rdb"));
+    test(&redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis"));
 
     let repository = Repository::new();
-    bring(&data(RELEASE, "fallback").join("state"), &repository);
-    let server = RedisServer::start_from_dump(&data(RELEASE, "fallback").join("dump.rdb"));
-    test(&in_redis(&repository, &server));
+    restore_state_dir(&fixture_dir(RELEASE, "fallback").join("state"), &repository);
+    let server = RedisServer::start_from_dump(&fixture_dir(RELEASE, "fallback").join("dump.rdb"));
+    test(&redis_terminal(&repository, &server));
 }
 
 /// Returns an issue as `gh issue list --json` prints it.

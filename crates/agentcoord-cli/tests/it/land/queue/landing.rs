@@ -139,13 +139,8 @@ fn signed_commits_are_signed_again_on_main() {
     let yard = Yard::new();
     let (ann, ben) = (yard.agent("ann"), yard.agent("ben"));
     let key = yard.scene.path("../key").display().to_string();
-    let made = yard
-        .scene
-        .terminal
-        .program("ssh-keygen")
-        .args(["-q", "-t", "ed25519", "-N", "", "-f", &key])
-        .status();
-    assert!(made.unwrap().success());
+    let keygen = ["-q", "-t", "ed25519", "-N", "", "-f", &key];
+    yard.scene.terminal.run_program("ssh-keygen", &keygen).expect_success();
     for (name, value) in [
         ("gpg.format", "ssh"),
         ("user.signingKey", key.as_str()),
@@ -164,7 +159,10 @@ fn signed_commits_are_signed_again_on_main() {
     );
     for commit in ["main", "main~1", "main~2"] {
         let text = yard.scene.git(".", &["cat-file", "commit", commit]);
-        assert!(text.contains("\ngpgsig ") && text.contains("author t <t@t>"), "{text}");
+        assert!(
+            text.contains("\ngpgsig ") && text.contains("author t <t@example.invalid>"),
+            "{text}"
+        );
     }
     assert_eq!(yard.scene.git("../ben", &["status", "--porcelain"]), "");
 }

@@ -68,7 +68,7 @@ impl Yard {
 }
 
 pub(super) fn assert_said(said: &Said, exit: i32, texts: &[&str]) {
-    let all = format!("{}{}", said.stdout, said.stderr);
+    let all = said.text();
     assert_eq!(said.exit, exit, "{all}");
     texts
         .iter()
