@@ -221,6 +221,8 @@ async fn call_overtaken_by_a_failover_and_failback_continues_on_redis() {
         .unwrap();
     let late = Config {
         redis_url: Some(proxy.url()),
+        // The held request mustn't time out, however long the two switches take.
+        detection: TEST_TIMEOUT,
         ..env.config()
     };
     let late = Connection::unopened(late, ProcessLifetime::LongRunning).unwrap();
