@@ -32,6 +32,7 @@ mod examples;
 mod failover;
 #[path = "../../../../compat/rust/imports.rs"]
 mod imports;
+mod key_types;
 mod liveness;
 mod log;
 mod owners;
