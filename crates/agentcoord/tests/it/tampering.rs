@@ -20,7 +20,7 @@ const ENTRIES: u64 = SEAL_RUN + 20;
 /// Direct access to a backend's storage.
 enum RawStore {
     Redis(Box<redis::Connection>),
-    Files(rusqlite::Connection),
+    Sqlite(rusqlite::Connection),
 }
 
 impl RawStore {
@@ -241,7 +241,7 @@ impl Fixture {
 /// Defines tests that run on both backends.
 macro_rules! tampering_tests {
     ($($(#[$doc:meta])* async fn $name:ident($fixture:ident: Fixture) $body:block)+) => {
-        $($(#[$doc])* #[tokio::test] async fn $redis_key() {
+        $($(#[$doc])* #[tokio::test] async fn $name() {
             for kind in [EngineKind::Files, EngineKind::Redis] {
                 #[allow(unused_mut, reason = "not every test edits the storage")]
                 let mut $fixture = Fixture::new(kind).await;

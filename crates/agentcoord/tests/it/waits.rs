@@ -23,7 +23,7 @@ on_both_backends!(
 );
 
 /// Panics if `work` hangs.
-async fn in_time<T>(work: impl Future<Output = T>) -> T {
+async fn with_timeout<T>(work: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), work)
         .await
         .expect("should finish within a minute")

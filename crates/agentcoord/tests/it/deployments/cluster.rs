@@ -26,7 +26,7 @@ fn start_cluster(replicas: usize) -> Vec<RedisServer> {
     nodes
 }
 
-fn ask<T: FromRedisValue>(node: &RedisServer, args: &[&str]) -> redis::RedisResult<T> {
+fn query<T: FromRedisValue>(node: &RedisServer, args: &[&str]) -> redis::RedisResult<T> {
     let mut connection = redis::Client::open(node.url())?.get_connection()?;
     redis::cmd(args[0]).arg(&args[1..]).query(&mut connection)
 }
