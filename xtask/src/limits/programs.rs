@@ -57,7 +57,7 @@ const LIMITS: &str = "
 /// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
 /// Number of recent events copied from SQLite when a workspace switches back to Redis.
-/src/failover/failback/copy.rs LOG;
+/src/failover/failback/copy.rs COPIED_EVENTS;
 /// Maximum rows per section in the text output of `report`.
 -cli/src/commands/report/layout.rs MAX_ROWS;
 
@@ -158,13 +158,13 @@ const LIMITS: &str = "
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.
 /src/config.rs DEFAULT_PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
--fs/src/sqlite/connection.rs BUSY; // ms
+-fs/src/sqlite/connection.rs BUSY_TIMEOUT; // ms
 /// Maximum time counted toward deadlines when the backend's clock jumps forward but the client's clock doesn't.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
 /// Largest SQLite database that a short-lived command will automatically copy to Redis after an outage.
-/src/failover/failback/timing.rs SMALL; // bytes
+/src/failover/failback/timing.rs MAX_COMMAND_COPY_BYTES; // bytes
 /// Maximum length of a namespace name.
--fs/src/layout.rs NAMESPACE_BYTES; // bytes
+-fs/src/layout.rs MAX_NAMESPACE_BYTES; // bytes
 ";
 
 /// Returns [`LIMITS`] with each constant's value filled in.

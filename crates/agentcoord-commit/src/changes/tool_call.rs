@@ -13,7 +13,7 @@ use super::state::FileState;
 /// A use of a tool that changes files.
 #[derive(Clone, Copy, Debug)]
 pub struct ToolCall<'a> {
-    /// Identifies it among its agent's.
+    /// Its ID, which is unique among its agent's calls.
     pub id: &'a str,
     /// Its agent.
     pub author: &'a Author,
@@ -112,7 +112,7 @@ impl Journal {
         let last_state = |path: &RepoPath| histories.get(path).and_then(History::state);
         let is_covered = |path: &RepoPath| path.parents().any(|dir| call.paths.contains(&dir));
 
-        // Git has to say what a directory had. One that's gone looks like any other path that never existed.
+        // Only git knows what a directory contained. A deleted one looks like any other path that never existed.
         let may_be_directory =
             |path: &&RepoPath| last_state(path) == Some(&FileState::Missing) || self.is_directory(path);
         let is_among = |path: &RepoPath, paths: &[RepoPath]| paths.iter().any(|other| path.starts_with(other));

@@ -81,7 +81,7 @@ async fn check_paused_work(
     for (path, history) in &histories {
         let last = history.uncommitted().iter().rev().find_map(|step| step.author.as_ref());
         foreign.extend(
-            last.filter(|author| !committer.answers_for(author))
+            last.filter(|author| !committer.is_responsible_for(author))
                 .map(|author| (path.clone(), author.name.clone())),
         );
     }

@@ -1,4 +1,4 @@
-//! Decides whose each changed file is, from its history and its locks.
+//! Decides who owns each changed file, based on its history and its locks.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +12,9 @@ pub(super) enum Ownership {
     Own,
     /// The agent has changed it, but this other agent has changed or locked it since.
     Contested(String),
-    /// Another agent's.
+    /// It belongs to another agent.
     Foreign,
-    /// Nobody's, as far as we know.
+    /// No agent is known to have changed it.
     Unclaimed,
 }
 
@@ -48,7 +48,7 @@ impl Committer {
     }
 
     /// Returns whether an author is this agent, or works for it.
-    pub(super) fn answers_for(&self, author: &Author) -> bool {
+    pub(super) fn is_responsible_for(&self, author: &Author) -> bool {
         (self.identity.as_ref()).is_some_and(|identity| author.name == identity.0 || author.lead == *identity)
     }
 
@@ -56,10 +56,12 @@ impl Committer {
     pub(super) fn is(&self, author: &Author) -> bool {
         let has_same_name = self.identity.as_ref().is_some_and(|(name, _)| author.name == *name);
         has_same_name
-            || self.answers_for(author) && author.conversation.is_some() && author.conversation == self.conversation
+            || self.is_responsible_for(author)
+                && author.conversation.is_some()
+                && author.conversation == self.conversation
     }
 
-    pub(super) fn judge(&self, known: &[&Step], locks: Locks<'_>) -> Ownership {
+    pub(super) fn determine_ownership(&self, known: &[&Step], locks: Locks<'_>) -> Ownership {
         let last_own = known.iter().rposition(|step| self.has_made(step));
         let later = &known[last_own.map_or(0, |index| index + 1)..];
         let rival = later.iter().rev().find_map(|step| step.author.as_ref());
@@ -102,7 +104,9 @@ impl Committer {
     }
 
     fn has_made(&self, step: &Step) -> bool {
-        step.author.as_ref().is_some_and(|author| self.answers_for(author))
+        step.author
+            .as_ref()
+            .is_some_and(|author| self.is_responsible_for(author))
     }
 }
 

@@ -88,7 +88,7 @@ impl Survey {
             let ownership = if was_untracked == Some(true) && status.is_untracked && !status.is_staged {
                 Ownership::Unclaimed
             } else {
-                committer.judge(&steps, locks)
+                committer.determine_ownership(&steps, locks)
             };
 
             let file = ChangedFile {

@@ -109,8 +109,8 @@ impl Committer {
         let mut batch: Vec<(RequestNo, T, Result<StepOutput>)> = Vec::new();
         while let Some((call, caller)) = next() {
             let run = if batch.is_empty() { run_first } else { run_in_savepoint };
-            let stepped = check_epoch(&mode, &call).and_then(|()| run(conn, &mut rows, &call, &*self.clock));
-            batch.push((call.request, caller, stepped));
+            let result = check_epoch(&mode, &call).and_then(|()| run(conn, &mut rows, &call, &*self.clock));
+            batch.push((call.request, caller, result));
 
             // If SQLite has rolled the transaction back, the other requests wait for the next one.
             if batch.len() >= MAX_BATCH || started.elapsed() >= max_duration || conn.is_autocommit() {
@@ -124,11 +124,11 @@ impl Committer {
 
         let mut responses = Vec::with_capacity(batch.len());
         let mut wakes = Vec::new();
-        for (request, caller, stepped) in batch {
-            let response = match (stepped, &committed) {
-                (Ok(stepped), Ok(())) => {
-                    wakes.extend(stepped.wakes);
-                    Ok(stepped.answer)
+        for (request, caller, result) in batch {
+            let response = match (result, &committed) {
+                (Ok(output), Ok(())) => {
+                    wakes.extend(output.wakes);
+                    Ok(output.answer)
                 }
                 (Ok(_), Err(fault)) => Err(fault.clone().into_commit_error(request)),
                 (Err(error), _) => Err(error),
@@ -192,10 +192,10 @@ fn run_in_savepoint(
 ) -> Result<StepOutput> {
     let saved = rows.save();
     execute(conn, "SAVEPOINT step").map_err(Fault::sqlite("start a write transaction"))?;
-    let stepped = machine::run(rows, call, &clock.read());
+    let result = machine::run(rows, call, &clock.read());
 
     // After some failures, such as a full disk, SQLite aborts the whole transaction, so there's no savepoint left.
-    if stepped.is_err() && !conn.is_autocommit() {
+    if result.is_err() && !conn.is_autocommit() {
         rows.restore(saved);
         if execute(conn, "ROLLBACK TO step").is_err() {
             roll_back(conn);
@@ -208,7 +208,7 @@ fn run_in_savepoint(
         roll_back(conn);
         return Err(Fault::sqlite("write to the database")(e).into());
     }
-    stepped
+    result
 }
 
 fn finish(conn: &Connection, rows: &mut SqliteRows<'_>) -> Result<(), Fault> {

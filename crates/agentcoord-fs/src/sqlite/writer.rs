@@ -24,7 +24,7 @@ const THREAD_BATCH_TIME: Duration = Duration::from_millis(5);
 
 /// Where to send a request's response. If the caller has stopped waiting, the response is still stored under the
 /// request number.
-type Caller = oneshot::Sender<Result<Vec<u8>>>;
+type ResponseSender = oneshot::Sender<Result<Vec<u8>>>;
 
 /// Accepts requests and returns their responses.
 #[derive(Debug)]
@@ -44,10 +44,10 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Queue {
-    requests: VecDeque<(Call, Caller)>,
+    requests: VecDeque<(Call, ResponseSender)>,
     /// Committed requests whose responses are held until after the checkpoint, so that a process that exits right away
     /// doesn't leave a long log behind.
-    committed: Responses<Caller>,
+    committed: Responses<ResponseSender>,
     is_closed: bool,
 }
 
@@ -110,7 +110,7 @@ impl Drop for Writer {
 }
 
 impl Shared {
-    fn pop_request(&self) -> Option<(Call, Caller)> {
+    fn pop_request(&self) -> Option<(Call, ResponseSender)> {
         self.queue.lock().requests.pop_front()
     }
 
@@ -169,7 +169,7 @@ impl Shared {
     }
 
     /// Waits for the write lock, and commits one batch of requests.
-    fn commit_batch(&self, committer: &mut Committer) -> Responses<Caller> {
+    fn commit_batch(&self, committer: &mut Committer) -> Responses<ResponseSender> {
         if let Err(error) = committer.open() {
             return Vec::from_iter(self.pop_request().map(|(_, caller)| (caller, Err(error))));
         }
@@ -205,7 +205,7 @@ impl Shared {
     }
 }
 
-fn send_responses(responses: Responses<Caller>) {
+fn send_responses(responses: Responses<ResponseSender>) {
     for (caller, response) in responses {
         drop(caller.send(response));
     }

@@ -113,7 +113,7 @@ impl Connection {
         actor: &Actor,
         body: TurnTasks,
     ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
-        let request = self.next_number().await;
+        let request = self.reserve_request_number().await;
         let number = request.number;
 
         // If the reply is lost, the only way to learn what was claimed is to resend the request with the same number.
@@ -175,7 +175,7 @@ impl UnreadClaim {
 
     #[boxed]
     async fn put_back(&self) -> Result<()> {
-        let request = self.connection.next_number().await;
+        let request = self.connection.reserve_request_number().await;
         let body = ReleaseTask {
             key: self.claim.key.clone(),
             token: self.claim.token,

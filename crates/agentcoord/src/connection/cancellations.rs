@@ -9,7 +9,7 @@ use agentcoord_core::{Disposition, Result};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::requests::Unresolved;
+use super::requests::RequestNumberGuard;
 
 /// A request to withdraw, identified by its number.
 #[derive(Debug)]
@@ -17,12 +17,12 @@ pub(crate) struct CancelledRequest {
     pub(super) request: RequestNo,
     pub(super) confirm: Option<RequestNo>,
     /// Keeps the reply in the backend until the withdrawal. If the reply was lost, only that copy names the lock.
-    _unresolved: Option<Unresolved>,
+    _unresolved: Option<RequestNumberGuard>,
 }
 
 impl CancelledRequest {
     /// The request has been sent, but its reply is unknown.
-    pub(super) fn sent(request: Unresolved) -> Self {
+    pub(super) fn sent(request: RequestNumberGuard) -> Self {
         Self {
             request: request.number,
             confirm: None,
@@ -32,7 +32,7 @@ impl CancelledRequest {
 
     /// The request is queued. Its ticket stays in the backend, but the reply to a confirmation is only kept while it's
     /// unknown.
-    pub(super) fn queued(request: RequestNo, confirm: Option<Unresolved>) -> Self {
+    pub(super) fn queued(request: RequestNo, confirm: Option<RequestNumberGuard>) -> Self {
         Self {
             request,
             confirm: confirm.as_ref().map(|confirm| confirm.number),
@@ -50,7 +50,7 @@ pub(crate) enum Cancellation {
     Unclaim(Actor, ReleaseTask),
     /// A turn whose reply is unknown. Its tasks are finished, unless the lock they depend on has been lost, and its
     /// claims are put back.
-    Turn(Actor, Box<TurnTasks>, Unresolved, Option<Token>),
+    Turn(Actor, Box<TurnTasks>, RequestNumberGuard, Option<Token>),
 }
 
 /// The outstanding cancellations of one client.

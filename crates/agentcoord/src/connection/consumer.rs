@@ -82,7 +82,7 @@ async fn consume(
     body: ConsumeApproval,
     has_credit: Arc<AtomicBool>,
 ) -> Result<Consumed> {
-    let request = connection.next_number().await;
+    let request = connection.reserve_request_number().await;
     let call = connection.encode_call(request.number, &actor, body.clone())?;
 
     let consumed = match connection.send_once(&call).await {

@@ -35,7 +35,7 @@ impl Connection {
     pub async fn housekeeping(&self) {
         self.resolve_in_doubt().await;
 
-        if self.engine().style() == ProcessLifetime::OneShot
+        if self.engine().lifetime() == ProcessLifetime::OneShot
             && let Err(error) = self.fail_back_if_due().await
         {
             tracing::debug!(%error, "switching back to Redis failed");

@@ -40,7 +40,7 @@ use futures_util::future::BoxFuture;
 pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
-use requests::{Requests, Unresolved};
+use requests::{RequestNumberGuard, Requests};
 use retry_limit::RetryLimit;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
@@ -338,7 +338,7 @@ impl Connection {
     /// # Cancel safety
     /// If the future is dropped before the reply arrives, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        let request = self.next_number().await;
+        let request = self.reserve_request_number().await;
         self.send(request.number, actor, body).await
     }
 
@@ -477,7 +477,7 @@ impl Connection {
     }
 
     #[boxed]
-    pub(crate) async fn next_number(&self) -> Unresolved {
+    pub(crate) async fn reserve_request_number(&self) -> RequestNumberGuard {
         self.inner.shared.requests.next().await
     }
 

@@ -114,8 +114,8 @@ pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
         Ok(reply) => reply.is_blocked(),
         Err(error) => matches!(error, Error::Held { .. }),
     };
-    let is_command = connection.engine().style() == ProcessLifetime::OneShot;
-    if is_blocked && is_command && connection.evict_dead(blockers).await > 0 {
+    let is_one_shot = connection.engine().lifetime() == ProcessLifetime::OneShot;
+    if is_blocked && is_one_shot && connection.evict_dead(blockers).await > 0 {
         return wait_in_queue(connection, actor, body, wait, blockers).await;
     }
     outcome
@@ -133,18 +133,18 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     let deadline = wait.map(|wait| Instant::now() + Duration::from_millis(wait));
     let connection = &connection.waiting_until(deadline.map(Into::into));
 
-    let request = connection.next_number().await;
+    let request = connection.reserve_request_number().await;
     let number = request.number;
     let ticket = Ticket::of(connection.client(), number);
 
     // Subscribe before sending the request, because a wake-up can arrive ahead of the reply.
-    let interest = connection.notifications().subscribe(ticket.as_str());
+    let subscription = connection.notifications().subscribe(ticket.as_str());
     // Wake-ups sent before this client subscribes are missed.
     let mut subscribed_serial = connection.subscribed_serial();
     let mut subscribe_retries = None;
     let mut switches = None;
 
-    let mut should_check_blockers = connection.engine().style() == ProcessLifetime::OneShot;
+    let mut should_check_blockers = connection.engine().lifetime() == ProcessLifetime::OneShot;
     let _wait_guard = Arc::clone(connection.wait_counter());
 
     let withdraw = |cancelled| Some(V::Reply::cancellation(actor.clone(), cancelled));
@@ -203,14 +203,14 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
             let pause = tick_in.map_or(interval, |ms| Duration::from_millis(ms.saturating_add(1)).min(interval));
 
             tokio::select! {
-                () = interest.changed() => {}
+                () = subscription.changed() => {}
                 // The backend has changed, and the new one has the ticket too.
                 _ = switches.changed() => {}
                 () = tokio::time::sleep(pause) => should_check_blockers = matches!(blockers, Blockers::Holders(_)),
             }
         }
 
-        let confirm = connection.next_number().await;
+        let confirm = connection.reserve_request_number().await;
         let confirm_number = confirm.number;
         // Record this before sending. If the reply is lost, only the stored copy names the lock that was granted.
         in_flight.if_dropped = withdraw(CancelledRequest::queued(number, Some(confirm)));

@@ -49,7 +49,7 @@ struct Window {
 
 /// A number that has been handed out. Dropping it signals that its outcome is known, or will never be needed.
 #[derive(Debug)]
-pub(crate) struct Unresolved {
+pub(crate) struct RequestNumberGuard {
     pub(crate) number: RequestNo,
     shared: Arc<Shared>,
     /// Released after the slot.
@@ -77,21 +77,21 @@ impl Requests {
     }
 
     /// Returns the next number with a free slot, waiting if all slots are taken.
-    pub(crate) async fn next(&self) -> Unresolved {
+    pub(crate) async fn next(&self) -> RequestNumberGuard {
         self.allocate(&self.common).await
     }
 
     /// Returns a number for a cancellation or heartbeat, without waiting for other requests.
-    pub(crate) async fn next_for_upkeep(&self) -> Unresolved {
+    pub(crate) async fn next_for_upkeep(&self) -> RequestNumberGuard {
         self.allocate(&self.spare).await
     }
 
-    async fn allocate(&self, slots: &Arc<Semaphore>) -> Unresolved {
+    async fn allocate(&self, slots: &Arc<Semaphore>) -> RequestNumberGuard {
         // The semaphore is never closed.
         let permit = Arc::clone(slots).acquire_owned().await.ok();
         let number = RequestNo(self.shared.window.lock().allocate());
 
-        Unresolved {
+        RequestNumberGuard {
             number,
             shared: Arc::clone(&self.shared),
             _permit: permit,
@@ -115,7 +115,7 @@ impl Window {
     }
 }
 
-impl Drop for Unresolved {
+impl Drop for RequestNumberGuard {
     fn drop(&mut self) {
         self.shared.window.lock().taken.remove(&slot(self.number.0));
         (self.shared.on_resolved)(&self.shared.client, self.number);

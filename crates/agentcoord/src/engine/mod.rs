@@ -125,7 +125,7 @@ pub(crate) struct ActiveEngine {
 
 struct Inner {
     host: Host,
-    style: ProcessLifetime,
+    lifetime: ProcessLifetime,
     serial: AtomicU64,
     /// Notifies waiting tasks when the backend changes.
     switches: watch::Sender<u64>,
@@ -134,10 +134,10 @@ struct Inner {
 }
 
 impl ActiveEngine {
-    pub(crate) fn new(config: Config, style: ProcessLifetime) -> Result<Self> {
+    pub(crate) fn new(config: Config, lifetime: ProcessLifetime) -> Result<Self> {
         let inner = Inner {
             host: Host::new(config)?,
-            style,
+            lifetime,
             serial: AtomicU64::new(0),
             switches: watch::Sender::default(),
             mode_watch: OnceLock::new(),
@@ -149,8 +149,8 @@ impl ActiveEngine {
         &self.inner.host
     }
 
-    pub(crate) fn style(&self) -> ProcessLifetime {
-        self.inner.style
+    pub(crate) fn lifetime(&self) -> ProcessLifetime {
+        self.inner.lifetime
     }
 
     /// Returns a receiver that's notified when the backend or epoch changes.
@@ -252,12 +252,12 @@ impl ActiveEngine {
 
         let engine = host.redis_engine(&row)?.with_wake_sink(notifications.sink());
         let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
-        let is_command = self.style() == ProcessLifetime::OneShot && !row.is_journaled();
+        let is_one_shot = self.lifetime() == ProcessLifetime::OneShot && !row.is_journaled();
 
         // A server that lost changes without restarting would be admitted again. Only the check below detects the loss.
         let admitted = if host.detector().is_suspected(row.epoch) {
             None
-        } else if is_first && is_command && host.url()?.is_direct() {
+        } else if is_first && is_one_shot && host.url()?.is_direct() {
             // The admission is sent along with the command's first read. If it fails, the backend is reopened.
             Some(Ok(()))
         } else {
@@ -335,7 +335,7 @@ impl ActiveEngine {
         let replica = host.namespace().csn()?;
         journal.begin_epoch(epoch, replica);
 
-        if self.style() == ProcessLifetime::OneShot {
+        if self.lifetime() == ProcessLifetime::OneShot {
             let known = journal.high_watermark(epoch);
             if let Err(error) = replicate::advance_if_behind(host, &engine, known, replica).await {
                 tracing::debug!(%error, "the replica is behind");

@@ -134,7 +134,7 @@ impl WaitTasksBuilder {
         progress.reread(&store).await?;
 
         // There may be no leader yet, and a command may not wait long enough to become one.
-        let is_one_shot = self.connection.engine().style() == ProcessLifetime::OneShot;
+        let is_one_shot = self.connection.engine().lifetime() == ProcessLifetime::OneShot;
         if is_one_shot && progress.has_claimed_tasks() {
             let evicted = self.connection.evict_dead(&Blockers::Workers(None)).await;
             if evicted > 0 {
