@@ -12,6 +12,7 @@ use agentcoord_land::{
     AutoMergeScope, Conflicts, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice, Withdrawal,
     Worker, WorkerError, describe_outcome,
 };
+use agentcoord_plan::shorten_title;
 use agentcoord_util::text::summarize_paths;
 use serde_json::json;
 
@@ -50,7 +51,8 @@ impl Job<'_> {
         // The merge queue commits the resolution of a conflict itself.
         if !is_midway {
             let branch = self.branch(&target);
-            let refusal = branch.commit(&self.worktree.git, &self.task.title, &self.mark, &self.run.time_limit())?;
+            let subject = shorten_title(&self.task.title);
+            let refusal = branch.commit(&self.worktree.git, subject, &self.mark, &self.run.time_limit())?;
             if let Some(output) = refusal {
                 return self.send_back("a git hook rejected the commit", &output);
             }

@@ -54,6 +54,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-commit",
             "agentcoord-git",
             "agentcoord-land",
+            "agentcoord-plan",
         ],
     ),
     ("agentcoord-history", &["agentcoord"]),

@@ -22,7 +22,7 @@ fn backend_with_a_stopped_clock_is_reported_with_the_failing_steps() {
     assert!(difference.operation < 50, "{difference}");
 
     let last = difference.steps.last().expect("the failing step");
-    assert!(last.starts_with("Ask("), "{difference}");
+    assert!(last.starts_with("Send("), "{difference}");
 }
 
 #[test]

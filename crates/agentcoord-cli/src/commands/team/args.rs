@@ -1,5 +1,6 @@
 //! The arguments of `team`, and the agents that they describe.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_team::{Agent, Limits, PRODUCTS, Product};
@@ -88,7 +89,7 @@ impl Args {
 
         if let Some((program, arguments)) = self.command.split_first() {
             // It runs in another directory.
-            let path = context.settings().cwd.join(program);
+            let path: PathBuf = context.settings().cwd.join(program).components().collect();
             let is_path = program.contains(std::path::is_separator);
             let program = if is_path {
                 path.display().to_string()
@@ -103,6 +104,7 @@ impl Args {
 
         let is_missing = |program: &&str| !is_installed(program);
         let problem = match agents.iter().map(Agent::program).find(is_missing) {
+            Some(path) if path.contains(std::path::is_separator) => format!("there's no program at {path}"),
             Some(program) => format!("`{program}` isn't installed"),
             None if agents.is_empty() => format!("none of these coding agents is installed: {}", list_names()),
             None => {

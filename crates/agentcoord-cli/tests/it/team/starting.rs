@@ -11,7 +11,7 @@ fn bad_input_is_refused_before_any_agent_starts() {
 
     for (script, exit, expected) in [
         ("agentcoord team PLAN.md -- sh ../agent", 5, "--yes"),
-        ("agentcoord team PLAN.md --yes -- ../nobody", 3, "isn't installed"),
+        ("agentcoord team PLAN.md --yes -- ../nobody", 3, "there's no program at"),
         ("agentcoord team PLAN.md --with cursor", 2, "claude-code, codex"),
         ("agentcoord team PLAN.md --with codex:0", 2, "from 1 to 64"),
         ("unset AGENTCOORD_CHECK; team", 3, "no `check`"),

@@ -6,7 +6,7 @@ use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{LockMode, LockPath};
 use todc_utils::specifications::Specification;
 
-use super::{Call, Operation, Outcome, paths_overlap};
+use super::call::{Call, Operation, Outcome, paths_overlap};
 use crate::history::format_calls;
 use crate::history::linear::{Span, is_linearizable};
 
