@@ -48,6 +48,11 @@ pub(crate) fn describe_switch(switched: &Switched, page: &mut Page) {
         None => page.line(format!("switched to {branch}")),
     }
 
+    if let Some(left) = switched.unsubmitted.as_deref().map(escape_line) {
+        page.line(format!(
+            "  The commits that you made on {left} after queuing it won't land. To return to them: agentcoord switch {left}"
+        ));
+    }
     if let Some(left) = switched.set_aside.as_deref().map(escape_line) {
         page.line(format!(
             "  Your uncommitted work on {left} is set aside. To return to it: agentcoord switch {left}"

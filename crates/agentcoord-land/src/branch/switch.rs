@@ -40,6 +40,8 @@ pub struct Switched {
     pub created_at: Option<CommitId>,
     /// The branch whose uncommitted work was set aside.
     pub set_aside: Option<String>,
+    /// The queued branch that was left, if it has newer commits than the ones that will land.
+    pub unsubmitted: Option<String>,
     /// Whether work that had been set aside on this branch is back.
     pub restored: bool,
 }
@@ -112,6 +114,7 @@ impl LandContext<'_> {
             branch,
             created_at,
             set_aside: None,
+            unsubmitted: None,
             restored,
         };
         if current.as_ref() == Some(&switched.branch) {
@@ -121,6 +124,12 @@ impl LandContext<'_> {
         if let Some(start) = &switched.created_at {
             create_branch(git, &switched.branch, start, task)?;
         }
+        if let Some(current) = &current
+            && self.has_commits_since_submission(current)?
+        {
+            switched.unsubmitted = Some(current.clone());
+        }
+
         record_left_behind(checkout)?;
         let uncommitted = list_work(checkout)?;
         if let Some(current) = current.as_ref().filter(|_| !uncommitted.is_empty()) {
@@ -136,6 +145,15 @@ impl LandContext<'_> {
         }
         moved?;
         Ok(switched)
+    }
+
+    /// Returns whether a branch is in the queue, and has moved since it was submitted.
+    fn has_commits_since_submission(self, branch: &str) -> Result<bool> {
+        let is_queued = |one: &Submission| one.branch == branch && one.state.is_open();
+        let Some(queued) = self.queue.submissions()?.into_iter().rfind(is_queued) else {
+            return Ok(false);
+        };
+        Ok(self.checkout.git.resolve(&branch_ref(branch))? != queued.tip)
     }
 
     /// Returns the branch to switch to, and where to create it if it doesn't exist.

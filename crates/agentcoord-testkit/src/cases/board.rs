@@ -27,7 +27,7 @@ pub async fn concurrent_posts_are_all_kept(scene: Scene) {
         handles.push(tokio::spawn(async move {
             for round in 0..10 {
                 agent
-                    .run(PostMessage::new(&thread, &format!("{number}/{round}")))
+                    .run(PostMessage::new(&thread, format!("{number}/{round}")))
                     .await
                     .expect("accepted");
             }

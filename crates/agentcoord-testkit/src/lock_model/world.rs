@@ -208,7 +208,7 @@ impl World {
 
         match action {
             Action::Request(owner, index) => {
-                self.request_lock(scenario, owner, &scenario.requests[index], &mut exchange)
+                self.request_lock(scenario, owner, &scenario.requests[index], &mut exchange);
             }
             Action::Poll(index) => {
                 let waiter = self.waiters[index].clone();

@@ -126,7 +126,7 @@ impl<'a> Team<'a> {
                 match tokio::time::timeout(PROGRESS_INTERVAL, agent.wait()).await {
                     Ok(exited) => break exited,
                     Err(_) => {
-                        progress.set_position(self.planner.store().await?.now().await?.0.completed.unsigned_abs())
+                        progress.set_position(self.planner.store().await?.now().await?.0.completed.unsigned_abs());
                     }
                 }
             };

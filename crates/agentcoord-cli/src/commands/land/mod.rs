@@ -19,6 +19,7 @@ use agentcoord::core::agent::Agent;
 use agentcoord::location::AgentLocation;
 use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::{TASK_ID, TEAM};
+use agentcoord_git::Operation;
 use agentcoord_land::{LandContext, Submission, Withdrawal};
 use agentcoord_system::quote::shell_quote;
 use tokio::time::Instant;
@@ -119,7 +120,15 @@ async fn cancel(context: &Context, queue: LandContext<'_>, follower: &mut Follow
         resume_interrupted(context, queue).await?;
         ended = follower.follow(&chosen.id).await;
     }
-    Ok(follower.show(ended?).await?.requested_here())
+    let view = follower.show(ended?).await?.requested_here();
+
+    // Aborting it would discard whatever has been edited since the conflict.
+    if let Some(operation @ (Operation::Rebase | Operation::Merge)) = queue.checkout.operation_in_progress() {
+        context.note(&format!(
+            "a {operation} is still in progress here; to give it up, run `git {operation} --abort`"
+        ));
+    }
+    Ok(view)
 }
 
 /// Someone who forgets `--as` in an agent's worktree would otherwise leave that agent's task open without noticing.

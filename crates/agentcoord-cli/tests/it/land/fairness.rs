@@ -35,3 +35,12 @@ fn giving_up_ends_the_reservation() {
 
     expect_exit(rival, 0);
 }
+
+#[test]
+fn cancelling_during_a_conflict_says_how_to_end_the_rebase() {
+    let project = conflict_twice();
+
+    let cancelled = project.expect("ann", 0, "agentcoord land --cancel");
+
+    cancelled.assert_mentions(&["git rebase --abort"]);
+}

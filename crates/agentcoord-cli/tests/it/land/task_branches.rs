@@ -53,6 +53,25 @@ fn next_starts_a_branch_and_returns_to_it_after_a_fix() {
 }
 
 #[test]
+fn leaving_a_queued_branch_mentions_commits_that_will_not_land() {
+    let project = with_tasks(Gate::WAIT);
+    let _gate = Gate::new(&project);
+    project.sh(
+        "ann",
+        "agentcoord tasks claim --branch login; change a a; agentcoord land --no-wait",
+    );
+
+    let without_commits = project.sh("ann", "agentcoord switch ann; agentcoord switch login");
+    let with_commits = project.sh("ann", "change late x; agentcoord switch ann");
+
+    assert!(!without_commits.contains("won't land"), "{without_commits}");
+    assert!(
+        with_commits.contains("on login after queuing it won't land"),
+        "{with_commits}"
+    );
+}
+
+#[test]
 fn only_the_bound_branch_completes_its_task_even_after_a_rename_and_for_an_unknown_caller() {
     let project = with_tasks("true");
     project.sh(

@@ -172,7 +172,7 @@ impl CreationModel {
                 }
             }
             Question::Clear => {
-                decision.is_unused = state.meta.is_some() && !state.is_used && self.has_guard(Guard::Unused)
+                decision.is_unused = state.meta.is_some() && !state.is_used && self.has_guard(Guard::Unused);
             }
             _ => return,
         }

@@ -102,7 +102,7 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     };
     let health = RedisHealth {
         checked_at: now.boot,
-        healthy_since: healthy_since,
+        healthy_since,
     };
     health.write(namespace, &now)?;
 
