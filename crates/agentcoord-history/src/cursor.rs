@@ -7,8 +7,8 @@ use agentcoord::{Result, Store};
 
 /// How many events are read at a time.
 const PAGE: usize = 1_000;
-/// How closely a time is located, in events.
-const SEARCH_STEP: u64 = 500;
+/// The coarsest that a time is located, in events.
+const MAX_SEARCH_STEP: u64 = 500;
 
 /// How far a reader has come.
 #[derive(Debug)]
@@ -43,13 +43,16 @@ impl Cursor {
     /// Starts at least `lead_in` events before a time, by bisecting the log.
     pub async fn before(store: &Store, time: WallMs, lead_in: u64, last: Csn) -> Result<Self> {
         let mut cursor = Self::after(Csn(0));
-        // Probing at fixed positions makes the result independent of how far the log has grown.
+
+        // Probing at fixed positions makes the result independent of how far the log has grown. A reader that wants no
+        // lead-in shouldn't have to decode one, since a single event can hold a whole batch of tasks.
+        let step = lead_in.clamp(1, MAX_SEARCH_STEP);
         let mut before = 0;
-        let mut after = last.0.div_ceil(SEARCH_STEP);
+        let mut after = last.0.div_ceil(step);
 
         while before + 1 < after {
             let middle = before.midpoint(after);
-            let next = cursor.fetch(store, Csn(middle * SEARCH_STEP), 1).await?;
+            let next = cursor.fetch(store, Csn(middle * step), 1).await?;
 
             if next.first().is_some_and(|event| event.at < time) {
                 before = middle;
@@ -57,7 +60,7 @@ impl Cursor {
                 after = middle;
             }
         }
-        cursor.position = Csn((before * SEARCH_STEP).saturating_sub(lead_in));
+        cursor.position = Csn((before * step).saturating_sub(lead_in));
         Ok(cursor)
     }
 
