@@ -57,7 +57,11 @@ fn time_first_request(place: &Place, workspace: &str, path: &str, expected: &str
         .stderr(Stdio::piped())
         .spawn()?;
 
-    let elapsed = read_address(&mut server).and_then(|address| time_request(&address, path, expected));
+    let elapsed = read_address(&mut server).and_then(|address| {
+        // A new server first reads the latest events for its log, which isn't part of the page's cost.
+        while !get(&address, "/log")?.contains(LATEST_TITLE) {}
+        time_request(&address, path, expected)
+    });
     server.kill()?;
     server.wait()?;
     elapsed
@@ -77,14 +81,8 @@ fn read_address(server: &mut Child) -> Outcome<String> {
 }
 
 fn time_request(address: &str, path: &str, expected: &str) -> Outcome<Duration> {
-    let headers = format!("Host: {address}\r\nAuthorization: Bearer {TOKEN}\r\nConnection: close\r\n");
-    let request = format!("GET {path} HTTP/1.1\r\n{headers}\r\n");
-    let mut connection = TcpStream::connect(address)?;
-    let mut response = String::new();
-
     let start = Instant::now();
-    connection.write_all(request.as_bytes())?;
-    connection.read_to_string(&mut response)?;
+    let response = get(address, path)?;
     let elapsed = start.elapsed();
 
     // A page that couldn't be loaded still has the status 200.
@@ -92,4 +90,14 @@ fn time_request(address: &str, path: &str, expected: &str) -> Outcome<Duration> 
         return Err(format!("{path} doesn't show `{expected}`: {response}").into());
     }
     Ok(elapsed)
+}
+
+fn get(address: &str, path: &str) -> Outcome<String> {
+    let headers = format!("Host: {address}\r\nAuthorization: Bearer {TOKEN}\r\nConnection: close\r\n");
+    let mut connection = TcpStream::connect(address)?;
+    connection.write_all(format!("GET {path} HTTP/1.1\r\n{headers}\r\n").as_bytes())?;
+
+    let mut response = String::new();
+    connection.read_to_string(&mut response)?;
+    Ok(response)
 }

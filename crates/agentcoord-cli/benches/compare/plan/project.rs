@@ -49,7 +49,8 @@ impl Project {
         for file in plan.iter().filter_map(|task| task.shared_file.as_ref()) {
             fs::write(main.dir.join(file), "tasks:\n")?;
         }
-        main.commit("Start")?;
+        main.git(&["add", "--all"])?;
+        main.git(&["commit", "--quiet", "--allow-empty", "--message", "Start"])?;
 
         let to_json = |task: &Task| {
             let depends_on = Vec::from_iter(task.depends_on.map(|number| plan[number].name()));
