@@ -5,6 +5,7 @@ use agentcoord_testkit::actor::{expect_granted, expect_queued};
 use agentcoord_testkit::size;
 
 use super::team::{MINUTE, Team, assert_time, set_activity};
+use crate::Cursor;
 use crate::report::{Report, WaitCause};
 
 #[tokio::test]
@@ -130,4 +131,21 @@ async fn catching_up_starts_over_if_the_backend_has_lost_events() {
         history.catch_up(after.store()).await.expect("readable");
         assert_eq!(history.timeline().tasks, []);
     }
+}
+
+#[tokio::test]
+async fn cursor_without_a_lead_in_starts_just_before_its_time() {
+    let team = Team::new().await;
+    team.log_noise(300).await;
+    team.minutes(1).await;
+    let since = team.now();
+    team.log_noise(5).await;
+
+    let store = team.store();
+    let last = store.state().await.expect("readable").csn;
+    let mut cursor = Cursor::before(store, since, 0, last).await.expect("readable");
+    let page = cursor.next_page(store, last).await.expect("readable").expect("events");
+
+    let earlier = page.events.iter().filter(|event| event.at < since);
+    assert_eq!(earlier.count(), 1);
 }
