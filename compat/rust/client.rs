@@ -10,7 +10,7 @@ use agentcoord::core::board::{ThreadPriority, ThreadStatus};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{
     BackendChoice, Ballot, Config, Connection, CoordinationClient, Decision, Disposition, Error, Failure, NewTask,
-    Noun, ProcessLifetime, Result,
+    Noun, Result, Style,
 };
 use serde_json::json;
 
@@ -130,7 +130,7 @@ async fn programs_without_an_agent_read_and_switch() -> Result<()> {
     let mut config = Config::new(dir.path(), dir.path().join("state"));
     config.backend = BackendChoice::Files;
     config.namespace = Some("shop".to_owned());
-    let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
+    let connection = Connection::open(config, Style::OneShot).await?;
     let store = connection.store().await?;
     assert_eq!(store.extent().await?.entries, 0);
     assert!(!connection.opened().await?.serving.degraded);
