@@ -277,6 +277,16 @@ impl Connection {
         self.open_if_needed().await
     }
 
+    /// Returns whether the last backend to be opened is Redis. It never waits, so it's only a hint.
+    pub(crate) fn was_on_redis(&self) -> bool {
+        let opened = self.inner.link.opened.try_lock();
+        opened.is_ok_and(|opened| {
+            opened
+                .as_ref()
+                .is_some_and(|opened| opened.serving.engine == EngineKind::Redis)
+        })
+    }
+
     #[boxed]
     async fn open_if_needed(&self) -> Result<Arc<Opened>> {
         let link = &self.inner.link;

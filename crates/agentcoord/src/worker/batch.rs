@@ -42,8 +42,11 @@ pub(super) struct Batcher {
     client: CoordinationClient,
     tags: Vec<String>,
     lease: Option<u64>,
+    slots: usize,
     // Never held across an await.
     queue: Mutex<Queue>,
+    /// Held by the batch that's collecting outcomes.
+    collecting: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -54,12 +57,14 @@ struct Queue {
 }
 
 impl Batcher {
-    pub(super) fn new(client: CoordinationClient, tags: Vec<String>, lease: Option<u64>) -> Self {
+    pub(super) fn new(client: CoordinationClient, tags: Vec<String>, lease: Option<u64>, slots: usize) -> Self {
         Self {
             client,
             tags,
             lease,
+            slots,
             queue: Mutex::default(),
+            collecting: tokio::sync::Mutex::default(),
         }
     }
 
@@ -92,6 +97,16 @@ impl Batcher {
         Err(receiver)
     }
 
+    /// Redis can work on one batch while the other's slots run their handlers, provided that the slots are split evenly.
+    /// SQLite runs in this process, so it's fastest with as few batches as possible.
+    fn max_batch_len(&self) -> usize {
+        if self.client.connection().was_on_redis() {
+            self.slots.div_ceil(MAX_IN_FLIGHT).min(limits::TURN)
+        } else {
+            limits::TURN
+        }
+    }
+
     fn new_batch(self: &Arc<Self>, entry: Entry, takes_others: bool) -> Batch {
         Batch {
             batcher: Arc::clone(self),
@@ -115,10 +130,11 @@ struct Batch {
 impl Batch {
     /// Adds as many waiting outcomes as fit, given the limits on batch length and total result size.
     fn take_others(&mut self) {
+        let max_len = self.batcher.max_batch_len();
         let mut bytes: usize = self.entries.iter().map(|entry| entry.end.result_bytes()).sum();
         let mut queue = self.batcher.queue.lock();
 
-        let candidates = queue.waiting.iter().take(limits::TURN - self.entries.len());
+        let candidates = queue.waiting.iter().take(max_len - self.entries.len());
         let count = candidates
             .take_while(|(entry, _)| {
                 bytes += entry.end.result_bytes();
@@ -135,6 +151,10 @@ impl Batch {
     /// Sends the batch, and returns the reply to its first entry.
     async fn send(mut self) -> Result<Reply> {
         if self.takes_others {
+            // Batches take turns. If two left in the same write, Redis would reply to both at once, and then sit idle.
+            let batcher = Arc::clone(&self.batcher);
+            let _turn = batcher.collecting.lock().await;
+
             // Slots that received their tasks together often finish together, so give them a chance to join.
             tokio::task::yield_now().await;
             self.take_others();

@@ -44,11 +44,11 @@ impl CoordinationClient {
             client: self.retrying_forever(),
             config: SlotConfig {
                 claim: ClaimTask::new(tags.into_list()),
+                concurrency: 1,
                 limit: u64::MAX,
                 until: Until::Stopped,
                 on_fate: Box::new(|_, _| {}),
             },
-            concurrency: 1,
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
         }
@@ -104,7 +104,6 @@ impl CoordinationClient {
 pub struct Worker {
     client: CoordinationClient,
     config: SlotConfig,
-    concurrency: usize,
     until: Signal,
     release: Signal,
 }
@@ -113,7 +112,7 @@ impl fmt::Debug for Worker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Worker")
             .field("claim", &self.config.claim)
-            .field("concurrency", &self.concurrency)
+            .field("concurrency", &self.config.concurrency)
             .field("limit", &self.config.limit)
             .finish_non_exhaustive()
     }
@@ -122,7 +121,7 @@ impl fmt::Debug for Worker {
 impl Worker {
     /// Sets how many tasks can run at once. The default, and the minimum, is 1.
     pub fn concurrency(mut self, slots: usize) -> Self {
-        self.concurrency = slots.max(1);
+        self.config.concurrency = slots.max(1);
         self
     }
 
@@ -287,11 +286,11 @@ impl Worker {
         let Self {
             client,
             config,
-            concurrency,
             until,
             release,
         } = self;
 
+        let concurrency = config.concurrency;
         let phases = Phases::new();
         let slots = Arc::new(Slots::new(client.clone(), config, phases.clone(), handler));
         let mut working = JoinSet::new();

@@ -24,9 +24,9 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(client: CoordinationClient, claim: &ClaimTask, phases: Phases) -> Self {
+    pub(super) fn new(client: CoordinationClient, claim: &ClaimTask, slots: usize, phases: Phases) -> Self {
         Self {
-            batcher: Arc::new(Batcher::new(client.clone(), claim.tags.clone(), claim.lease)),
+            batcher: Arc::new(Batcher::new(client.clone(), claim.tags.clone(), claim.lease, slots)),
             client,
             phases,
         }

@@ -46,6 +46,7 @@ pub(super) enum Until {
 /// What a worker's slots claim, and when they stop.
 pub(super) struct SlotConfig {
     pub(super) claim: ClaimTask,
+    pub(super) concurrency: usize,
     pub(super) limit: u64,
     pub(super) until: Until,
     pub(super) on_fate: OnFate,
@@ -75,7 +76,7 @@ impl Slots {
         };
         Self {
             pace: Arc::new(Pace::new(config.limit, pause_limits)),
-            recorder: Recorder::new(client.clone(), &config.claim, phases.clone()),
+            recorder: Recorder::new(client.clone(), &config.claim, config.concurrency, phases.clone()),
             client,
             config,
             phases,
