@@ -17,7 +17,9 @@ const GENERATED: [&str; 10] = [
     ".designer.",
 ];
 /// Text files that usually have no extension.
-const PROSE_NAMES: [&str; 10] = [
+const PROSE_NAMES: [&str; 12] = [
+    "authors",
+    "contributors",
     "readme",
     "news",
     "changelog",
@@ -43,10 +45,6 @@ const NOT_PROSE: [&str; 7] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {
     Prose(Markup),
-    /// Prose that may also list one person per line.
-    Authors,
-    Ignore,
-    Requirements,
     Yaml,
     Code(Language),
 }
@@ -66,11 +64,8 @@ impl FileKind {
             || stem.starts_with("constraints")
             || components.next() == Some("requirements");
         Some(match (stem, extension) {
-            ("authors" | "contributors", "" | "txt") => Self::Authors,
-            ("", "gitignore" | "dockerignore") => Self::Ignore,
             ("makefile" | "gnumakefile", "") => Self::Code(Language::Make),
-            (_, "txt" | "in") if lists_packages => Self::Requirements,
-            (_, "txt") if !NOT_PROSE.contains(&stem) => Self::Prose(Markup::Plain),
+            (_, "txt") if !lists_packages && !NOT_PROSE.contains(&stem) => Self::Prose(Markup::Plain),
             (_, "") if PROSE_NAMES.contains(&stem) => Self::Prose(Markup::Plain),
             (_, "md" | "markdown" | "mdx") => Self::Prose(Markup::Markdown),
             (_, "rst") => Self::Prose(Markup::Rst),
@@ -84,5 +79,5 @@ impl FileKind {
 
 /// Returns whether a file is text for people to read, such as a changelog or a README.
 pub(crate) fn is_prose(path: &str) -> bool {
-    matches!(FileKind::detect(path), Some(FileKind::Prose(_) | FileKind::Authors))
+    matches!(FileKind::detect(path), Some(FileKind::Prose(_)))
 }

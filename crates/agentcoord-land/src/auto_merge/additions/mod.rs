@@ -11,7 +11,6 @@ mod entries;
 mod file_kind;
 mod hunks;
 mod language;
-mod line_lists;
 mod names;
 mod order;
 mod outline;
@@ -31,7 +30,6 @@ use self::hunks::{Conflicts, Hunk};
 use self::language::Language;
 pub(crate) use self::order::Placement;
 use self::order::Usual;
-use self::outline::Markup;
 pub(crate) use self::outline::find_moved_entry;
 
 /// The file is read again for each hunk, so their number is limited.
@@ -118,11 +116,6 @@ fn resolve_hunk<'a>(
 fn join_sides<'a>(kind: FileKind, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
     match kind {
         FileKind::Prose(markup) => prose::join(markup, sides, usual),
-        FileKind::Authors => {
-            prose::join(Markup::Plain, sides, usual).or_else(|| line_lists::join_authors(sides, usual))
-        }
-        FileKind::Ignore => line_lists::join_patterns(sides, usual),
-        FileKind::Requirements => line_lists::join_requirements(sides, usual),
         FileKind::Yaml => yaml::join(sides, usual),
         FileKind::Code(language) => {
             let scans = [

@@ -37,7 +37,6 @@ fn additions_that_take_the_same_number_conflict() {
 fn numbers_that_identify_nothing_can_be_shared() {
     for (path, base, template) in [
         ("Cargo.toml", "[dependencies]\nlog = \"2\"\n§", "NAME = \"1\"\n"),
-        ("requirements.txt", "attrs==2\n§", "NAME==1\n"),
         ("a.md", "- 2026-03-01: Start\n§", "- 2026-03-02: NAME\n"),
         ("a.md", "- Start up in 1 s\n§", "- NAME takes 2 s\n"),
         ("a.rs", "struct A {\n    a: u8,\n§}\n", "    NAME: u32,\n"),

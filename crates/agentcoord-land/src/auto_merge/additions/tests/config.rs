@@ -1,4 +1,4 @@
-//! JSON, TOML, YAML, and files with one entry per line.
+//! JSON, TOML and YAML.
 
 use super::fixture::{assert_appends, assert_conflicts, assert_merges};
 
@@ -89,36 +89,6 @@ fn yaml_entries_need_the_same_parent_and_different_names() {
 }
 
 #[test]
-fn one_entry_per_line() {
-    assert_appends("AUTHORS", "Zoe <z@x>\n§", "Ann <a@x>\n", "Ben <b@x>\n");
-    assert_conflicts("AUTHORS", "Zoe <z@x>\n§", "Ann <a@x>\n", "Ann Lee <a@x>\n");
-
-    assert_appends(
-        ".gitignore",
-        "target\n§",
-        "\n# Node\nnode_modules\n",
-        "\n# Python\n*.pyc\n",
-    );
-    assert_merges(
-        "web/.gitignore",
-        "target\n§",
-        "dist\n*.log\n",
-        "dist\n.env\n",
-        "dist\n*.log\n.env\n",
-    );
-    assert_conflicts(".gitignore", "target\n§", "*.log\n", "!keep.log\n");
-
-    assert_appends("requirements.txt", "attrs\n§", "rich==1\n", "flask>=2\n");
-    assert_conflicts(
-        "requirements-dev.txt",
-        "attrs\n§",
-        "typing_extensions==1\n",
-        "Typing-Extensions>=2\n",
-    );
-    assert_conflicts("requirements.txt", "attrs\n§", "--index-url x\n", "flask\n");
-}
-
-#[test]
 fn generated_and_unknown_files_conflict() {
     for path in [
         "Cargo.lock",
@@ -127,6 +97,8 @@ fn generated_and_unknown_files_conflict() {
         "a.snap",
         "Package.resolved",
         "CMakeLists.txt",
+        "requirements.txt",
+        ".gitignore",
         "a.xyz",
         "run",
     ] {

@@ -6,7 +6,7 @@ use super::super::{Placement, find_moved_entry, keep_both};
 use super::fixture::{HOLE, MARKER_SIZE, merge, write_conflict};
 
 /// Pieces to build files from, both well-formed and broken. Each `N` becomes a random number.
-const PIECES: [(&str, &[&str]); 8] = [
+const PIECES: [(&str, &[&str]); 7] = [
     (
         "a.md",
         &[
@@ -72,7 +72,6 @@ const PIECES: [(&str, &[&str]); 8] = [
         "Makefile",
         &["tN:\n\tcc\n", "\n", ".PHONY: tN\n", "define x\n", "endef\n", "a \\\n"],
     ),
-    (".gitignore", &["pN\n", "\n", "# N\n", "!N\n"]),
 ];
 
 struct Random(u64);
