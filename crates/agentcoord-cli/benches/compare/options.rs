@@ -20,7 +20,7 @@ pub(crate) struct Options {
     /// `program-commit` (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) against: Option<PathBuf>,
-    /// Measure this `agentcoord`, such as a published one, in `program-*` and `plan-*` (an absolute path)
+    /// Measure this `agentcoord`, such as a published one, in `program-*`, `plan-*` and `flow-land` (an absolute path)
     #[arg(long, value_parser = parse_absolute_path, default_value = env!("CARGO_BIN_EXE_agentcoord"))]
     pub(crate) program: PathBuf,
     /// Use this Python, which has `agentcoord` and `bullmq` installed, instead of building a wheel (an absolute path)

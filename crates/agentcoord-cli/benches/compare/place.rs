@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use agentcoord::{BackendChoice, CoordinationClient, SessionBuilder};
@@ -170,4 +171,29 @@ pub(crate) async fn reaction<T>(
     let wait = async { Ok::<_, agentcoord::Error>((wait.await?, Instant::now())) };
     let (begun, (result, runs)) = tokio::try_join!(event, wait)?;
     Ok((runs - begun, result))
+}
+
+/// Runs `work` on a thread for each item. If several fail, reports them all, since one error often causes the others.
+pub(crate) fn map_concurrently<T: Sync, R: Send>(
+    items: &[T],
+    work: impl Fn(&T) -> Outcome<R> + Sync,
+) -> Outcome<Vec<R>> {
+    let mut results = Vec::new();
+    let mut errors = Vec::new();
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        for thread in threads {
+            match thread.join() {
+                Ok(Ok(result)) => results.push(result),
+                Ok(Err(error)) => errors.push(error.to_string()),
+                Err(_) => errors.push("a thread panicked".to_owned()),
+            }
+        }
+    });
+
+    if errors.is_empty() {
+        Ok(results)
+    } else {
+        Err(errors.join("\n").into())
+    }
 }

@@ -9,7 +9,7 @@ use agentcoord_testkit::random::Random;
 
 use super::history::{self, REPOSITORY, Task};
 use crate::git::git;
-use crate::place::Place;
+use crate::place::{Place, map_concurrently};
 use crate::{Outcome, Rounds};
 
 const AGENTS: usize = 10;
@@ -40,26 +40,22 @@ const RESOLVE: &str =
 
 /// Measures `agentcoord land` beside another program's, or else beside what agents do without it.
 pub(crate) fn in_worktrees(place: &Place, against: Option<&Path>) -> Outcome<[Rounds; 3]> {
-    let own = Way::Land(env!("CARGO_BIN_EXE_agentcoord"));
+    let program = place.program.to_string_lossy();
+    let own = Way::Land(&program);
     let against = against.map(Path::to_string_lossy);
     let peer = against.as_deref().map_or(Way::Lock, Way::Land);
     let tasks = history::tasks()?;
-    let rounds = thread::scope(|scope| {
-        let begin = |round: usize| {
-            let first = Random::new(round as u64).below(tasks.len() - AGENTS * BRANCHES);
-            let tasks = &tasks[first..first + AGENTS * BRANCHES];
-            [("own", own), ("peer", peer)].map(|(name, way)| {
-                let root = place.workspace(&format!("{name}-{round}"));
-                scope.spawn(move || measure(&root?, way, tasks))
-            })
-        };
-        let begun: Vec<_> = (0..place.rounds(3)).map(begin).collect();
-        let end = |ways: [thread::ScopedJoinHandle<'_, Outcome<Figures>>; 2]| {
-            let [land, lock] = ways.map(|way| way.join().map_err(|_| "a round has panicked"));
-            Outcome::Ok([land??, lock??])
-        };
-        begun.into_iter().map(end).collect::<Outcome<Vec<_>>>()
-    })?;
+
+    // The sides run together, so that a busy machine slows them down alike. Several rounds at once would saturate it.
+    let mut rounds = Vec::new();
+    for round in 0..place.rounds(5) {
+        let first = Random::new(round as u64).below(tasks.len() - AGENTS * BRANCHES);
+        let tasks = &tasks[first..first + AGENTS * BRANCHES];
+        let sides = map_concurrently(&[("own", own), ("peer", peer)], |(name, way)| {
+            measure(&place.workspace(&format!("{name}-{round}"))?, *way, tasks)
+        })?;
+        rounds.push([sides[0], sides[1]]);
+    }
     Ok([0, 1, 2].map(|figure| rounds.iter().map(|[land, lock]| [land[figure], lock[figure]]).collect()))
 }
 
@@ -188,7 +184,7 @@ fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
     command
         .env("AGENTCOORD_BACKEND", "files")
         .env("AGENTCOORD_CHECK", check);
-    // Rounds run side by side. As one machine, they would take turns with their checks, and the other side would not.
+    // As one machine, the two sides would take turns with their checks.
     command.env("XDG_STATE_HOME", dir.with_file_name("machine"));
     let status = command.env("AGENTCOORD_AGENT", format!("agent-{agent}")).status()?;
     Ok(status.code().ok_or("a signal has ended a call")?)

@@ -9,13 +9,12 @@ mod tasks;
 pub(crate) mod team;
 
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use self::agent::{Agent, Flow, Timesheet};
 use self::project::Project;
 use self::tasks::{CHECK, Task};
-use crate::place::Place;
+use crate::place::{Place, map_concurrently};
 use crate::{Outcome, Rounds};
 
 const TASKS_PER_AGENT: usize = 4;
@@ -74,26 +73,4 @@ fn run_plan(root: &Path, program: &Path, flow: Flow, agents: usize, plan: &[Task
     let landing = sum(|sheet| sheet.landing);
     let idle = sum(|sheet| sheet.idle);
     Ok([wall_time.as_secs_f64(), landing / total, (landing + idle) / total])
-}
-
-/// Runs `work` on a thread for each item. If several fail, reports them all, since one error often causes the others.
-fn map_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> Outcome<R> + Sync) -> Outcome<Vec<R>> {
-    let mut results = Vec::new();
-    let mut errors = Vec::new();
-    thread::scope(|scope| {
-        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
-        for thread in threads {
-            match thread.join() {
-                Ok(Ok(result)) => results.push(result),
-                Ok(Err(error)) => errors.push(error.to_string()),
-                Err(_) => errors.push("a thread panicked".to_owned()),
-            }
-        }
-    });
-
-    if errors.is_empty() {
-        Ok(results)
-    } else {
-        Err(errors.join("\n").into())
-    }
 }

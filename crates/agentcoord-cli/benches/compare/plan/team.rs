@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use super::agent::Flow;
 use super::project::Project;
 use super::tasks::{CHECK, Task, lower_bound};
-use super::{map_concurrently, run_plan, run_rounds};
-use crate::place::Place;
+use super::{run_plan, run_rounds};
+use crate::place::{Place, map_concurrently};
 use crate::{Outcome, Rounds};
 
 /// What a run took, from its first task to its last landing.
