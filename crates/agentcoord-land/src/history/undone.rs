@@ -69,7 +69,7 @@ pub(crate) fn ensure_nothing_is_undone(
     }
 
     match undone {
-        Some(landing) if !announces_revert(&git.messages(series.ids())?) => Err(LandError::UndoesLanding {
+        Some(landing) if !announces_revert(git, series)? => Err(LandError::UndoesLanding {
             commit: git.describe_last_change(&landing.after, &landing.paths[0])?,
             before: landing.before,
             paths: landing.paths,
@@ -100,10 +100,14 @@ fn was_created_by_switching(git: &Git, branch: &str, start: &CommitId) -> Result
 }
 
 /// Recognizes what `git revert` writes, and subjects such as `revert: drop the cache`.
-fn announces_revert(messages: &str) -> bool {
-    let messages = messages.to_lowercase();
-    let mut lines = messages.lines();
-    lines.any(|line| line.starts_with("revert") || line.contains("reverts commit"))
+fn announces_revert(git: &Git, series: &Series) -> Result<bool> {
+    for commit in series.ids() {
+        let message = git.messages([commit])?.to_lowercase();
+        if message.starts_with("revert") || message.contains("this reverts commit") {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// One move of the target.

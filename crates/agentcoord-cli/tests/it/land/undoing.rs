@@ -27,6 +27,10 @@ fn accidental_undo_is_refused_with_a_step_that_keeps_both_changes() {
         (add_news("apples"), format!("{}; {soft_reset}", add_news("pears"))),
         (append("apples"), format!("{}; {soft_reset}", append("pears"))),
         (
+            "change f new".to_owned(),
+            format!("change g g; {soft_reset} -m 'reverts to the default on failure'"),
+        ),
+        (
             "git rm -q long; save drop".to_owned(),
             format!("change g g; {soft_reset}; change h h"),
         ),
