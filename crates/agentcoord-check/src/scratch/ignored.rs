@@ -191,6 +191,12 @@ fn is_dependency(path: &RepoPath, source: &Path) -> bool {
     matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source)
 }
 
+/// Returns whether a directory has an entry that looks like installed dependencies.
+pub(super) fn holds_dependencies(dir: &Path) -> bool {
+    let mut entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.any(|entry| is_dependency(&RepoPath::new(entry.file_name().as_encoded_bytes()), &entry.path()))
+}
+
 /// Lists the source files at or below a path. If git ignores them, they've usually been generated.
 pub(super) fn find_code(source: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let is_code = |file: &PathBuf| {

@@ -1,6 +1,7 @@
 //! Chooses the ignored files that a scratch worktree gets from the repository's checkouts, and describes them.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_util::digest::short_digest;
@@ -10,6 +11,7 @@ use super::copies::{find_unmatched_manifests, why_not_relocatable};
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
 use super::tracked::TrackedFiles;
 use crate::error::{CheckError, Result};
+use crate::manifest::Manifest;
 
 const SETUP_ADVICE: &str = "add a `setup` command to .agentcoord/config.toml; `agentcoord init` can suggest one";
 
@@ -40,7 +42,7 @@ impl Imports {
         let mut unmatched_manifests = Vec::new();
         if needs_dependencies && tracked.is_landing() {
             let (own, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
-            let mut choices = std::iter::once(own.clone()).chain(list_replacements(classifier, &own));
+            let mut choices = std::iter::once(own.clone()).chain(list_replacements(classifier, &own, &manifests));
             let matching = choices.find(|choice| !choice.is_empty() && find_unmatched(choice).is_empty());
             if matching.is_none() {
                 unmatched_manifests = find_unmatched(&own);
@@ -157,7 +159,17 @@ fn list_candidates(
 }
 
 /// Lists each checkout's dependencies, if they can be copied and have a counterpart for each of the agent's `own`.
-fn list_replacements(classifier: &Classifier<'_>, own: &[IgnoredEntry]) -> impl Iterator<Item = Vec<IgnoredEntry>> {
+fn list_replacements(
+    classifier: &Classifier<'_>,
+    own: &[IgnoredEntry],
+    manifests: &[(Manifest, RepoPath)],
+) -> impl Iterator<Item = Vec<IgnoredEntry>> {
+    // Many projects install nothing in their checkouts. Git would search every one of those in vain, for every check.
+    let dirs = manifests.iter().flat_map(|(_, path)| path.parents());
+    let dirs: BTreeSet<RepoPath> = dirs.chain([RepoPath::default()]).collect();
+    let is_promising =
+        move |root: &&PathBuf| !own.is_empty() || dirs.iter().any(|dir| ignored::holds_dependencies(&dir.under(root)));
+
     let can_replace_own = |theirs: &Vec<IgnoredEntry>| {
         let has_counterpart = |entry: &IgnoredEntry| theirs.iter().any(|other| other.path == entry.path);
         let is_usable = |entry: &IgnoredEntry| why_not_relocatable(entry, classifier.relocator).is_none();
@@ -167,6 +179,7 @@ fn list_replacements(classifier: &Classifier<'_>, own: &[IgnoredEntry]) -> impl 
     // A checkout that can't be read has nothing to offer.
     let roots = classifier.relocator.roots().iter();
     roots
+        .filter(is_promising)
         .filter_map(|root| classifier.list_dependencies(root).ok())
         .filter(can_replace_own)
 }

@@ -40,7 +40,6 @@ fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id)
     let landing = submission.find_landing(&context.checkout.git)?;
 
     context.queue.update(|contents| {
-        contents.deliveries += 1;
         if let Some(stored) = contents.find_mut(&submission.id).filter(|_| landing.is_none()) {
             stored.check = None;
             stored.auto_merged.clone_from(&submission.auto_merged);

@@ -39,8 +39,6 @@ pub(crate) struct Contents {
     pub(crate) notices: Vec<Notice>,
     /// Each target that fails its check, with the thread that says so.
     pub(crate) broken_targets: Vec<(String, String)>,
-    /// Counts the attempts to move a target, so that waiting workers know when to look at theirs.
-    pub(crate) deliveries: u64,
     /// The key of each check that passed or that a target failed, and whether it passed. The newest comes last.
     pub(super) results: Vec<(String, bool)>,
 }

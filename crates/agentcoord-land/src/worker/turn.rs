@@ -6,12 +6,12 @@ use crate::batch::{Environment, Head, replay_on};
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
 use crate::history::LandedCommits;
-use crate::submission::{Event, Submission};
+use crate::submission::{Event, State, Submission};
 
 /// Every holder of the lock has limits of its own, but a person can also take it to pause the queue.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(24 * 3_600);
-/// How often a waiting branch asks git whether a person has moved the target. It hears of other landings at once.
-const TARGET_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A queue that hasn't changed for this long isn't between two checks. It may have been paused.
+const QUIET_PERIOD: Duration = Duration::from_millis(500);
 
 pub(super) struct Turn<'a> {
     pub(super) environment: Environment<'a>,
@@ -82,20 +82,29 @@ impl Turn<'_> {
         let Self { environment, own } = *self;
         let git = &environment.context.checkout.git;
         let mut changes = environment.feed.latest.clone();
-        let mut deliveries = changes.borrow().deliveries;
-        let mut looked_at = Instant::now();
+        let mut contents = changes.borrow().clone();
+        let mut changed_at = Instant::now();
         let mut seen = Vec::new();
 
         loop {
             drop(changes.changed().await);
-            let contents = environment.context.queue.read()?;
-            if !contents.find(&own.id).is_some_and(|stored| stored.state.is_open()) {
-                return Ok(None);
+            let latest = environment.context.queue.read()?;
+            if latest != contents {
+                (contents, changed_at) = (latest, Instant::now());
             }
-            if contents.deliveries == deliveries && looked_at.elapsed() < TARGET_POLL_INTERVAL {
+
+            match contents.find(&own.id).map(|stored| &stored.state) {
+                // The head of the queue has just replayed it.
+                Some(State::Checking { .. }) => continue,
+                Some(state) if state.is_open() => {}
+                _ => return Ok(None),
+            }
+
+            // Between two checks, the whole queue waits for the head's calls to git, so don't compete with those.
+            let is_running = |one: &Submission| matches!(one.state, State::Checking { since: Some(_), .. });
+            if changed_at.elapsed() < QUIET_PERIOD && !contents.submissions.iter().any(is_running) {
                 continue;
             }
-            (deliveries, looked_at) = (contents.deliveries, Instant::now());
 
             let tips = own.target.tips(git)?;
             if tips == seen {

@@ -330,3 +330,17 @@ fn editable_install_in_a_version_manager_is_overridden() {
         )
         .assert_mentions(&["AttributeError"]);
 }
+
+#[test]
+fn checkouts_without_dependencies_are_not_searched_for_them() {
+    let project = Project::new("change requirements.txt attrs; branch ann");
+    let count_searches = |file: &str| {
+        let script = format!("change {file} x; export GIT_TRACE=$TOP/{file}; land > /dev/null 2>&1");
+        project.sh("ann", &format!("{script}; grep -c -e --ignored $GIT_TRACE"))
+    };
+    let alone = count_searches("one");
+
+    project.sh("repo", "branch bob; branch cid");
+
+    assert_eq!(count_searches("two"), alone);
+}
