@@ -7,7 +7,7 @@ use std::fs;
 
 use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, RepoPath, StatusEntry, branch_ref, split_nul};
 
-use crate::deliver::{find_ignored_in_the_way, find_replaced_submodules};
+use crate::deliver::find_ignored_in_the_way;
 use crate::error::{LandError, Result};
 
 /// Lists the files that stayed in the worktree when it left a branch that ignores them, separated by NULs.
@@ -47,9 +47,7 @@ fn read_left_behind(checkout: &Checkout) -> Vec<RepoPath> {
 
 /// Fails if writing `paths` from `commit` would destroy something that git has no copy of.
 pub(super) fn ensure_nothing_in_the_way(checkout: &Checkout, paths: &[RepoPath], commit: &CommitId) -> Result<()> {
-    let mut obstacles = find_ignored_in_the_way(checkout, paths)?;
-    obstacles.extend(find_replaced_submodules(checkout, paths, commit)?);
-
+    let obstacles = find_ignored_in_the_way(checkout, paths, commit)?;
     if obstacles.is_empty() {
         Ok(())
     } else {

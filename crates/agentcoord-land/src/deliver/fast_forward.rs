@@ -244,16 +244,16 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
         is_missing || known.contains(&entry.path) && !differing.contains(&entry.path)
     });
 
-    let mut pathspecs = Vec::new();
+    let mut tracked = Vec::new();
     for entry in written {
         let file = entry.path.under(&holder.root);
         if entry.is_untracked() {
             std::fs::remove_file(&file).map_err(LandError::io("remove", &file))?;
         } else {
-            pathspecs.extend([entry.path.pathspec().as_encoded_bytes(), b"\0"].concat());
+            tracked.push(entry.path);
         }
     }
-    if !pathspecs.is_empty() {
+    if !tracked.is_empty() {
         let restore = [
             "restore",
             "--source=HEAD",
@@ -261,10 +261,7 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
             "--worktree",
             "--no-recurse-submodules",
         ];
-        let restore = git
-            .command(restore)
-            .args(["--pathspec-from-file=-", "--pathspec-file-nul"])
-            .stdin(pathspecs);
+        let restore = git.command(restore).many_paths(&tracked);
         restore.until(&interrupt.with_grace()).run()?;
     }
     Ok(())

@@ -6,14 +6,23 @@ use agentcoord_git::{Checkout, CommitId, Mode, RepoPath};
 
 use crate::error::Result;
 
-/// Lists the ignored files in the way. Most git commands overwrite those without asking, although git has no copy.
-pub(crate) fn find_ignored_in_the_way(checkout: &Checkout, written: &[RepoPath]) -> Result<Vec<RepoPath>> {
-    Ok(overlapping(checkout, checkout.git.ignored_paths()?, written))
+/// Lists the ignored files and the submodules in the way of `commit`. Most git commands overwrite those without asking,
+/// although git has no copy.
+pub(crate) fn find_ignored_in_the_way(
+    checkout: &Checkout,
+    written: &[RepoPath],
+    commit: &CommitId,
+) -> Result<Vec<RepoPath>> {
+    if written.is_empty() {
+        return Ok(Vec::new());
+    }
+    let ignored = overlapping(checkout, checkout.git.ignored_paths()?, written);
+    Ok([ignored, find_replaced_submodules(checkout, written, commit)?].concat())
 }
 
 /// Lists the populated submodules that `commit` replaces with a file or a link. Git deletes those without asking, along
 /// with any work inside.
-pub(crate) fn find_replaced_submodules(
+pub(super) fn find_replaced_submodules(
     checkout: &Checkout,
     written: &[RepoPath],
     commit: &CommitId,
