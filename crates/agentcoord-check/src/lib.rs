@@ -20,7 +20,7 @@ mod scratch;
 
 pub use configured::find_shell;
 pub use error::{CheckError, Result};
-pub use log::{last_lines, read_log_end};
+pub use log::{last_line_of_check, last_lines, read_log_end};
 pub use manifest::{Ecosystem, Manifest};
 pub use recipe::{Recipe, Setup, Step};
 pub use runner::{CheckOutput, CheckRunner, Failure, Verdict};

@@ -10,6 +10,14 @@ use anstream::adapter::strip_str;
 const MAX_SHOWN_LINES: usize = 20;
 const MAX_SHOWN_BYTES: u64 = 4_000;
 
+/// Separates the setup command's output from the check's.
+pub(crate) const END_OF_SETUP: &str = "--- end of setup ---";
+
+/// Returns the last line that a check printed, which usually says how many tests ran or were skipped.
+pub fn last_line_of_check(log: &Path) -> Option<String> {
+    last_lines(log).pop().filter(|line| !line.ends_with(END_OF_SETUP))
+}
+
 /// Returns the last lines of a log with colors stripped, or nothing if the log is gone.
 pub fn last_lines(log: &Path) -> Vec<String> {
     let text = read_log_end(log, MAX_SHOWN_BYTES).unwrap_or_default();

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::fs::File;
+use std::io::Write;
 use std::path::Path;
 use std::pin::{Pin, pin};
 use std::process::Stdio;
@@ -11,6 +12,7 @@ use agentcoord_system::signals::{self, GroupGuard, Signal};
 use tokio::process::{Child, Command};
 
 use crate::error::{CheckError, Result};
+use crate::log::END_OF_SETUP;
 use crate::recipe::{Recipe, Step};
 use crate::scratch::PreparedWorktree;
 
@@ -121,6 +123,8 @@ impl CheckRunner<'_> {
         let verdict = self.run_step(worktree, recipe, Step::Setup, log, stop).await?;
         if verdict == Verdict::Passed {
             worktree.record_setup(started.elapsed())?;
+            // The check doesn't depend on its log.
+            drop(log.map(|mut log| writeln!(log, "{END_OF_SETUP}")));
         }
         Ok(verdict)
     }

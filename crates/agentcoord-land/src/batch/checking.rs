@@ -9,7 +9,7 @@ use agentcoord_build_queue::Slot;
 use agentcoord_caller::lock_variables;
 use agentcoord_check::{
     CheckError, CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Recipe, ScratchSettings, Step, Verdict,
-    find_shell, last_lines,
+    find_shell, last_line_of_check,
 };
 use agentcoord_git::{CommitId, TreeId};
 
@@ -247,7 +247,7 @@ impl Checker<'_> {
                     seconds: started.elapsed().as_secs(),
                     ran_setup,
                     is_cached: false,
-                    last_line: last_lines(&log).pop(),
+                    last_line: last_line_of_check(&log),
                 };
                 Ok(Ok(Pass { run, notes }))
             }

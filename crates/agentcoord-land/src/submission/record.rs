@@ -289,8 +289,15 @@ impl Submission {
 
     /// Returns whether it failed for a reason that says nothing about the branch, so that its task keeps the attempt.
     pub fn is_blameless(&self) -> bool {
-        let is_undecided = |failure: &FailedCheck| failure.review == Some(ReviewFailure::NoVerdict);
-        self.has_broken_target() || matches!(&self.state, State::Failed(Failure::CheckFailed(one)) if is_undecided(one))
+        self.has_broken_target() || self.review_failure() == Some(ReviewFailure::NoVerdict)
+    }
+
+    /// Returns how its review ended, if that's why it didn't land.
+    pub fn review_failure(&self) -> Option<ReviewFailure> {
+        match &self.state {
+            State::Failed(Failure::CheckFailed(failure)) => failure.review,
+            _ => None,
+        }
     }
 
     /// Creates the error for a branch that has its commits, although they haven't landed.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord_git::Git;
-use agentcoord_land::{Failure, Queue, Submission};
+use agentcoord_land::{Failure, Queue, ReviewFailure, Submission};
 use agentcoord_util::duration;
 use agentcoord_util::escape::escape_line;
 use serde::Serialize;
@@ -88,7 +88,11 @@ impl Landing {
 
     pub(crate) fn describe_state(&self) -> String {
         let state = match (self.state, self.checked_for) {
-            (State::CheckFailed, _) => "the check failed".to_owned(),
+            (State::CheckFailed, _) => match self.submission.review_failure() {
+                Some(ReviewFailure::Rejected) => "the review rejected it".to_owned(),
+                Some(ReviewFailure::NoVerdict) => "the review came to no verdict".to_owned(),
+                None => "the check failed".to_owned(),
+            },
             (State::Conflict, _) => "conflict".to_owned(),
             (State::Error, _) => "didn't land".to_owned(),
             (State::Waits, _) if self.interrupted => "interrupted".to_owned(),

@@ -501,7 +501,7 @@ impl Render for View {
                 }
                 self.show_auto_merged(page);
                 page.line(format!("Full output: {}", output.display()));
-                if self.steps.is_empty() && *target_fails {
+                if self.steps.is_empty() && (*target_fails || *review == Some(ReviewFailure::NoVerdict)) {
                     page.line(format!(
                         "Once that's repaired, here or on another branch, run `{retry}` again."
                     ));

@@ -72,6 +72,16 @@ fn reviewer_without_a_verdict_has_not_approved_and_costs_no_attempt() {
 }
 
 #[test]
+fn missing_verdict_is_blamed_on_neither_the_check_nor_the_branch() {
+    let project = with_reviewer("exit 75");
+
+    let failed = project.expect("ann", 8, "change a a; land");
+
+    failed.assert_mentions(&["Once that's repaired"]);
+    assert!(project.sh("ann", "agentcoord queue").contains("no verdict"));
+}
+
+#[test]
 fn branch_cannot_turn_its_own_review_off() {
     let project =
         Project::new("change .agentcoord/config.toml 'land.review = \"false\"'; branch ann").with_check("true");

@@ -328,3 +328,12 @@ fn included_files_do_not_create_part_of_an_installation() {
 
     project.expect("ann", 0, "change x x; land");
 }
+
+#[test]
+fn output_of_setup_is_not_shown_as_the_result_of_the_check() {
+    let project = Project::new("branch ann").with_variable("AGENTCOORD_SETUP", "echo added 5 packages");
+
+    let landed = project.expect("ann", 0, "change x x; land --json");
+
+    assert_eq!(landed.data()["check"].get("last_line"), None);
+}
