@@ -48,7 +48,7 @@ pub(crate) fn in_worktrees(place: &Place, against: Option<&Path>) -> Outcome<[Ro
 
     // The sides run together, so that a busy machine slows them down alike. Several rounds at once would saturate it.
     let mut rounds = Vec::new();
-    for round in 0..place.rounds(5) {
+    for round in 0..place.rounds(3) {
         let first = Random::new(round as u64).below(tasks.len() - AGENTS * BRANCHES);
         let tasks = &tasks[first..first + AGENTS * BRANCHES];
         let sides = map_concurrently(&[("own", own), ("peer", peer)], |(name, way)| {

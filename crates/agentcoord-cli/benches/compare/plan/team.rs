@@ -36,23 +36,18 @@ pub(crate) fn measure(place: &Place, agents: usize) -> Outcome<[Rounds; 2]> {
 
 /// Compares the time per task and the memory for 300 tasks with those for 30. Work and checks take no time.
 pub(crate) fn measure_growth(place: &Place) -> Outcome<[Rounds; 2]> {
-    let (mut times, mut memory) = (Vec::new(), Vec::new());
+    let run = |count: usize| -> Outcome<(f64, f64)> {
+        let plan: Vec<Task> = (0..place.times(count)).map(Task::instant).collect();
+        let root = place.workspace(&count.to_string())?;
+        let project = Project::create(&root, &place.program, &plan, Duration::ZERO)?;
 
-    for round in 0..place.rounds(3) {
-        let run = |count: usize| -> Outcome<(f64, f64)> {
-            let plan: Vec<Task> = (0..place.times(count)).map(Task::instant).collect();
-            let root = place.workspace(&format!("{count}-{round}"))?;
-            let project = Project::create(&root, &place.program, &plan, Duration::ZERO)?;
+        let usage = run_team(&project, 3, &plan)?;
+        Ok((usage.seconds / plan.len() as f64, usage.peak_bytes))
+    };
 
-            let usage = run_team(&project, 3, &plan)?;
-            Ok((usage.seconds / plan.len() as f64, usage.peak_bytes))
-        };
-
-        let (large, small) = (run(300)?, run(30)?);
-        times.push([large.0, small.0]);
-        memory.push([large.1, small.1]);
-    }
-    Ok([times, memory])
+    // One round takes minutes, and is already an average over many tasks.
+    let (large, small) = (run(300)?, run(30)?);
+    Ok([vec![[large.0, small.0]], vec![[large.1, small.1]]])
 }
 
 /// The clock starts with the first event. Before that, `team` checks main, which agents that work by hand don't do.
