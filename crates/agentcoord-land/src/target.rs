@@ -208,7 +208,7 @@ impl Target {
         format!("refs/remotes/{remote}/{}", self.branch)
     }
 
-    fn remote(&self) -> Option<&str> {
+    pub(crate) fn remote(&self) -> Option<&str> {
         match &self.delivery {
             Delivery::Local => None,
             Delivery::Push(remote) | Delivery::PullRequest(remote) => Some(remote),

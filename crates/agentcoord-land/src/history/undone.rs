@@ -10,6 +10,7 @@ use agentcoord_git::{CommitId, Git, ObjectId, RepoPath, branch_ref};
 
 use super::series::Series;
 use crate::error::{LandError, Result};
+use crate::target::Target;
 
 /// How many of the landings since a branch started are looked at.
 const MAX_LANDINGS: usize = 50;
@@ -22,12 +23,12 @@ type Reflog = [(CommitId, String)];
 pub(crate) fn ensure_nothing_is_undone(
     git: &Git,
     branch: &str,
-    target: &str,
+    target: &Target,
     series: &Series,
     own_landings: &[CommitId],
 ) -> Result<()> {
     let Some(fork) = series.start(git)? else { return Ok(()) };
-    let reflog = git.reflog(&branch_ref(branch))?;
+    let reflog = read_history(git, branch, series)?;
     let Some(started) = find_start(git, &reflog, &fork)? else {
         return Ok(());
     };
@@ -35,31 +36,31 @@ pub(crate) fn ensure_nothing_is_undone(
     // A reset can skip landings without a conflict. A rebase or a merge shows the agent what it's dropping.
     let was_reset = reflog[..started].iter().any(|(_, reason)| reason.starts_with("reset"));
     let (start, reason) = &reflog[started];
-    let is_from_target = reason.starts_with("branch: ") && reason.ends_with(target);
+    let is_from_target = reason.starts_with("branch: ") && reason.ends_with(&target.branch);
     if *start == fork && !is_from_target {
         return Ok(());
     }
 
-    let mut moves: Vec<CommitId> = git.reflog(&branch_ref(target))?.into_iter().map(|(id, _)| id).collect();
-    moves.dedup();
+    let moves = list_moves(git, target, start)?;
     let since = git.rev_list(&fork, own_landings.iter().chain([start]))?;
-    let is_since = |landing: &&[CommitId]| since.iter().any(|commit| commit.id == landing[0]);
+    let newest_first = since.iter().rev();
+    let landings = newest_first.flat_map(|commit| moves.iter().filter(|(after, _)| *after == commit.id));
 
     // The oldest comes last, and the way to repair the branch starts from there.
     let mut undone = None;
-    for landing in moves.windows(2).filter(is_since).take(MAX_LANDINGS) {
-        let landing = Landing::read(git, &landing[1], &landing[0])?;
+    for (after, before) in landings.take(MAX_LANDINGS) {
+        let landing = Landing::read(git, before, after)?;
         if landing.is_undone_between(&fork, &series.tip, was_reset)? {
             undone = Some(landing);
         }
     }
 
     // The stale files are already in the first commit. If that has nothing else, it was made to undo the landing.
-    if let Some(landing) = moves.windows(2).find(|landing| is_from_target && landing[0] == *start)
+    if let Some((_, before)) = moves.iter().find(|(after, _)| is_from_target && after == start)
         && let Some(first) = series.commits.first()
         && was_created_by_switching(git, branch, start)?
     {
-        let landing = Landing::read(git, &landing[1], start)?;
+        let landing = Landing::read(git, before, start)?;
         if landing.is_undone_between(&fork, &first.id, false)?
             && landing.is_undone_between(&fork, &series.tip, false)?
             && git.tree_of(&first.id)? != git.tree_of(&landing.before)?
@@ -78,6 +79,59 @@ pub(crate) fn ensure_nothing_is_undone(
     }
 }
 
+/// Lists where the target has moved to and from, here and on the remote.
+fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<(CommitId, CommitId)>> {
+    let read = |name: &str| Ok::<_, LandError>(git.reflog(name)?.into_iter().map(|(commit, _)| commit));
+    let mut histories = vec![Vec::from_iter(read(&branch_ref(&target.branch))?)];
+
+    let tracking_ref = target.tracking_ref(target.remote().unwrap_or("origin"));
+    if git.find_commit(&tracking_ref)?.is_some() {
+        // A clone doesn't log where a remote-tracking branch began.
+        histories.push(read(&tracking_ref)?.chain([start.clone()]).collect());
+    }
+
+    let steps = histories.iter().flat_map(|history| history.windows(2));
+    let moves = steps.filter(|step| step[0] != step[1]);
+    Ok(moves.map(|step| (step[0].clone(), step[1].clone())).collect())
+}
+
+/// Reads a branch's reflog. If it's only a new name for work that was under way, this goes back to where that started.
+fn read_history(git: &Git, branch: &str, series: &Series) -> Result<Vec<(CommitId, String)>> {
+    let mut reflog = git.reflog(&branch_ref(branch))?;
+    let Some((created_at, _)) = reflog
+        .last()
+        .filter(|(_, reason)| reason == "branch: Created from HEAD")
+    else {
+        return Ok(reflog);
+    };
+
+    let head = git.reflog("HEAD")?;
+    let is_creation = |(commit, reason): &(CommitId, String)| commit == created_at && is_switch_to(branch, reason);
+    let earlier = head.iter().rposition(is_creation).map_or(&[][..], |at| &head[at + 1..]);
+
+    // The work was either committed already, or staged by a soft reset.
+    let is_continued = match (earlier, series.commits.first()) {
+        ([(_, reason), (old_tip, _), ..], Some(first))
+            if reason.starts_with("reset") && !series.contains(created_at) =>
+        {
+            git.tree_of(old_tip)? == git.tree_of(&first.id)?
+        }
+        _ => !earlier.is_empty() && series.contains(created_at),
+    };
+    if is_continued {
+        let is_start =
+            |(commit, reason): &(CommitId, String)| reason.starts_with("checkout: ") && !series.contains(commit);
+        let count = earlier.iter().position(is_start).map_or(earlier.len(), |at| at + 1);
+        reflog.pop();
+        reflog.extend_from_slice(&earlier[..count]);
+    }
+    Ok(reflog)
+}
+
+fn is_switch_to(branch: &str, reason: &str) -> bool {
+    reason.starts_with("checkout: ") && reason.ends_with(&format!(" to {branch}"))
+}
+
 /// Finds the newest entry of a branch's reflog at which it was created, or had nothing but commits that have landed.
 fn find_start(git: &Git, reflog: &Reflog, fork: &CommitId) -> Result<Option<usize>> {
     for (index, (commit, reason)) in reflog.iter().enumerate() {
@@ -92,11 +146,10 @@ fn find_start(git: &Git, reflog: &Reflog, fork: &CommitId) -> Result<Option<usiz
 
 /// Returns whether this worktree switched to a new branch at `start` from some other commit.
 fn was_created_by_switching(git: &Git, branch: &str, start: &CommitId) -> Result<bool> {
-    let is_switch = |reason: &str| reason.starts_with("checkout: ") && reason.ends_with(&format!(" to {branch}"));
     let reflog = git.reflog("HEAD")?;
 
     let mut steps = reflog.windows(2);
-    Ok(steps.any(|step| step[0].0 == *start && step[1].0 != *start && is_switch(&step[0].1)))
+    Ok(steps.any(|step| step[0].0 == *start && step[1].0 != *start && is_switch_to(branch, &step[0].1)))
 }
 
 /// Recognizes what `git revert` writes, and subjects such as `revert: drop the cache`.

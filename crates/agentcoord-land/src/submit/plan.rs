@@ -210,7 +210,7 @@ impl LandContext<'_> {
         let contents = &self.queue.read()?;
         if !request.may_revert {
             let own_landings = list_own_landings(contents, branch);
-            ensure_nothing_is_undone(&self.checkout.git, branch, &target.branch, series, &own_landings)?;
+            ensure_nothing_is_undone(&self.checkout.git, branch, target, series, &own_landings)?;
         }
 
         let mut earlier = contents.submissions.iter();

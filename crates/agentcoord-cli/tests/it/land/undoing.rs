@@ -31,6 +31,14 @@ fn accidental_undo_is_refused_with_a_step_that_keeps_both_changes() {
             format!("change g g; {soft_reset} -m 'reverts to the default on failure'"),
         ),
         (
+            "change f new".to_owned(),
+            format!("change g g; {soft_reset}; git switch -qc clean"),
+        ),
+        (
+            "change f new".to_owned(),
+            "change g g; git reset -q --soft main; git switch -qc clean; save squashed".to_owned(),
+        ),
+        (
             "git rm -q long; save drop".to_owned(),
             format!("change g g; {soft_reset}; change h h"),
         ),
@@ -51,6 +59,22 @@ fn accidental_undo_is_refused_with_a_step_that_keeps_both_changes() {
 }
 
 #[test]
+fn landing_from_another_clone_is_not_undone_either() {
+    let project = Project::new("add_origin; git clone -q ../server ../here; git clone -q ../server ../there")
+        .with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    project.sh("here", "git switch -qc work; change g g");
+    project.sh("there", "git switch -qc other; change f new; land");
+
+    let refusal = project.expect(
+        "here",
+        5,
+        "git fetch -q; git reset -q --soft origin/main; save squashed; land",
+    );
+
+    refusal.assert_mentions(&["git reset"]);
+}
+
+#[test]
 fn deliberate_undo_lands() {
     for undo in [
         format!("{STALE_START}; put g g; save 'Revert f'; land"),
@@ -59,6 +83,7 @@ fn deliberate_undo_lands() {
         "change g g; git rebase -q main; git revert --no-edit main; land".to_owned(),
         // This one had landed before the branch started.
         "branch cid; cd ../cid; put f old; change g g; land".to_owned(),
+        "git reset -q --hard main; git switch -qc next; put f old; change g g; land".to_owned(),
     ] {
         let project = after_landing("change f new");
 
