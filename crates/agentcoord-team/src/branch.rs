@@ -1,5 +1,7 @@
 //! Turns whatever an agent has left in a worktree into commits on its task's branch.
 
+use std::path::Path;
+
 use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
 use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId, branch_ref};
 use agentcoord_land::find_free_name;
@@ -15,8 +17,10 @@ const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
 pub(crate) struct Branch<'a> {
     pub(crate) name: &'a str,
     pub(crate) worktree: &'a Checkout,
-    /// The ignored files that were copied there, which may be secrets.
+    /// The ignored files and directories that were copied there, which may be secrets.
     pub(crate) provided: &'a [RepoPath],
+    /// The root of the person's checkout, which has the originals.
+    pub(crate) originals: &'a Path,
     /// Where the target is.
     pub(crate) target: &'a CommitId,
 }
@@ -196,8 +200,13 @@ impl Branch<'_> {
             .unwrap_or_else(|| self.target.clone()))
     }
 
+    /// A file that the agent has added to a copied directory is its own work.
     fn is_provided(&self, path: &RepoPath) -> bool {
-        self.provided.iter().any(|provided| path.starts_with(provided))
+        let is_new_in = |dir: &RepoPath| {
+            dir.under(self.originals).is_dir() && path.under(self.originals).symlink_metadata().is_err()
+        };
+        let mut provided = self.provided.iter();
+        provided.any(|provided| path.starts_with(provided) && !is_new_in(provided))
     }
 
     fn git(&self) -> Git {

@@ -220,6 +220,7 @@ impl<'a> Job<'a> {
             name: &self.branch,
             worktree: &self.worktree,
             provided: &self.record.provided,
+            originals: &self.run.team.checkout.root,
             target,
         }
     }

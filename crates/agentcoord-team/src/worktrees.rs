@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::op::sha256;
 use agentcoord_check::ScratchSettings;
-use agentcoord_git::{Checkout, Git};
+use agentcoord_git::{Checkout, Git, git_dir_of};
 use agentcoord_system::files;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -35,12 +35,34 @@ impl Pool {
         files::create_private_directories(&dir).map_err(TeamError::io("create", &dir))?;
 
         let seats: usize = team.options.agents.iter().map(|agent| usize::from(agent.seats)).sum();
-        Ok(Self {
+        let pool = Self {
             git: team.checkout.git.without_hooks(),
             dir: files::real(&dir).map_err(TeamError::io("open", &dir))?,
             taken: Mutex::default(),
             room: Semaphore::new(seats * WORKTREES_PER_SEAT),
-        })
+        };
+        pool.follow_moved_repository(team)?;
+        Ok(pool)
+    }
+
+    /// The pool is named after the repository's path. If that has changed, unfinished work is still in the old one.
+    fn follow_moved_repository(&self, team: &Team) -> Result<()> {
+        let is_pool_of_team = |dir: &Path| {
+            let name = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
+            dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name)
+        };
+
+        for old in team.checkout.worktrees()?.into_iter().map(|worktree| worktree.root) {
+            let new = self.dir.join(old.file_name().unwrap_or_default());
+            // If the repository was copied instead, the worktree still belongs to the original.
+            let is_orphaned = !git_dir_of(&old).exists();
+
+            if old.parent().is_some_and(is_pool_of_team) && is_orphaned && old.exists() && !new.exists() {
+                std::fs::rename(&old, &new).map_err(TeamError::io("move", &old))?;
+                self.git.command(["worktree", "repair"]).arg(&new).run()?;
+            }
+        }
+        Ok(())
     }
 
     /// Waits until another task may start.

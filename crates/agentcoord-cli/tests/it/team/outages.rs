@@ -49,6 +49,20 @@ fn landing_continues_after_its_runner_is_killed() {
 }
 
 #[test]
+fn unfinished_work_follows_a_repository_that_was_moved_after_a_kill() {
+    let project = project(&["Once"], "touch work$turn; [ $turn != 1 ] || kill -9 $PPID");
+    run(&project, 137, "team || exit $?");
+
+    run(
+        &project,
+        0,
+        "mv ../repo ../moved; cd ../moved; team; mv ../moved ../repo",
+    );
+
+    assert_eq!(landed(&project), "work1 work2");
+}
+
+#[test]
 fn silent_agent_is_stopped_and_the_deadline_stops_the_run() {
     let project = project(&["Hang"], "echo $turn >> work; sleep 600");
 

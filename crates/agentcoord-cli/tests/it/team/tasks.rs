@@ -152,6 +152,17 @@ fn copied_files_are_never_committed() {
 }
 
 #[test]
+fn agents_own_file_in_a_copied_directory_lands() {
+    let project = project(&["Adds"], "echo x > lib/own; git add -f lib; git commit -qm mine");
+    project.sh("repo", "change .gitignore lib/; put lib/secret x");
+
+    run(&project, 0, "team");
+
+    assert_eq!(landed(&project), "lib/own");
+    assert_eq!(project.sh("repo", "git log --all --oneline -- lib/secret"), "");
+}
+
+#[test]
 fn agent_that_was_started_by_hand_lands_on_the_plans_branch() {
     for claim in ["agentcoord tasks claim --branch", "agentcoord tasks claim"] {
         let project = project(&["T1", "T2 (depends on T1)"], "[ $task = T1 ] || exit 77; touch T1");
