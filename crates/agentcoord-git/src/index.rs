@@ -86,6 +86,11 @@ impl StatusEntry {
         self.code[1] == b'D'
     }
 
+    /// Returns whether only its content on disk has changed.
+    pub fn is_only_edited(&self) -> bool {
+        self.code == *b" M"
+    }
+
     /// Returns whether it's untracked, or differs from what's staged.
     pub fn is_unstaged(&self) -> bool {
         self.code[1] != b' ' && !self.is_ignored()

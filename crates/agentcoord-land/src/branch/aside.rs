@@ -17,13 +17,19 @@ const LEFT_BEHIND: &str = "agentcoord-ignored";
 /// that are only untracked because they're ignored on another branch.
 pub(super) fn list_work(checkout: &Checkout) -> Result<Vec<StatusEntry>> {
     let left_behind = read_left_behind(checkout);
-    let stays = |path: &RepoPath| {
-        left_behind.iter().any(|ignored| path.starts_with(ignored)) || path.under(&checkout.root).join(".git").exists()
+    let stays = |entry: &StatusEntry| {
+        let is_left_behind = left_behind.iter().any(|ignored| entry.path.starts_with(ignored));
+        let is_repository = entry.path.under(&checkout.root).join(".git").exists();
+        if entry.is_untracked() {
+            is_left_behind || is_repository
+        } else {
+            is_repository && entry.is_only_edited()
+        }
     };
 
-    let options = ["--ignore-submodules=all", "--untracked-files=all"];
+    let options = ["--ignore-submodules=dirty", "--untracked-files=all"];
     let mut work = checkout.git.status(&options, &[])?;
-    work.retain(|entry| !(entry.is_untracked() && stays(&entry.path)));
+    work.retain(|entry| !stays(entry));
     Ok(work)
 }
 
@@ -121,7 +127,9 @@ pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
     let apply = || -> Result<_, GitError> {
         if base != git.resolve_head()? {
             // The branch has moved, as it does when it lands.
-            return git.command(["stash", "apply", "--quiet", work.as_str()]).run();
+            return git
+                .command(["stash", "apply", "--quiet", "--index", work.as_str()])
+                .run();
         }
         git.command([
             "read-tree",

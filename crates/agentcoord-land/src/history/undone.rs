@@ -28,7 +28,7 @@ pub(crate) fn ensure_nothing_is_undone(
     own_landings: &[CommitId],
 ) -> Result<()> {
     let Some(fork) = series.start(git)? else { return Ok(()) };
-    let reflog = read_history(git, branch, series)?;
+    let reflog = read_history(git, branch, target, series)?;
     let Some(started) = find_start(git, &reflog, &fork)? else {
         return Ok(());
     };
@@ -96,7 +96,7 @@ fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<(
 }
 
 /// Reads a branch's reflog. If it's only a new name for work that was under way, this goes back to where that started.
-fn read_history(git: &Git, branch: &str, series: &Series) -> Result<Vec<(CommitId, String)>> {
+fn read_history(git: &Git, branch: &str, target: &Target, series: &Series) -> Result<Vec<(CommitId, String)>> {
     let mut reflog = git.reflog(&branch_ref(branch))?;
     let Some((created_at, _)) = reflog
         .last()
@@ -106,7 +106,11 @@ fn read_history(git: &Git, branch: &str, series: &Series) -> Result<Vec<(CommitI
     };
 
     let head = git.reflog("HEAD")?;
-    let is_creation = |(commit, reason): &(CommitId, String)| commit == created_at && is_switch_to(branch, reason);
+    // Commits that were made on the target itself start from everything that had landed.
+    let from_target = format!("checkout: moving from {} to", target.branch);
+    let is_creation = |(commit, reason): &(CommitId, String)| {
+        commit == created_at && is_switch_to(branch, reason) && !reason.starts_with(&from_target)
+    };
     let earlier = head.iter().rposition(is_creation).map_or(&[][..], |at| &head[at + 1..]);
 
     // The work was either committed already, or staged by a soft reset.

@@ -153,6 +153,25 @@ fn work_that_was_set_aside_follows_a_renamed_branch() {
 }
 
 #[test]
+fn staged_work_stays_with_its_branch_even_if_that_moves() {
+    for work in [
+        "put f staged; git add f; put f unstaged",
+        "(cd lib; change lib.sh new); git add lib",
+    ] {
+        let project = Project::new("add_submodule old; git branch other; git switch -qc ann");
+        let staged = project.sh("repo", &format!("{work}; git diff --cached"));
+
+        assert_eq!(project.sh("repo", "agentcoord switch other >&2; git diff --cached"), "");
+        project.sh(
+            "repo",
+            "git commit -q --allow-empty -m more; git branch -f ann; agentcoord switch ann",
+        );
+
+        assert_eq!(project.sh("repo", "git diff --cached"), staged);
+    }
+}
+
+#[test]
 fn reset_branch_with_changes_to_the_same_files_has_to_say_what_they_are() {
     for (flag, log, expected) in [
         ("--task $ONE", "start, second", "completed claimed pending"),

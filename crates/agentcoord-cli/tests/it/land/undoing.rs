@@ -83,6 +83,7 @@ fn deliberate_undo_lands() {
         "change g g; git rebase -q main; git revert --no-edit main; land".to_owned(),
         // This one had landed before the branch started.
         "branch cid; cd ../cid; put f old; change g g; land".to_owned(),
+        "cd ../repo; put f old; change g g; git switch -qc next; git branch -f main HEAD~; land".to_owned(),
         "git reset -q --hard main; git switch -qc next; put f old; change g g; land".to_owned(),
     ] {
         let project = after_landing("change f new");
