@@ -17,7 +17,7 @@ const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
 pub(crate) struct Branch<'a> {
     pub(crate) name: &'a str,
     pub(crate) worktree: &'a Checkout,
-    /// The ignored files and directories that were copied there, which may be secrets.
+    /// The ignored files that were copied there, which may be secrets, and the directories of dependencies.
     pub(crate) provided: &'a [RepoPath],
     /// The root of the person's checkout, which has the originals.
     pub(crate) originals: &'a Path,
@@ -200,7 +200,7 @@ impl Branch<'_> {
             .unwrap_or_else(|| self.target.clone()))
     }
 
-    /// A file that the agent has added to a copied directory is its own work.
+    /// A file that the agent has added to the dependencies, as in `vendor`, is its own work.
     fn is_provided(&self, path: &RepoPath) -> bool {
         let is_new_in = |dir: &RepoPath| {
             dir.under(self.originals).is_dir() && path.under(self.originals).symlink_metadata().is_err()

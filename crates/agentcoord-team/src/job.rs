@@ -203,7 +203,7 @@ impl<'a> Job<'a> {
         }
 
         self.variables = prepared.variables();
-        self.record.provided = prepared.provided_paths();
+        self.record.provided = prepared.provided_files();
         if tip.is_none() && team.recipe.setup.is_some() {
             self.record.untouched = Some(self.branch(target).snapshot()?);
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::op::sha256;
 use agentcoord_check::ScratchSettings;
-use agentcoord_git::{Checkout, Git, git_dir_of};
+use agentcoord_git::{Checkout, Git, common_dir_of};
 use agentcoord_system::files;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -51,13 +51,15 @@ impl Pool {
             let name = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
             dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name)
         };
+        let common_dir = &team.checkout.common_dir;
+        let common_dir = files::real(common_dir).map_err(TeamError::io("open", common_dir))?;
 
         for old in team.checkout.worktrees()?.into_iter().map(|worktree| worktree.root) {
             let new = self.dir.join(old.file_name().unwrap_or_default());
             // If the repository was copied instead, the worktree still belongs to the original.
-            let is_orphaned = !git_dir_of(&old).exists();
+            let is_ours = files::real(&common_dir_of(&old)).map_or(true, |owner| owner == common_dir);
 
-            if old.parent().is_some_and(is_pool_of_team) && is_orphaned && old.exists() && !new.exists() {
+            if old.parent().is_some_and(is_pool_of_team) && is_ours && old.exists() && !new.exists() {
                 std::fs::rename(&old, &new).map_err(TeamError::io("move", &old))?;
                 self.git.command(["worktree", "repair"]).arg(&new).run()?;
             }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 
 use super::filling::Filling;
+use super::ignored::Treatment;
 use super::settings::{Contents, Purpose, ScratchSettings};
 use crate::error::{CheckError, Result};
 
@@ -94,6 +95,27 @@ impl PreparedWorktree {
     /// Lists the ignored files and directories that were brought over from a checkout.
     pub fn provided_paths(&self) -> Vec<RepoPath> {
         self.filling.imports.provided_paths()
+    }
+
+    /// Like [`provided_paths`](Self::provided_paths), but names each file of a copied directory, except in dependencies.
+    pub fn provided_files(&self) -> Vec<RepoPath> {
+        let (imports, root) = (&self.filling.imports, &self.worktree.root);
+        let mut paths = imports.paths_where(|entry| matches!(entry.treatment, Treatment::Dependency | Treatment::Link));
+
+        let mut pending = imports.paths_where(|entry| entry.treatment == Treatment::Copy);
+        while let Some(path) = pending.pop() {
+            match std::fs::read_dir(path.under(root)) {
+                Ok(entries) if !path.under(root).is_symlink() => {
+                    pending.extend(
+                        entries
+                            .flatten()
+                            .map(|entry| path.join(entry.file_name().as_encoded_bytes())),
+                    );
+                }
+                _ => paths.push(path),
+            }
+        }
+        paths
     }
 
     /// Describes what the worktree has besides the tree, where that could affect the result of a check.

@@ -50,16 +50,15 @@ fn landing_continues_after_its_runner_is_killed() {
 
 #[test]
 fn unfinished_work_follows_a_repository_that_was_moved_after_a_kill() {
-    let project = project(&["Once"], "touch work$turn; [ $turn != 1 ] || kill -9 $PPID");
-    run(&project, 137, "team || exit $?");
+    for repair in ["true", "git worktree repair"] {
+        let project = project(&["Once"], "touch work$turn; [ $turn != 1 ] || kill -9 $PPID");
+        run(&project, 137, "team || exit $?");
 
-    run(
-        &project,
-        0,
-        "mv ../repo ../moved; cd ../moved; team; mv ../moved ../repo",
-    );
+        let script = format!("mv ../repo ../moved; cd ../moved; {repair}; team; mv ../moved ../repo");
+        run(&project, 0, &script);
 
-    assert_eq!(landed(&project), "work1 work2");
+        assert_eq!(landed(&project), "work1 work2", "{repair}");
+    }
 }
 
 #[test]

@@ -152,13 +152,17 @@ fn copied_files_are_never_committed() {
 }
 
 #[test]
-fn agents_own_file_in_a_copied_directory_lands() {
-    let project = project(&["Adds"], "echo x > lib/own; git add -f lib; git commit -qm mine");
-    project.sh("repo", "change .gitignore lib/; put lib/secret x");
+fn agents_own_files_in_copied_directories_land() {
+    let agent = "rm $TOP/repo/lib/secret; touch lib/own vendor/own; git add -f lib vendor; git commit -qm mine";
+    let project = project(&["Adds"], agent);
+    project.sh(
+        "repo",
+        "change .gitignore lib/ vendor/; put lib/secret x; put vendor/package x",
+    );
 
     run(&project, 0, "team");
 
-    assert_eq!(landed(&project), "lib/own");
+    assert_eq!(landed(&project), "lib/own vendor/own");
     assert_eq!(project.sh("repo", "git log --all --oneline -- lib/secret"), "");
 }
 
