@@ -2,10 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use agentcoord_git::CommitId;
+
 use crate::batch::{Environment, Head, replay_on};
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
-use crate::history::LandedCommits;
+use crate::history::{LandedCommits, Lineage};
 use crate::submission::{Event, State, Submission};
 
 /// Every holder of the lock has limits of its own, but a person can also take it to pause the queue.
@@ -110,7 +112,12 @@ impl Turn<'_> {
             if tips == seen {
                 continue;
             }
-            seen = tips;
+            let previous = std::mem::replace(&mut seen, tips).pop().or(own.start.clone());
+            if let (Some(old), Some(new)) = (&previous, seen.last())
+                && self.is_unaffected(old, new)?
+            {
+                continue;
+            }
 
             if let Some(landing) = own.find_landing(git)? {
                 return Ok(Some(landing));
@@ -122,5 +129,18 @@ impl Turn<'_> {
                 return Ok(Some(event));
             }
         }
+    }
+
+    /// Returns whether a move of the target is very unlikely to matter. Replaying every waiting branch after every landing
+    /// would take longer than the checks in a long queue, and the head of the queue finds whatever this misses.
+    fn is_unaffected(&self, old: &CommitId, new: &CommitId) -> Result<bool> {
+        let (checkout, own) = (self.environment.context.checkout, self.own);
+        let moved = checkout.git.changed_paths(old, new)?;
+        let overlaps = own
+            .changed_paths(&checkout.git)?
+            .iter()
+            .any(|path| moved.contains(path));
+
+        Ok(!overlaps && own.bases.is_empty() && own.lineage(checkout)? == Lineage::Kept)
     }
 }
