@@ -32,7 +32,9 @@ async def serve(add: Order, work: Order) -> None:
 
 
 async def serve_agentcoord(url: str, concurrency: int) -> None:
-    session = agentcoord.aio.CoordinationClient.session("worker", redis_url=url, backend="redis", state_dir="state")
+    session = agentcoord.aio.CoordinationClient.session(
+        "worker", redis_url=url, backend="redis", namespace="bench", state_dir="state"
+    )
     async with session as coord:
 
         async def add(count: int) -> None:

@@ -101,6 +101,7 @@ pub(crate) async fn wait_on_order(dir: PathBuf, redis_url: String) -> Outcome<()
     let client = session(dir, "lead")
         .redis_url(redis_url)
         .backend(BackendChoice::Redis)
+        .namespace("bench")
         .await?;
     println!("ready");
 

@@ -29,7 +29,10 @@ async fn measure_commands(bench: &mut Bench) {
         .row("The hook before an edit, on SQLite", Seconds)
         .baseline(baseline(INSERT))
         .goal(1.3)
-        .reason("The hook first has to find the repository, read its settings, and identify the agent.");
+        .reason(
+            "The hook also finds the repository, identifies the agent and records the edit. In a profile, loading the \
+             program takes a third of the time, our own code and SQLite's a quarter, and system calls most of the rest.",
+        );
     let measure = async |place: &Place| programs::hook(place, against.as_deref()).await;
     bench.row("program-hook", row, measure).await;
 

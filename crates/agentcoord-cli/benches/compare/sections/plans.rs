@@ -47,13 +47,14 @@ async fn measure_team(bench: &mut Bench, agents: usize) {
         )
     };
     let bound = row().baseline("at the very least").goal(1.25).reason(
-        "The lower bound allows for one check. In a real run, each task in a chain waits for its own check, and a \
-         failure has to be found and fixed before it can be checked again.",
+        "The lower bound allows for one check, but checks run one at a time, and each task in a chain waits for its own. \
+         With ten agents, finding the five bad branches among 40 takes almost 30 checks. No search can average fewer \
+         than 22.",
     );
     let by_hand = row()
         .baseline("with `land --no-wait`")
         .goal(1.0)
-        .reason("Both sides use the same merge queue, so the order in which branches happen to arrive decides.");
+        .reason("Both sides use the same merge queue, but `team` also runs git to prepare and commit each worktree.");
 
     let measure = async |place: &Place| plan::team::measure(place, agents);
     let rows = [("bound", bound), ("by-hand", by_hand)];
@@ -62,9 +63,9 @@ async fn measure_team(bench: &mut Bench, agents: usize) {
 
 async fn measure_runner(bench: &mut Bench) {
     let row = |label: &str, unit| TEAM.row(label, unit).baseline("for 30 tasks");
-    let time = row("Overhead per task, for 300 tasks", Seconds)
-        .goal(1.25)
-        .reason("Each task adds a file and a commit, which gives git more to do.");
+    let time = row("Overhead per task, for 300 tasks", Seconds).goal(1.25).reason(
+        "Each task adds a file, a commit and a ref for git to read, and the queue remembers up to 100 landings.",
+    );
     let memory = row("Peak memory, for 300 tasks", Bytes).goal(10.0);
 
     let measure = async |place: &Place| plan::team::measure_growth(place);

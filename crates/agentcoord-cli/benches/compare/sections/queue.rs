@@ -14,6 +14,9 @@ const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "pl
 /// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
 const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it logs an event, and saves the \
                            write's result so that the request can be retried safely.";
+const ONE_SLOT: &str = "Each task needs a call of its own, which logs an event and saves its result so that it can be \
+                        retried safely. Redis takes about 70% of the time, mostly in the Lua interpreter.";
+const ONE_CORE: &str = "The worker and SQLite share one core, whereas BullMQ's Redis has a second one.";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
@@ -27,28 +30,22 @@ async fn measure_throughput(bench: &mut Bench) {
         .reason(BOOKKEEPING);
     bench.row("queue-processes", row, tasks::processes_beside_bullmq).await;
 
-    for (name, setup, backend, slots, goal) in [
-        ("queue-redis", "50 slots", Backend::Redis, ON_REDIS, 1.3),
-        (
-            "queue-fallback",
-            "50 slots, with fallback",
-            Backend::RedisWithFallback,
-            ON_REDIS,
-            1.1,
-        ),
-        (
-            "queue-bullmq-sqlite",
-            "50 slots, on SQLite",
-            Backend::Sqlite,
-            ON_REDIS,
-            1.5,
-        ),
-        ("queue-one-slot", "one slot", Backend::Redis, 1, 1.1),
+    for (name, backend, slots, goal) in [
+        ("queue-redis", Backend::Redis, ON_REDIS, 1.3),
+        ("queue-fallback", Backend::RedisWithFallback, ON_REDIS, 1.1),
+        ("queue-bullmq-sqlite", Backend::Sqlite, ON_REDIS, 1.5),
+        ("queue-one-slot", Backend::Redis, 1, 1.1),
     ] {
+        let (setup, reason) = match (backend, slots) {
+            (Backend::Redis, 1) => ("one slot", ONE_SLOT),
+            (Backend::Redis, _) => ("50 slots", BOOKKEEPING),
+            (Backend::RedisWithFallback, _) => ("50 slots, with fallback", BOOKKEEPING),
+            (Backend::Sqlite, _) => ("50 slots, on SQLite", ONE_CORE),
+        };
         let row = BULLMQ
             .row(format!("Throughput, one process with {setup}"), Rate)
             .goal(goal)
-            .reason(BOOKKEEPING);
+            .reason(reason);
         let measure = async |place: &Place| tasks::beside_bullmq(place, backend, slots).await;
         bench.row(name, row, measure).await;
     }
@@ -56,7 +53,7 @@ async fn measure_throughput(bench: &mut Bench) {
     let one_slot = BULLMQ
         .row("Throughput, a Python worker with one slot", Rate)
         .goal(2.0)
-        .reason("With one slot, half of the time per task is spent in AgentCoord's Lua script on the Redis server.");
+        .reason(ONE_SLOT);
     let many_slots = BULLMQ
         .row("Throughput, a Python worker with 50 slots", Rate)
         .goal(2.0)
