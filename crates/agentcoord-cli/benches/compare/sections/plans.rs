@@ -49,7 +49,7 @@ async fn measure_team(bench: &mut Bench, agents: usize) {
     let bound = row().baseline("at the very least").goal(1.25).reason(
         "The lower bound allows for one check, but checks run one at a time, and each task in a chain waits for its own. \
          With ten agents, finding the five bad branches among 40 takes almost 30 checks. No search can average fewer \
-         than 22.",
+         than 19.",
     );
     let by_hand = row()
         .baseline("with `land --no-wait`")

@@ -53,7 +53,7 @@ async fn measure_throughput(bench: &mut Bench) {
     let one_slot = BULLMQ
         .row("Throughput, a Python worker with one slot", Rate)
         .goal(2.0)
-        .reason(ONE_SLOT);
+        .reason("With one slot, each task needs a call to Redis of its own.");
     let many_slots = BULLMQ
         .row("Throughput, a Python worker with 50 slots", Rate)
         .goal(2.0)
