@@ -104,14 +104,13 @@ impl PreparedWorktree {
 
         let mut pending = imports.paths_where(|entry| entry.treatment == Treatment::Copy);
         while let Some(path) = pending.pop() {
-            match std::fs::read_dir(path.under(root)) {
-                Ok(entries) if !path.under(root).is_symlink() => {
-                    pending.extend(
-                        entries
-                            .flatten()
-                            .map(|entry| path.join(entry.file_name().as_encoded_bytes())),
-                    );
+            let dir = path.under(root);
+            match std::fs::read_dir(&dir).and_then(Iterator::collect::<std::io::Result<Vec<_>>>) {
+                Ok(entries) if !dir.is_symlink() => {
+                    let names = entries.iter().map(std::fs::DirEntry::file_name);
+                    pending.extend(names.map(|name| path.join(name.as_encoded_bytes())));
                 }
+                // A directory that can't be listed in full is named as a whole, so that no file in it is missed.
                 _ => paths.push(path),
             }
         }
