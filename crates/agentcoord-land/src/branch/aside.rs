@@ -7,14 +7,14 @@ use std::fs;
 
 use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, RepoPath, StatusEntry, branch_ref, split_nul};
 
-use crate::deliver::find_ignored_in_the_way;
+use crate::deliver::find_unversioned_in_the_way;
 use crate::error::{LandError, Result};
 
 /// Lists the files that stayed in the worktree when it left a branch that ignores them, separated by NULs.
 const LEFT_BEHIND: &str = "agentcoord-ignored";
 
-/// Lists the uncommitted work on the current branch. That excludes nested repositories, which git can't store, and files
-/// that are only untracked because they're ignored on another branch.
+/// Lists the uncommitted work on the current branch. That excludes nested repositories, which git can't store,
+/// submodule updates that aren't staged, and files that are only untracked because another branch ignores them.
 pub(super) fn list_work(checkout: &Checkout) -> Result<Vec<StatusEntry>> {
     let left_behind = read_left_behind(checkout);
     let stays = |entry: &StatusEntry| {
@@ -53,7 +53,7 @@ fn read_left_behind(checkout: &Checkout) -> Vec<RepoPath> {
 
 /// Fails if writing `paths` from `commit` would destroy something that git has no copy of.
 pub(super) fn ensure_nothing_in_the_way(checkout: &Checkout, paths: &[RepoPath], commit: &CommitId) -> Result<()> {
-    let obstacles = find_ignored_in_the_way(checkout, paths, commit)?;
+    let obstacles = find_unversioned_in_the_way(checkout, paths, commit)?;
     if obstacles.is_empty() {
         Ok(())
     } else {

@@ -6,7 +6,7 @@ use super::record::Record;
 use super::stop::{Conflicts, Stop};
 use crate::auto_merge::{self, AutoMerge};
 use crate::checkout_updates::CheckoutUpdate;
-use crate::deliver::find_ignored_in_the_way;
+use crate::deliver::find_unversioned_in_the_way;
 use crate::error::{LandError, Result};
 use crate::history::Series;
 use crate::submission::Options;
@@ -58,7 +58,7 @@ pub(crate) fn begin(
         git.paths_touched_by(series.ids())?,
     ]
     .concat();
-    let in_the_way = find_ignored_in_the_way(checkout, &written, &series.onto)?;
+    let in_the_way = find_unversioned_in_the_way(checkout, &written, &series.onto)?;
     if !in_the_way.is_empty() {
         return Err(LandError::IgnoredFilesInTheWay(in_the_way));
     }

@@ -3,7 +3,7 @@
 use agentcoord_git::{Checkout, CommitId, branch_ref};
 use agentcoord_util::text::summarize_paths;
 
-use super::obstacles::{find_ignored_in_the_way, find_uncommitted_in_the_way};
+use super::obstacles::{find_uncommitted_in_the_way, find_unversioned_in_the_way};
 use crate::checkout_updates::CheckoutUpdate;
 use crate::error::Result;
 
@@ -38,7 +38,7 @@ pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 
     }
 
     let changed = holder.git.changed_paths(old, new)?;
-    let at_risk = find_ignored_in_the_way(holder, &changed, new)?;
+    let at_risk = find_unversioned_in_the_way(holder, &changed, new)?;
     if !at_risk.is_empty() {
         return Ok(Some(format!(
             "that would overwrite these ignored files or submodules: {}",

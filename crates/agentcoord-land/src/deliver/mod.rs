@@ -9,6 +9,6 @@ mod push;
 
 pub(crate) use fast_forward::{Detached, FastForward, ensure_movable, ensure_not_busy};
 pub(crate) use follow::follow;
-pub(crate) use obstacles::find_ignored_in_the_way;
+pub(crate) use obstacles::find_unversioned_in_the_way;
 pub(crate) use pull_request::{PullRequest, record_later_merges};
 pub(crate) use push::{INQUIRY_LIMIT, push};

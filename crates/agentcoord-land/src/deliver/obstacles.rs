@@ -8,7 +8,7 @@ use crate::error::Result;
 
 /// Lists the ignored files and the submodules in the way of `commit`. Most git commands overwrite those without asking,
 /// although git has no copy.
-pub(crate) fn find_ignored_in_the_way(
+pub(crate) fn find_unversioned_in_the_way(
     checkout: &Checkout,
     written: &[RepoPath],
     commit: &CommitId,
