@@ -65,6 +65,14 @@ impl TeamError {
         matches!(self, Self::Land(LandError::Coordination(_) | LandError::Caller(_)))
     }
 
+    /// Returns whether the backend doesn't have what was asked for.
+    pub(crate) fn is_not_found(&self) -> bool {
+        matches!(
+            self,
+            Self::Land(LandError::Coordination(agentcoord::Error::NotFound { .. }))
+        )
+    }
+
     /// Returns a function for `map_err` that says what was being done to which file.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Self {
         move |source| GitError::io(action, path)(source).into()

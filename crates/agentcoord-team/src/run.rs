@@ -207,9 +207,12 @@ impl Run {
         }
     }
 
-    /// Reads a task, if one of our seats has it. A person may have cancelled or reassigned it at any time.
+    /// Reads a task, if one of our seats has it. It can be cancelled, reassigned or deleted at any time.
     pub(crate) async fn find_claim(&self, key: &str) -> Result<Option<(Actor, Token, Task)>> {
-        let task = self.find_task(key).await?;
+        let task = match self.find_task(key).await {
+            Err(error) if error.is_not_found() => return Ok(None),
+            task => task?,
+        };
         let is_ours = |id: &Id| self.sessions.lock().iter().any(|client| client.session_id() == id);
         let session = task.session.clone().filter(is_ours);
 

@@ -50,8 +50,13 @@ pub fn run(
     let agents = run.team.options.agents.iter().cloned();
     let crews = &Vec::from_iter(agents.map(|agent| Crew::new(run, agent)));
 
+    let mut adopted = Vec::new();
+    for id in task_ids {
+        adopted.push(runtime.block_on(run.find_task(id))?);
+    }
+
     let started = std::thread::scope(|scope| {
-        let stop = runtime.block_on(lead(run, crews, scope, task_ids, interrupted));
+        let stop = runtime.block_on(lead(run, crews, scope, &adopted, interrupted));
         run.stop(stop.as_ref().map_or(None, Clone::clone));
         stop
     });
@@ -64,7 +69,7 @@ pub fn run(
 
         run.pool.remove_free();
         started?;
-        run.summarize().await
+        run.summarize(adopted).await
     })
 }
 
@@ -72,14 +77,14 @@ async fn lead<'scope, 'run>(
     run: &'run Run,
     crews: &'scope [Crew<'run>],
     scope: &'scope Scope<'scope, '_>,
-    task_ids: &[String],
+    tasks: &[Task],
     interrupted: impl Future<Output = ()>,
 ) -> Result<Option<Stop>> {
     let client = run.open_own_session().await?;
-    adopt_tasks(run, &client, task_ids).await?;
+    adopt_tasks(run, &client, tasks).await?;
     let landings = recover(run, &client).await?;
     if run.team.options.plan.is_some() {
-        leave_out_removed_tasks(run, &client, task_ids).await?;
+        leave_out_removed_tasks(run, &client, tasks).await?;
     }
     client.close().await?;
 
@@ -115,28 +120,30 @@ async fn lead<'scope, 'run>(
 }
 
 /// Gives the tasks the run's tags, and makes sure that the target has the work of those that are completed.
-async fn adopt_tasks(run: &Run, client: &CoordinationClient, task_ids: &[String]) -> Result<()> {
+async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[Task]) -> Result<()> {
     let (tags, target) = (run.team.tags(), run.find_target()?);
 
-    for id in task_ids {
-        let task = run.find_task(id).await?;
-        if let TaskState::Missing { commit } = run.find_state(&task, &target).await? {
-            let (task, branch) = (task.key, run.team.target.clone());
+    for task in tasks {
+        if let TaskState::Missing { commit } = run.find_state(task, &target).await? {
+            let (task, branch) = (task.key.clone(), run.team.target.clone());
             return Err(TeamError::LandingMissing { task, branch, commit });
         }
 
         if !tags.iter().all(|tag| task.tags.contains(tag)) {
             let kept = task.tags.iter().filter(|tag| !is_target_tag(tag));
             let all = BTreeSet::from_iter(kept.chain(&tags).cloned());
-            client.edit_task(id, |edit| edit.tags(Vec::from_iter(all))).await?;
+            client
+                .edit_task(&task.key, |edit| edit.tags(Vec::from_iter(all)))
+                .await?;
         }
     }
     Ok(())
 }
 
 /// Takes the plan's tag off the open tasks whose items have been deleted from it.
-async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, task_ids: &[String]) -> Result<()> {
-    let (listed, own_tag) = (BTreeSet::from_iter(task_ids), run.team.tags().swap_remove(0));
+async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: &[Task]) -> Result<()> {
+    let listed = BTreeSet::from_iter(tasks.iter().map(|task| &task.key));
+    let own_tag = run.team.tags().swap_remove(0);
     let waiting = [TaskStatus::Pending, TaskStatus::Scheduled, TaskStatus::Blocked];
 
     for task in run.list_tasks(&waiting).await? {
@@ -196,8 +203,18 @@ struct Watch<'a, 'run> {
 
 impl Watch<'_, '_> {
     async fn until_over(mut self) -> Option<Stop> {
+        let mut was_failing = false;
         loop {
-            match self.look().await {
+            let look = self.look().await;
+            if let Err(error) = &look
+                && !was_failing
+            {
+                let text = format!("waiting until the task queue is available again: {error}");
+                self.run.report(Event::Note { text });
+            }
+            was_failing = look.is_err();
+
+            match look {
                 Ok(Some(stop)) => return stop,
                 Ok(None) if self.idle_looks > 0 => tokio::time::sleep(POLL_INTERVAL / 2).await,
                 Ok(None) => drop(tokio::time::timeout(POLL_INTERVAL, self.run.changed.notified()).await),

@@ -1,5 +1,6 @@
 //! What has become of a run's tasks, according to the queue and to git.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use agentcoord::core::ids::IdPrefix;
@@ -62,26 +63,27 @@ pub enum TaskState {
     Cancelled,
     /// It's waiting for other tasks.
     Blocked,
+    /// It has disappeared from the queue without landing, as when Redis restarts without its data.
+    Lost,
     /// The run ended before it.
     Unfinished,
 }
 
 impl Run {
-    pub(crate) async fn summarize(&self) -> Result<Summary> {
+    /// Accounts for the tasks that the run has now, and for the open ones that it began with.
+    pub(crate) async fn summarize(&self, adopted: Vec<Task>) -> Result<Summary> {
         let target = self.land_context().fetch_target().or_else(|_| self.find_target())?;
         let branches = self.team.checkout.git.list_refs(&branch_ref("team/"))?;
-        let mut listed = self.list_tasks(&[]).await?;
-        listed.sort_by_key(|task| task.record.seq);
 
         let mut tasks = Vec::new();
-        for task in &listed {
+        for (task, state) in self.list_states(adopted, &target).await? {
             let own = self.branch_of(&task.key);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
             let record = record_file(self, &task.key).read()?.unwrap_or_default();
 
             tasks.push(TaskSummary {
-                task: task.into(),
-                state: self.find_state(task, &target).await?,
+                task: (&task).into(),
+                state,
                 branches: names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect(),
                 worktree: record.worktree.map(|number| self.pool.root_of(number)),
             });
@@ -93,6 +95,32 @@ impl Run {
             stopped: self.stop.borrow().clone().flatten(),
             cost: *self.cost.lock(),
         })
+    }
+
+    async fn list_states(&self, mut adopted: Vec<Task>, target: &CommitId) -> Result<Vec<(Task, TaskState)>> {
+        let mut listed = self.list_tasks(&[]).await?;
+        let keys = BTreeSet::from_iter(listed.iter().map(|task| &task.key));
+        adopted.retain(|task| !task.status.is_final() && !keys.contains(&task.key));
+
+        let mut states = Vec::new();
+        for task in adopted {
+            // A list isn't a snapshot, so it doesn't prove that a task is gone.
+            match self.find_task(&task.key).await {
+                Err(error) if error.is_not_found() => {
+                    let commit = self.landed.lock().find(&self.team.checkout.git, target, &task)?;
+                    let state = commit.map_or(TaskState::Lost, |commit| TaskState::Landed { commit });
+                    states.push((task, state));
+                }
+                found => listed.push(found?),
+            }
+        }
+        for task in listed {
+            let state = self.find_state(&task, target).await?;
+            states.push((task, state));
+        }
+
+        states.sort_by_key(|(task, _)| task.record.seq);
+        Ok(states)
     }
 
     pub(crate) async fn find_state(&self, task: &Task, target: &CommitId) -> Result<TaskState> {

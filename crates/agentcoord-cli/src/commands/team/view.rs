@@ -233,6 +233,7 @@ impl Ended {
             _ if !has(is_open) => Exit::Done,
             Some(Stop::Interrupted) => self.signal.unwrap_or(Exit::Nothing),
             Some(Stop::NoAgents | Stop::Outage(_)) => Exit::Failed,
+            _ if has(|state| matches!(state, TaskState::Lost)) => Exit::Failed,
             _ if has(|state| matches!(state, TaskState::Failed { .. } | TaskState::Missing { .. })) => {
                 Exit::CheckFailed
             }
@@ -274,6 +275,7 @@ fn to_word(state: &TaskState) -> &'static str {
         TaskState::Failed { .. } => "failed",
         TaskState::Cancelled => "cancelled",
         TaskState::Blocked => "blocked",
+        TaskState::Lost => "gone from the queue",
         TaskState::Unfinished => "unfinished",
     }
 }

@@ -1,5 +1,7 @@
 //! Whatever stops a run costs no attempt and no work, and running the same command again continues it.
 
+use agentcoord_testkit::redis_server::RedisServer;
+
 use super::fixture::{landed, project, run, states, tasks};
 
 /// Does half of its work, and then has its runner sent the signal in `$TOP/signal`, if there is one.
@@ -94,6 +96,45 @@ fn git_is_the_record_of_what_is_done() {
     let script = format!("git branch --force team/plan {tip}; rm -r .git/agentcoord; team --json");
     assert_eq!(states(&run(&project, 0, &script)), "landed");
     assert_eq!(project.count_lines("turns-Once"), 1);
+}
+
+#[test]
+fn tasks_that_the_backend_loses_end_the_run_and_keep_their_work() {
+    let flush = "if [ -e T2 ] && mkdir $TOP/flushed; then redis-cli -u $SERVER flushall; fi";
+
+    for (in_agent, in_check) in [(flush, "true"), ("true", flush)] {
+        let redis = RedisServer::start();
+        let items = ["T1", "T2 (depends on T1)", "T3 (depends on T2)"];
+        let project = project(&items, &format!("echo $turn >> $task; {in_agent}"))
+            .with_check(in_check)
+            .with_variable("SERVER", &redis.url())
+            .with_variable("AGENTCOORD_REDIS_URL", &redis.url())
+            .with_variable("AGENTCOORD_BACKEND", "redis");
+
+        let first = states(&run(&project, 1, "team --json"));
+        assert!(first.starts_with("landed ") && first.ends_with(" lost"), "{first}");
+
+        assert_eq!(states(&run(&project, 0, "team --json")), "landed landed landed");
+        assert_eq!(project.sh("repo", "git show team/plan:T2 | head -1"), "1");
+        assert_eq!(project.count_lines("turns-T1"), 1);
+    }
+}
+
+#[test]
+fn run_says_that_it_is_waiting_for_the_backend() {
+    let redis = RedisServer::start();
+    let agent = format!(
+        "if [ $turn = 1 ]; then kill -STOP {0}; until grep -q 'waiting until' $TOP/said; do sleep 0.1; done; fi
+        kill -CONT {0}; touch work",
+        redis.pid()
+    );
+    let project = project(&["Once"], &agent)
+        .with_variable("AGENTCOORD_REDIS_URL", &redis.url())
+        .with_variable("AGENTCOORD_BACKEND", "redis");
+
+    run(&project, 0, "team > ../said 2>&1");
+
+    assert_eq!(landed(&project), "work");
 }
 
 #[test]
