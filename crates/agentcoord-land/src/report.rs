@@ -209,7 +209,8 @@ pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
                 "  if that finishes the task: `agentcoord tasks done {key}`"
             )]);
         }
-        _ if submission.is_blameless() => "Once that's repaired, here or on another branch, queue it again",
+        _ if submission.has_broken_target() => "Once that's repaired, here or on another branch, queue it again",
+        _ if submission.is_blameless() => "Once the reviewer is working, queue it again",
         // An amended commit would leave the branches on top of it with the broken version.
         (State::Failed(Failure::CheckFailed(_)), _) => "Fix it in a new commit, then queue it again",
         (State::Failed(Failure::Conflict(_)), _) => {

@@ -501,12 +501,13 @@ impl Render for View {
                 }
                 self.show_auto_merged(page);
                 page.line(format!("Full output: {}", output.display()));
-                if self.steps.is_empty() && (*target_fails || *review == Some(ReviewFailure::NoVerdict)) {
-                    page.line(format!(
-                        "Once that's repaired, here or on another branch, run `{retry}` again."
-                    ));
-                } else if self.steps.is_empty() {
-                    page.line(format!("Fix it, commit, and run `{retry}` again."));
+                if self.steps.is_empty() {
+                    let first = match review {
+                        _ if *target_fails => "Once that's repaired, here or on another branch,",
+                        Some(ReviewFailure::NoVerdict) => "Once the reviewer is working,",
+                        _ => "Fix it, commit, and",
+                    };
+                    page.line(format!("{first} run `{retry}` again."));
                 }
             }
             Status::Cancelled { .. } => page.line(format!("cancelled: {branch} didn't land, and is unchanged")),

@@ -77,7 +77,7 @@ fn missing_verdict_is_blamed_on_neither_the_check_nor_the_branch() {
 
     let failed = project.expect("ann", 8, "change a a; land");
 
-    failed.assert_mentions(&["Once that's repaired"]);
+    failed.assert_mentions(&["Once the reviewer is working"]);
     assert!(project.sh("ann", "agentcoord queue").contains("no verdict"));
 }
 

@@ -172,6 +172,21 @@ fn staged_work_stays_with_its_branch_even_if_that_moves() {
 }
 
 #[test]
+fn staged_work_that_conflicts_with_its_moved_branch_is_kept_in_a_ref() {
+    let project = Project::new("git branch other; git switch -qc ann; put f staged; git add f; put f unstaged");
+    project.sh("repo", "agentcoord switch other; change f theirs; git branch -f ann");
+
+    let error = project.sh("repo", "! agentcoord switch ann 2>&1");
+
+    let name = project.sh("repo", "git for-each-ref --format='%(refname)' refs/agentcoord");
+    assert!(error.contains(&name), "{error}");
+    assert_eq!(
+        project.sh("repo", &format!("git show {name}^2:f {name}:f")),
+        "staged\nunstaged"
+    );
+}
+
+#[test]
 fn reset_branch_with_changes_to_the_same_files_has_to_say_what_they_are() {
     for (flag, log, expected) in [
         ("--task $ONE", "start, second", "completed claimed pending"),
