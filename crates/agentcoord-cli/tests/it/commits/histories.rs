@@ -30,7 +30,7 @@ fn commit_is_the_agents_own_work_or_names_the_difference() {
     let count = number("AGENTCOORD_TEST_SEEDS").or(first.map(|_| 1));
     let first = first.unwrap_or(0);
 
-    for seed in first..first + count.unwrap_or(size::pick(2, 60)) {
+    for seed in first..first + count.unwrap_or(size::pick(1, 60)) {
         let mut story = Story::new(seed);
         let result = catch_unwind(AssertUnwindSafe(|| story.run()));
         assert!(

@@ -56,7 +56,7 @@ fn run_histories(focus: Focus) {
         return;
     }
 
-    let share = size::pick(2, 30);
+    let share = size::pick(1, 30);
     let is_varied = |tally: &Tally| {
         let has_kills = tally.kills > 0 || focus != Focus::Kills;
         tally.landings > 0 && tally.conflicts > 0 && tally.failed_checks > 0 && has_kills

@@ -7,6 +7,7 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::failpoint;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
+use agentcoord_testkit::size;
 use futures_util::StreamExt;
 
 use super::process::{Fault, FaultKind, READY};
@@ -98,6 +99,15 @@ const MODE_ROW: [Case; 4] = [
     at("mode/row", 1, "failback/opened", true),
 ];
 
+/// Returns all the cases at full size, and otherwise the first one for each failpoint.
+fn select_cases(cases: &[Case]) -> Vec<Case> {
+    let mut cases = cases.to_vec();
+    if !size::is_full() {
+        cases.dedup_by_key(|case| case.failpoint);
+    }
+    cases
+}
+
 /// Runs the cases concurrently, since they mostly wait. A failure names its case.
 pub(super) async fn run_cases<C: Debug + Clone, F: Future<Output = ()> + Send + 'static>(
     cases: impl IntoIterator<Item = C>,
@@ -126,17 +136,17 @@ fn every_failpoint_has_a_case() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workspace_survives_a_kill_during_a_request() {
-    run_cases(REQUESTS, crash_while_working).await;
+    run_cases(select_cases(&REQUESTS), crash_while_working).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workspace_survives_a_kill_during_replication() {
-    run_cases(REPLICA, crash_while_working).await;
+    run_cases(select_cases(&REPLICA), crash_while_working).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workspace_survives_a_kill_during_a_failover() {
-    run_cases(FAILOVER, crash_during_failover).await;
+    run_cases(select_cases(&FAILOVER), crash_during_failover).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -159,7 +159,6 @@ impl Worker {
             self.create_task(NewTask::titled(title)).await;
         }
 
-        let mut interval = tokio::time::interval(ROUND_INTERVAL);
         for round in 0.. {
             if self.config.dir.join("stop").exists() {
                 break;
@@ -170,7 +169,7 @@ impl Worker {
                 .await;
             let shared = self.lock(LockPath::parse("shared/x").unwrap()).await;
             self.release(shared, "shared/x").await;
-            interval.tick().await;
+            tokio::time::sleep(ROUND_INTERVAL).await;
         }
 
         claimed.complete(()).await.unwrap();
