@@ -15,12 +15,9 @@ pub(crate) fn clippy() -> Result<()> {
     command::run(&mut clippy_command(&["--workspace", "--all-targets"])?)?;
     // `--all-targets` leaves out the test targets that `cargo test` doesn't run by default.
     command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)?;
-    // This is how `cargo demo` builds the CLI.
-    command::run(&mut clippy_command(&[
-        "--package",
-        "agentcoord-cli",
-        "--no-default-features",
-    ])?)
+    // `cargo demo` turns the CLI's features off. With the examples selected, its dependencies aren't checked again.
+    let minimal = ["--workspace", "--no-default-features", "--bins", "--examples"];
+    command::run(&mut clippy_command(&minimal)?)
 }
 
 /// Returns a clippy command that fails on any warning.

@@ -1,6 +1,6 @@
 //! Runs the Rust tests.
 //!
-//! Every command here selects the whole workspace. Cargo unifies features across the selected packages, so selecting
+//! Every test command selects the whole workspace. Cargo unifies features across the selected packages, so selecting
 //! fewer would rebuild most dependencies.
 
 use std::process::Command;
@@ -49,6 +49,11 @@ pub(crate) fn on_all_servers() -> Result<()> {
 /// Runs the tests that need root or user namespaces.
 pub(crate) fn privileged() -> Result<()> {
     with_arguments(&["--test", "privileged"])
+}
+
+/// Runs the README's first command, which has a build of its own.
+pub(crate) fn demo() -> Result<()> {
+    command::run(&mut command::cargo(&["demo"]))
 }
 
 /// Runs `cargo test` with the caller's arguments.

@@ -81,5 +81,6 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "python-versions", versions::test).after(versions::prepare),
     Stage::new(Tier::Full, "frameworks", || FRAMEWORKS.test(Install::Wheel, &[])).after(|| FRAMEWORKS.prepare()),
     Stage::new(Tier::Full, "agents", agents::meet).after(|| agents::prepare(Which::Fast)),
+    Stage::new(Tier::Full, "demo", test::demo),
     Stage::new(Tier::Full, "packages", dist::check).after(dist::prepare),
 ];
