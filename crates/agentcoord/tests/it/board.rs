@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::CoordinationClient;
 use agentcoord::core::store::Backend;
+use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::StreamExt;
@@ -151,7 +151,11 @@ async fn many_questions_take_as_many_round_trips_as_one() {
     let proxy = FaultProxy::start(server.port());
     let env = TestEnv::with_redis_at(&server.url());
     let agent = env.session("agent").await.unwrap();
-    let reader = env.session("reader").redis_url(proxy.url()).await.unwrap();
+
+    // A session's heartbeats would be counted too. A one-shot connection sends nothing in the background.
+    let mut config = env.config();
+    config.redis_url = Some(proxy.url());
+    let reader = Connection::open(config, ProcessLifetime::OneShot).await.unwrap();
     let store = reader.store().await.unwrap();
     proxy.answer_in_rounds();
 

@@ -41,10 +41,12 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
             sessions.push(env.session(&format!("agent-{number}")).await.unwrap());
         }
 
-        // Each session waits, is woken up, and has its lock released in the background.
-        let locks = sessions
-            .iter()
-            .map(async |session| session.lock_file("a").wait(TEST_TIMEOUT).await.map(drop));
+        // Nearly every session waits, is woken up, and has its lock released in the background. They use several
+        // files, because a single queue takes quadratic time.
+        let locks = sessions.iter().enumerate().map(async |(number, session)| {
+            let path = format!("file-{}", number % 25);
+            session.lock_file(path).wait(TEST_TIMEOUT).await.map(drop)
+        });
         try_join_all(locks).await.unwrap();
 
         #[cfg(target_os = "linux")]
