@@ -18,8 +18,8 @@ const MAX_SEATS: u16 = 64;
 #[command(
     after_help = "Each task gets its own worktree. Its work is committed, checked and landed on a branch named after \
         the plan, and conflicts and failed checks go back to the agent. Run the same command again to continue.\n\n\
-        The exit code is 0 if every task is done, 8 if one has failed, and 6 if work is left, such as a task that's \
-        waiting for an answer."
+        The exit code is 0 if every task is done or cancelled, 8 if one has failed, 1 if the run can't continue, and \
+        6 if work is left, such as a task that's waiting for an answer."
 )]
 pub(crate) struct Args {
     /// A plan, in any format that `tasks import` reads [default: the tasks that are in the queue]
