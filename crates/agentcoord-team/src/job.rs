@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord::core::time::WallMs;
 use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_ref};
@@ -27,7 +27,7 @@ pub(crate) const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Record {
-    /// The task's title and when it was created. If both differ, another task has been given the same ID.
+    /// The task's mark and when it was created. If both differ, another task has been given the same ID.
     origin: Option<(String, WallMs)>,
     /// The files as the setup left them, before any agent had started.
     pub(crate) untouched: Option<TreeId>,
@@ -51,9 +51,10 @@ pub(crate) struct Record {
 
 impl Record {
     /// Reads a task's record. What a pruned task has left under the same ID is moved to a spare branch.
-    fn read_for(run: &Run, task: &Task) -> Result<Self> {
+    fn read_for(run: &Run, detail: &TaskDetail) -> Result<Self> {
+        let task = &detail.task;
         let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
-        let is_another = |(title, at): &(String, WallMs)| *title != task.title && *at != task.created_at;
+        let is_another = |(mark, at): &(String, WallMs)| *mark != mark_of(detail) && *at != task.created_at;
 
         if record.origin.as_ref().is_some_and(is_another) {
             let (git, branch) = (&run.team.checkout.git, run.branch_of(&task.key));
@@ -63,8 +64,21 @@ impl Record {
             }
             record = Self::default();
         }
-        record.origin = Some((task.title.clone(), task.created_at));
         Ok(record)
+    }
+
+    /// Returns whether the work was done for what the task says now.
+    pub(crate) fn is_for(&self, detail: &TaskDetail) -> bool {
+        self.origin.as_ref().is_some_and(|(mark, _)| *mark == mark_of(detail))
+    }
+
+    /// If the task has been edited, an agent has to read it again, even if the work was ready to land.
+    fn assign_to(&mut self, detail: &TaskDetail) {
+        if !self.is_for(detail) {
+            self.summary = None;
+            self.session = None;
+        }
+        self.origin = Some((mark_of(detail), detail.task.created_at));
     }
 
     /// Otherwise the work only has to be landed.
@@ -102,18 +116,20 @@ impl<'a> Job<'a> {
     /// Gives a task a worktree with its dependencies, on its branch if it has one and otherwise at `target`.
     pub(crate) async fn start(
         run: &'a Run,
-        task: &Task,
+        detail: &TaskDetail,
         target: &CommitId,
         room: Option<SemaphorePermit<'a>>,
     ) -> Result<Self> {
         // Parking it has failed before, so the work is still there.
-        if let Some(job) = Self::take_over(run, task)? {
+        if let Some(mut job) = Self::take_over(run, detail)? {
+            job.record.assign_to(detail);
             return Ok(job);
         }
-        let record = Record::read_for(run, task)?;
+        let mut record = Record::read_for(run, detail)?;
+        record.assign_to(detail);
 
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
-        let mut job = Self::new(run, task, record, (number, worktree), room);
+        let mut job = Self::new(run, detail, record, (number, worktree), room);
         if let Err(error) = job.fill(target).await {
             run.pool.give_back(number, false);
             return Err(error);
@@ -123,7 +139,8 @@ impl<'a> Job<'a> {
     }
 
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.
-    pub(crate) fn take_over(run: &'a Run, task: &Task) -> Result<Option<Self>> {
+    pub(crate) fn take_over(run: &'a Run, detail: &TaskDetail) -> Result<Option<Self>> {
+        let task = &detail.task;
         let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
         if let Some(process) = record.process.take() {
             kill(&process);
@@ -140,20 +157,21 @@ impl<'a> Job<'a> {
 
         // Only a git that was killed can have left this.
         drop(std::fs::remove_file(worktree.git_dir.join("index.lock")));
-        Ok(Some(Self::new(run, task, record, (number, worktree), None)))
+        Ok(Some(Self::new(run, detail, record, (number, worktree), None)))
     }
 
     fn new(
         run: &'a Run,
-        task: &Task,
+        detail: &TaskDetail,
         record: Record,
         (number, worktree): (usize, Checkout),
         room: Option<SemaphorePermit<'a>>,
     ) -> Self {
+        let task = &detail.task;
         run.add_job(&task.key);
         Self {
             run,
-            mark: mark_of(task),
+            mark: mark_of(detail),
             task: task.into(),
             branch: run.branch_of(&task.key),
             variables: Vec::new(),

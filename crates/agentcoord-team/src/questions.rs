@@ -41,20 +41,24 @@ pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
 pub(crate) async fn ask(run: &Run, task: &TaskName, question: &str) -> Result<String> {
     let client = run.open_own_session().await?;
-    let thread = client.post_thread(format!("About {}", shorten(&task.title, 32)), question);
+    let thread = client.post_thread(name_thread(&task.title), question);
 
     let posted = thread.to("human:anyone").tag(QUESTION_TAG).link(&task.id).await?;
     client.close().await?;
     Ok(posted.thread)
 }
 
+fn name_thread(task_title: &str) -> String {
+    format!("About {}", shorten(task_title, 32))
+}
+
 /// Lists a task's questions, oldest first.
-pub(crate) async fn list_questions(run: &Run, key: &str) -> Result<Vec<Question>> {
+pub(crate) async fn list_questions(run: &Run, task: &Task) -> Result<Vec<Question>> {
     let store = run.connection.store().await?;
     let mut filter = ThreadFilter {
         statuses: ThreadStatus::ALL.to_vec(),
         tag: Some(QUESTION_TAG.to_owned()),
-        link: Some(key.to_owned()),
+        link: Some(task.key.clone()),
         ..ThreadFilter::default()
     };
 
@@ -67,6 +71,8 @@ pub(crate) async fn list_questions(run: &Run, key: &str) -> Result<Vec<Question>
             break;
         }
     }
+    // A pruned task may have had the same ID.
+    threads.retain(|thread| thread.posted_at >= task.created_at || thread.title == name_thread(&task.title));
     threads.sort_by_key(|thread| thread.record.seq);
 
     let mut questions = Vec::new();
@@ -93,7 +99,7 @@ pub(crate) async fn wake_answered(run: &Run, client: &CoordinationClient) -> Res
     let scheduled = run.list_tasks(&[TaskStatus::Scheduled]).await?;
 
     for task in scheduled.into_iter().filter(is_waiting_for_answer) {
-        let questions = list_questions(run, &task.key).await?;
+        let questions = list_questions(run, &task).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             continue;
         }

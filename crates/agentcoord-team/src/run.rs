@@ -8,7 +8,9 @@ use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
 use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskFilter, TaskStatus};
+use agentcoord::core::task::{
+    CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskFilter, TaskStatus,
+};
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{Connection, CoordinationClient, audit};
 use agentcoord_caller::Invocation;
@@ -185,6 +187,11 @@ impl Run {
     pub(crate) async fn find_task(&self, key: &str) -> Result<Task> {
         let store = self.connection.store().await?;
         Ok(store.tasks().find(&IdPrefix::parse("task", key)?).await?)
+    }
+
+    pub(crate) async fn show_task(&self, key: &str) -> Result<TaskDetail> {
+        let store = self.connection.store().await?;
+        Ok(store.tasks().show(&IdPrefix::parse("task", key)?).await?)
     }
 
     /// Lists the run's tasks that have one of these statuses, or else all of them.

@@ -8,10 +8,11 @@ use std::time::Duration;
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
-use agentcoord::core::task::{Task, TaskStatus, WakeTask};
+use agentcoord::core::task::{Task, TaskDetail, TaskStatus, WakeTask};
 use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_git::branch_ref;
-use agentcoord_land::{Seen, is_target_tag};
+use agentcoord_land::{Seen, Withdrawal, is_target_tag};
+use agentcoord_util::state_file;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
@@ -52,7 +53,7 @@ pub fn run(
 
     let mut adopted = Vec::new();
     for id in task_ids {
-        adopted.push(runtime.block_on(run.find_task(id))?);
+        adopted.push(runtime.block_on(run.show_task(id))?);
     }
 
     let started = std::thread::scope(|scope| {
@@ -77,7 +78,7 @@ async fn lead<'scope, 'run>(
     run: &'run Run,
     crews: &'scope [Crew<'run>],
     scope: &'scope Scope<'scope, '_>,
-    tasks: &[Task],
+    tasks: &[TaskDetail],
     interrupted: impl Future<Output = ()>,
 ) -> Result<Option<Stop>> {
     let client = run.open_own_session().await?;
@@ -120,10 +121,10 @@ async fn lead<'scope, 'run>(
 }
 
 /// Gives the tasks the run's tags, and makes sure that the target has the work of those that are completed.
-async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[Task]) -> Result<()> {
+async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail]) -> Result<()> {
     let (tags, target) = (run.team.tags(), run.find_target()?);
 
-    for task in tasks {
+    for TaskDetail { task, .. } in tasks {
         if let TaskState::Missing { commit } = run.find_state(task, &target).await? {
             let (task, branch) = (task.key.clone(), run.team.target.clone());
             return Err(TeamError::LandingMissing { task, branch, commit });
@@ -141,8 +142,8 @@ async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[Task]) -> 
 }
 
 /// Takes the plan's tag off the open tasks whose items have been deleted from it.
-async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: &[Task]) -> Result<()> {
-    let listed = BTreeSet::from_iter(tasks.iter().map(|task| &task.key));
+async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail]) -> Result<()> {
+    let listed = BTreeSet::from_iter(tasks.iter().map(|detail| &detail.task.key));
     let own_tag = run.team.tags().swap_remove(0);
     let waiting = [TaskStatus::Pending, TaskStatus::Scheduled, TaskStatus::Blocked];
 
@@ -169,13 +170,15 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
 
     let mut tasks = run.list_tasks(&[]).await?;
     tasks.retain(|task| record_file(run, &task.key).path().exists());
+    report_orphaned_work(run, &tasks)?;
 
     for task in tasks {
         // Whatever it was snoozed for may be over. This fails if its time has just come.
         if task.status == TaskStatus::Scheduled && !is_waiting_for_answer(&task) {
             drop(client.run(WakeTask { key: task.key.clone() }).await);
         }
-        let Some(job) = Job::take_over(run, &task)? else {
+        let detail = run.show_task(&task.key).await?;
+        let Some(job) = Job::take_over(run, &detail)? else {
             continue;
         };
 
@@ -183,11 +186,30 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
             .iter()
             .rfind(|one| one.is_for(&task.key) && one.root == job.worktree.root);
         match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
-            Some(submission) => landings.push((job, submission.id.clone())),
+            Some(submission) if job.record.is_for(&detail) => landings.push((job, submission.id.clone())),
+            Some(outdated) => {
+                job.land_context().withdraw(&outdated.id, Withdrawal::Cancelled).await?;
+                job.put_back(Release::PutBack).await;
+            }
             None => job.put_back(Release::PutBack).await,
         }
     }
     Ok(landings)
+}
+
+/// Names the branches that earlier runs have left for tasks other than these.
+fn report_orphaned_work(run: &Run, tasks: &[Task]) -> Result<()> {
+    let files = state_file::list(&run.team.job_dir());
+    let keys = files.iter().filter_map(|file| file.file_stem()?.to_str());
+
+    for key in keys.filter(|key| tasks.iter().all(|task| task.key != *key)) {
+        let branch = run.branch_of(key);
+        if run.team.checkout.git.find_commit(&branch_ref(&branch))?.is_some() {
+            let text = format!("{branch} has unfinished work for a task that isn't part of this run");
+            run.report(Event::Note { text });
+        }
+    }
+    Ok(())
 }
 
 /// Looks after the tasks that no seat has.

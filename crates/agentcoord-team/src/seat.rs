@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{DelegateTask, Task};
+use agentcoord::core::task::{DelegateTask, TaskDetail};
 use serde_json::json;
 use tokio::sync::SemaphorePermit;
 
@@ -54,22 +54,22 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         }
     }
 
-    async fn claim(&self) -> (Task, Option<SemaphorePermit<'run>>) {
+    async fn claim(&self) -> (TaskDetail, Option<SemaphorePermit<'run>>) {
         loop {
             self.crew.wait_until_available().await;
             let room = self.run.pool.reserve().await;
 
             let tag = self.run.team.tags().swap_remove(0);
             match self.client.claim_task(tag.as_str()).wait(Duration::MAX).await {
-                Ok(Some(task)) => return (task.detail().task.clone(), room),
+                Ok(Some(task)) => return (task.detail().clone(), room),
                 Ok(None) => {}
                 Err(error) => pause_after(&error.into()).await,
             }
         }
     }
 
-    async fn start(&self, (task, room): (Task, Option<SemaphorePermit<'run>>)) -> Option<Job<'run>> {
-        let release = match self.try_start(&task, room).await {
+    async fn start(&self, (detail, room): (TaskDetail, Option<SemaphorePermit<'run>>)) -> Option<Job<'run>> {
+        let release = match self.try_start(&detail, room).await {
             Ok(Ok(job)) => return Some(job),
             Ok(Err(release)) => release,
             Err(error) if error.is_temporary() => Release::Snooze(RETRY_DELAY, error.to_string()),
@@ -79,13 +79,18 @@ impl<'scope, 'run> Seat<'scope, 'run> {
                 Release::PutBack
             }
         };
-        self.run.release(&(&task).into(), release).await;
+        self.run.release(&(&detail.task).into(), release).await;
         None
     }
 
     /// Returns how to end the claim instead, if there's nothing for an agent to do.
-    async fn try_start(&self, task: &Task, room: Option<SemaphorePermit<'run>>) -> Result<Result<Job<'run>, Release>> {
+    async fn try_start(
+        &self,
+        detail: &TaskDetail,
+        room: Option<SemaphorePermit<'run>>,
+    ) -> Result<Result<Job<'run>, Release>> {
         let run = self.run;
+        let task = &detail.task;
         // The claim has ended behind the back of the job that had it, which still has to park its work.
         if run.has_job(&task.key) {
             return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
@@ -93,22 +98,25 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let target = run.land_context().fetch_target()?;
 
         // Its task may have been pruned and imported again, or the backend may have lost its completion.
-        let landed = run.landed.lock().find(&run.team.checkout.git, &target, task)?;
+        let landed = run.landed.lock().find(&run.team.checkout.git, &target, detail)?;
         if let Some(commit) = landed {
             run.complete(&task.key, json!({"commit": commit})).await?;
-            let (task, commit, seconds) = (task.into(), commit.to_string(), 0);
-            run.report(Event::Landed { task, commit, seconds });
+            let reason = format!("it has already landed, as {}", commit.short());
+            run.report(Event::Unchanged {
+                task: task.into(),
+                reason,
+            });
             return Ok(Err(Release::PutBack));
         }
 
-        let questions = list_questions(run, &task.key).await?;
+        let questions = list_questions(run, task).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             return Ok(Err(until_answered()));
         }
         if !self.crew.is_available() {
             return Ok(Err(Release::PutBack));
         }
-        Job::start(run, task, &target, room).await.map(Ok)
+        Job::start(run, detail, &target, room).await.map(Ok)
     }
 
     async fn work(&self, job: &mut Job<'run>) -> Result<Next> {

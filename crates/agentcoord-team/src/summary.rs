@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
-use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::task::{Task, TaskDetail, TaskStatus};
 use agentcoord_git::{CommitId, branch_ref};
 use serde::Serialize;
 use serde_json::Value;
@@ -71,7 +69,7 @@ pub enum TaskState {
 
 impl Run {
     /// Accounts for the tasks that the run has now, and for the open ones that it began with.
-    pub(crate) async fn summarize(&self, adopted: Vec<Task>) -> Result<Summary> {
+    pub(crate) async fn summarize(&self, adopted: Vec<TaskDetail>) -> Result<Summary> {
         let target = self.land_context().fetch_target().or_else(|_| self.find_target())?;
         let branches = self.team.checkout.git.list_refs(&branch_ref("team/"))?;
 
@@ -97,19 +95,19 @@ impl Run {
         })
     }
 
-    async fn list_states(&self, mut adopted: Vec<Task>, target: &CommitId) -> Result<Vec<(Task, TaskState)>> {
+    async fn list_states(&self, mut adopted: Vec<TaskDetail>, target: &CommitId) -> Result<Vec<(Task, TaskState)>> {
         let mut listed = self.list_tasks(&[]).await?;
         let keys = BTreeSet::from_iter(listed.iter().map(|task| &task.key));
-        adopted.retain(|task| !task.status.is_final() && !keys.contains(&task.key));
+        adopted.retain(|TaskDetail { task, .. }| !task.status.is_final() && !keys.contains(&task.key));
 
         let mut states = Vec::new();
-        for task in adopted {
+        for detail in adopted {
             // A list isn't a snapshot, so it doesn't prove that a task is gone.
-            match self.find_task(&task.key).await {
+            match self.find_task(&detail.task.key).await {
                 Err(error) if error.is_not_found() => {
-                    let commit = self.landed.lock().find(&self.team.checkout.git, target, &task)?;
+                    let commit = self.landed.lock().find(&self.team.checkout.git, target, &detail)?;
                     let state = commit.map_or(TaskState::Lost, |commit| TaskState::Landed { commit });
-                    states.push((task, state));
+                    states.push((detail.task, state));
                 }
                 found => listed.push(found?),
             }
@@ -131,7 +129,7 @@ impl Run {
             },
             TaskStatus::Cancelled => TaskState::Cancelled,
             TaskStatus::Blocked => TaskState::Blocked,
-            _ if is_waiting_for_answer(task) => match list_questions(self, &task.key).await?.pop() {
+            _ if is_waiting_for_answer(task) => match list_questions(self, task).await?.pop() {
                 Some(question) if question.answer.is_none() => TaskState::Asking {
                     question: question.text,
                     thread: question.thread,
@@ -144,13 +142,12 @@ impl Run {
 
     async fn find_landing(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
         let git = &self.team.checkout.git;
-        if let Some(commit) = self.landed.lock().find(git, target, task)? {
+        let detail = self.show_task(&task.key).await?;
+        if let Some(commit) = self.landed.lock().find(git, target, &detail)? {
             return Ok(TaskState::Landed { commit });
         }
 
         // An agent that was started by hand adds no trailer.
-        let store = self.connection.store().await?;
-        let detail = store.tasks().show(&IdPrefix::parse("task", &task.key)?).await?;
         let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
 
         Ok(match serde_json::from_value::<CommitId>(result["commit"].clone()) {

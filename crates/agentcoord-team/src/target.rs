@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use agentcoord::core::op::sha256;
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord_git::{CommitId, Git, Interrupt, branch_ref};
 use agentcoord_land::{Delivery, LandContext, target_of};
 
@@ -43,9 +43,15 @@ fn to_name(text: &str) -> String {
         .to_owned()
 }
 
-/// Identifies a task in a trailer. Its ID isn't enough: once a plan's tasks are pruned, new items get the same IDs.
-pub(crate) fn mark_of(task: &Task) -> String {
-    format!("{} {}", task.record.id, &sha256(task.title.as_bytes())[..8])
+/// Identifies a task and what it asks for. Its ID isn't enough: once a plan's tasks are pruned, new items get the same
+/// IDs. Titles repeat too, but a description ends with the item's section.
+pub(crate) fn mark_of(detail: &TaskDetail) -> String {
+    let text = format!(
+        "{}\n{}",
+        detail.task.title,
+        detail.description.as_deref().unwrap_or_default()
+    );
+    format!("{} {}", detail.task.record.id, &sha256(text.as_bytes())[..8])
 }
 
 /// Creates the target from main, here and on the remote, unless it exists.
@@ -94,7 +100,7 @@ pub(crate) struct LandedTasks {
 
 impl LandedTasks {
     /// Finds the commit with which a task has landed, given where the target is.
-    pub(crate) fn find(&mut self, git: &Git, target: &CommitId, task: &Task) -> Result<Option<CommitId>> {
+    pub(crate) fn find(&mut self, git: &Git, target: &CommitId, task: &TaskDetail) -> Result<Option<CommitId>> {
         if self.scanned.as_ref() != Some(target) {
             self.scan(git, target)?;
         }

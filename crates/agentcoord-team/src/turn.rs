@@ -5,9 +5,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::Heartbeat;
-use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
 use agentcoord::outcome::{self, AgentTurn, Outcome};
 use agentcoord::settings::keys::LAND_ONTO;
@@ -135,8 +133,7 @@ impl Turn<'_, '_> {
 
     async fn run_agent(&self, job: &mut Job<'_>, resumed: Option<&Session>) -> Result<Finished> {
         let (run, agent) = (self.run, &self.crew.agent);
-        let store = run.connection.store().await?;
-        let detail = store.tasks().show(&IdPrefix::parse("task", &job.task.id)?).await?;
+        let detail = run.show_task(&job.task.id).await?;
         let prompt = self.write_prompt(job, &detail, resumed.is_some()).await?;
 
         // A session of its own keeps it from ending the claim, and releases its locks when it exits.
@@ -217,7 +214,7 @@ impl Turn<'_, '_> {
 
     async fn write_prompt(&self, job: &Job<'_>, detail: &TaskDetail, is_resumed: bool) -> Result<String> {
         let run = self.run;
-        let questions = list_questions(run, &job.task.id).await?.into_iter();
+        let questions = list_questions(run, &detail.task).await?.into_iter();
         let news = News {
             answers: questions
                 .filter_map(|question| Some((question.text, question.answer?)))

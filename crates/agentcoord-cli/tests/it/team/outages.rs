@@ -8,6 +8,11 @@ use super::fixture::{landed, project, run, states, tasks};
 const INTERRUPTING: &str = r#"echo $turn >> work
     if [ -s $TOP/signal ]; then signal=$(cat $TOP/signal); echo $$ > $TOP/pid; kill -$signal $PPID; sleep 600; fi"#;
 
+const FORGET_TASKS: &str =
+    "open=$(agentcoord tasks -o id --status pending --status scheduled --status claimed --status in_progress)
+    for id in $open; do agentcoord tasks cancel $id; done
+    agentcoord store prune --older-than 0s";
+
 #[test]
 fn limit_pauses_an_agent_and_a_missing_login_ends_the_run() {
     let agent = "echo $turn >> work; case $turn in 1 | 2 | 3 | 4) exit 75;; 5) exit 77;; esac";
@@ -148,6 +153,42 @@ fn new_item_inherits_nothing_from_a_pruned_task_with_its_id() {
     run(&project, 0, script).assert_mentions(&["-spare"]);
 
     assert_eq!(landed(&project), "First Fourth Third");
+}
+
+#[test]
+fn task_is_only_done_once_an_agent_has_worked_on_its_current_text() {
+    let agent = r#"echo $PPID > $TOP/runner; echo "$AGENTCOORD_TASK" | grep -o 'Use [a-z]*ish' > color"#;
+
+    for (in_check, exit, between_runs) in [
+        ("true", 0, FORGET_TASKS),
+        ("touch $TOP/outage", 1, FORGET_TASKS),
+        ("touch $TOP/outage", 1, "true"),
+        ("kill -9 $(cat $TOP/runner); false", 137, FORGET_TASKS),
+    ] {
+        let check = format!("if [ -e color ] && mkdir $TOP/once; then {in_check}; fi && test ! -e $TOP/outage");
+        let project = project(&["Paint\n\n  Use reddish"], agent).with_check(&check);
+        run(&project, exit, "team || exit $?");
+
+        let edit = "put PLAN.md '- [ ] Paint' '' '  Use bluish'";
+        run(&project, 0, &format!("rm -f ../outage; {between_runs}; {edit}; team"));
+
+        let color = project.sh("repo", "git show team/plan:color");
+        assert_eq!(color, "Use bluish", "{in_check}; {between_runs}");
+    }
+}
+
+#[test]
+fn pruned_tasks_leave_no_questions_behind_and_their_work_is_named() {
+    let project = project(
+        &["One", "Two"],
+        "touch $task; [ $task = New ] || echo 'QUESTION: which?'",
+    );
+    run(&project, 6, "team");
+
+    let script = format!("{FORGET_TASKS}; put PLAN.md '- [ ] New'; team");
+    run(&project, 0, &script).assert_mentions(&["-spare", "has unfinished work"]);
+
+    assert_eq!(landed(&project), "New");
 }
 
 #[test]
