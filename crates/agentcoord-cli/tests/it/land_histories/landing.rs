@@ -73,8 +73,15 @@ impl<'a> Landing<'a> {
             .person
             .run(&["branch", "--force", "bookmark", &world.agents[plan.agents[0]].branch]);
 
+        // Deleting a file undoes the landing that added it, which an agent has to announce.
+        let mut args = Vec::from_iter(plan.squash.then_some("--squash"));
+        let mut changes = plan.agents.iter().flat_map(|agent| &world.agents[*agent].pending);
+        if changes.any(Change::deletes_file) {
+            args.push("--allow-revert");
+        }
+
         Self {
-            args: if plan.squash { vec!["--squash"] } else { Vec::new() },
+            args,
             tips: Tips::read(world),
             person_before: Snapshot::take(&world.person),
             agents_before: world
@@ -118,6 +125,9 @@ impl<'a> Landing<'a> {
 
         self.tally.kills += usize::from(self.world.sandbox.has_killed());
         self.world.sandbox.disarm_kill();
+        if self.world.sandbox.take_ended_merge() {
+            self.person_before.operation = None;
+        }
 
         require(self.world.person.resolve("bookmark") == bookmark, || {
             "an unrelated branch was moved".to_owned()

@@ -40,6 +40,13 @@ pub(super) struct Change {
     pub(super) updates: Vec<Update>,
 }
 
+impl Change {
+    pub(super) fn deletes_file(&self) -> bool {
+        let is_deletion = |update: &Update| matches!(update.key, Key::Content(_)) && update.after.is_none();
+        self.updates.iter().any(is_deletion)
+    }
+}
+
 pub(super) fn is_list(path: &OsStr) -> bool {
     LISTS.iter().any(|list| path == *list)
 }

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::mpsc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -16,6 +16,7 @@ use super::git::Repo;
 
 /// Far longer than any landing takes. It only turns a hang into a failure with a seed.
 const MAX_WAIT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 const SETUP: &str = "mkdir -p deps && cp deps.lock deps/installed";
 
@@ -180,7 +181,15 @@ impl Sandbox {
         let (sender, receiver) = mpsc::channel();
         std::thread::spawn(move || sender.send(child.wait().unwrap()));
 
-        let exit = match receiver.recv_timeout(2 * MAX_WAIT).map(|status| status.code()) {
+        let started = Instant::now();
+        let status = loop {
+            match receiver.recv_timeout(POLL_INTERVAL) {
+                Err(_) if started.elapsed() < 2 * MAX_WAIT => self.end_blocking_merge(&fs::read(&log_path).unwrap()),
+                status => break status,
+            }
+        };
+
+        let exit = match status.map(|status| status.code()) {
             Ok(Some(0)) if is_background => Exit::Waiting,
             Ok(Some(0)) => Exit::Landed,
             Ok(Some(5)) => Exit::Refused,
@@ -202,6 +211,28 @@ impl Sandbox {
             self.record(&format!("  {agent}: land {args:?} -> {exit:?}\n      | {output}"));
         }
         exit
+    }
+
+    /// Has the person give up their merge, once `land` says that it's waiting for that.
+    fn end_blocking_merge(&self, output: &[u8]) {
+        let person = self.repo("person");
+        let is_waiting = String::from_utf8_lossy(output).contains("has to wait: a merge is in progress");
+
+        if is_waiting && person.find_open_operation().is_some() {
+            assert_eq!(
+                person.resolve("HEAD"),
+                person.resolve("MERGE_HEAD~"),
+                "main moved under a merge"
+            );
+            self.record("  the person gives up the merge");
+            fs::write(self.root.join("merge-ended"), "").unwrap();
+            person.run(&["merge", "--quit"]);
+        }
+    }
+
+    /// Returns whether the person has given up a merge since the last call.
+    pub(super) fn take_ended_merge(&self) -> bool {
+        fs::remove_file(self.root.join("merge-ended")).is_ok()
     }
 
     fn build_command(&self, checkout: &Repo, agent: &str) -> Command {
