@@ -42,6 +42,7 @@ pub(crate) fn on_all_servers() -> Result<()> {
     command::run(
         runner(&["--skip", MODELS])?
             .envs([FULL_SIZE])
+            .env("NEXTEST_PROFILE", "full")
             .env(servers::VARIABLE, servers::list()?),
     )
 }
