@@ -14,10 +14,13 @@ pub(crate) fn format() -> Result<()> {
 pub(crate) fn clippy() -> Result<()> {
     command::run(&mut clippy_command(&["--workspace", "--all-targets"])?)?;
     // `--all-targets` leaves out the test targets that `cargo test` doesn't run by default.
-    command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)?;
-    // `cargo demo` turns the CLI's features off. With the examples selected, its dependencies aren't checked again.
-    let minimal = ["--workspace", "--no-default-features", "--bins", "--examples"];
-    command::run(&mut clippy_command(&minimal)?)
+    command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)
+}
+
+/// Lints the CLI as `cargo demo` builds it. Its dependencies have other features then, so they're checked again.
+pub(crate) fn clippy_without_features() -> Result<()> {
+    let arguments = ["--package", "agentcoord-cli", "--no-default-features"];
+    command::run(&mut clippy_command(&arguments)?)
 }
 
 /// Returns a clippy command that fails on any warning.

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::{command, servers, setup};
+use crate::{command, lint, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
@@ -52,8 +52,9 @@ pub(crate) fn privileged() -> Result<()> {
     with_arguments(&["--test", "privileged"])
 }
 
-/// Runs the README's first command, which has a build of its own.
+/// Lints and runs the README's first command, which has a build of its own.
 pub(crate) fn demo() -> Result<()> {
+    lint::clippy_without_features()?;
     command::run(&mut command::cargo(&["demo"]))
 }
 
