@@ -8,10 +8,8 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::StreamExt;
 
+use crate::support::without_timers;
 use crate::test_env::TestEnv;
-
-/// How long to wait for a wake-up. This is shorter than the five-second fallback poll.
-const WAKE_TIMEOUT: Duration = Duration::from_secs(4);
 
 async fn open_sessions(env: &TestEnv) -> (CoordinationClient, CoordinationClient) {
     (env.session("ada").await.unwrap(), env.session("bob").await.unwrap())
@@ -65,10 +63,7 @@ async fn message_wakes_its_recipient_by_name_or_role() {
             }
 
             ada.post_thread("two", "second").to(to).await.unwrap();
-            let received = tokio::time::timeout(WAKE_TIMEOUT, waiting)
-                .await
-                .expect("should be woken before the fallback poll")
-                .unwrap();
+            let received = without_timers(waiting).await.unwrap();
             assert_eq!(received, ("first".to_owned(), "second".to_owned()));
 
             bob.mark_read(&bob.inbox(9).await.unwrap()).await.unwrap();
@@ -93,10 +88,7 @@ async fn thread_can_be_followed_from_any_message() {
         });
 
         ada.reply(&thread, "three").await.unwrap();
-        let received = tokio::time::timeout(WAKE_TIMEOUT, waiting)
-            .await
-            .expect("should be woken before the fallback poll")
-            .unwrap();
+        let received = without_timers(waiting).await.unwrap();
         assert_eq!(received, ("two".to_owned(), "three".to_owned()));
 
         ada.close().await.unwrap();

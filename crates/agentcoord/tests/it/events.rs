@@ -9,16 +9,11 @@ use agentcoord::core::op::{Actor, Op};
 use agentcoord::{EventStream, Store, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
+use crate::support::without_timers;
 use crate::test_env::TestEnv;
 
-/// How long to wait for an event. This is shorter than the five-second fallback poll.
-const WAKE_TIMEOUT: Duration = Duration::from_secs(4);
-
 async fn next_item(stream: &mut EventStream) -> StreamItem {
-    tokio::time::timeout(WAKE_TIMEOUT, stream.next())
-        .await
-        .expect("should be woken before the fallback poll")
-        .unwrap()
+    without_timers(stream.next()).await.unwrap()
 }
 
 /// Returns the sequence number of the next item, which must be an event.

@@ -4,6 +4,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskDetail};
+use agentcoord_testkit::TEST_TIMEOUT;
 
 /// Reads a task straight from the backend.
 pub(crate) async fn find_task(client: &CoordinationClient, key: &str) -> Task {
@@ -21,4 +22,19 @@ pub(crate) async fn show_task(client: &CoordinationClient, key: &str) -> TaskDet
 pub(crate) async fn lock_and_release(client: &CoordinationClient, path: &str) {
     let lock = client.lock_file(path).await.unwrap();
     lock.release().await.unwrap();
+}
+
+/// Awaits `work` with Tokio's clock stopped, so that a periodic check can't make up for a missing wake-up.
+pub(crate) async fn without_timers<T>(work: impl Future<Output = T>) -> T {
+    // While a blocking task is running, a paused clock doesn't jump ahead to the next timer.
+    let (_running, finished) = std::sync::mpsc::channel::<()>();
+    let watchdog = tokio::task::spawn_blocking(move || finished.recv_timeout(TEST_TIMEOUT));
+
+    tokio::time::pause();
+    let output = tokio::select! {
+        output = work => output,
+        _ = watchdog => panic!("no wake-up arrived"),
+    };
+    tokio::time::resume();
+    output
 }

@@ -14,6 +14,7 @@ use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::task::JoinSet;
 
+use crate::support::without_timers;
 use crate::test_env::TestEnv;
 
 on_both_backends!(
@@ -24,9 +25,7 @@ on_both_backends!(
 
 /// Panics if `work` hangs.
 async fn with_timeout<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), work)
-        .await
-        .expect("should finish within a minute")
+    tokio::time::timeout(TEST_TIMEOUT, work).await.expect("should not hang")
 }
 
 /// Sends more requests than the backend's replay window holds.
@@ -158,7 +157,7 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     direct.close().await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn task_created_while_subscribing_is_claimed_immediately() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
@@ -172,7 +171,9 @@ async fn task_created_while_subscribing_is_claimed_immediately() {
 
     proxy.hold_requests(Requests::naming("SUBSCRIBE"));
     let _other = claim("other");
-    assert!(proxy.wait_held(1, TEST_TIMEOUT));
+    while !proxy.wait_held(1, Duration::ZERO) {
+        tokio::task::yield_now().await;
+    }
     let claimed = claim("t");
     while lead.store().await.unwrap().state().await.unwrap().counts.task_waiters < 2 {}
 
@@ -183,9 +184,6 @@ async fn task_created_while_subscribing_is_claimed_immediately() {
     lead.create_task(task).await.unwrap();
     proxy.release_requests();
 
-    // Without a wake-up, it wouldn't check again for five seconds.
-    let claimed = tokio::time::timeout(Duration::from_secs(4), claimed)
-        .await
-        .expect("should check again after subscribing");
+    let claimed = without_timers(claimed).await;
     claimed.unwrap().unwrap().unwrap().complete(()).await.unwrap();
 }
