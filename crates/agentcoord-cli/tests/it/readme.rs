@@ -45,7 +45,7 @@ fn read_file(path: &str) -> String {
 }
 
 /// Returns a page's fenced code blocks in the given language.
-fn code_blocks(page: &str, language: &str) -> Vec<String> {
+pub(crate) fn code_blocks(page: &str, language: &str) -> Vec<String> {
     let text = read_file(page);
     let mut blocks = Vec::new();
     let mut lines = text.lines();
