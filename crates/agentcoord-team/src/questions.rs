@@ -41,15 +41,11 @@ pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
 pub(crate) async fn ask(run: &Run, task: &TaskName, question: &str) -> Result<String> {
     let client = run.open_own_session().await?;
-    let thread = client.post_thread(name_thread(&task.title), question);
+    let thread = client.post_thread(format!("About {}", shorten(&task.title, 32)), question);
 
     let posted = thread.to("human:anyone").tag(QUESTION_TAG).link(&task.id).await?;
     client.close().await?;
     Ok(posted.thread)
-}
-
-fn name_thread(task_title: &str) -> String {
-    format!("About {}", shorten(task_title, 32))
 }
 
 /// Lists a task's questions, oldest first.
@@ -71,8 +67,8 @@ pub(crate) async fn list_questions(run: &Run, task: &Task) -> Result<Vec<Questio
             break;
         }
     }
-    // A pruned task may have had the same ID.
-    threads.retain(|thread| thread.posted_at >= task.created_at || thread.title == name_thread(&task.title));
+    // Anything older than the task is about a pruned one that had the same ID.
+    threads.retain(|thread| thread.record.seq > task.record.seq);
     threads.sort_by_key(|thread| thread.record.seq);
 
     let mut questions = Vec::new();

@@ -88,6 +88,7 @@ async fn lead<'scope, 'run>(
         leave_out_removed_tasks(run, &client, tasks).await?;
     }
     client.close().await?;
+    report_orphaned_work(run).await?;
 
     let mut names = BTreeSet::new();
     for crew in crews {
@@ -153,12 +154,6 @@ async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: 
         }
         let kept = Vec::from_iter(task.tags.iter().filter(|tag| **tag != own_tag).cloned());
         client.edit_task(&task.key, |edit| edit.tags(kept)).await?;
-
-        let branch = run.branch_of(&task.key);
-        if run.team.checkout.git.find_commit(&branch_ref(&branch))?.is_some() {
-            let text = format!("{} isn't in the plan anymore; its work is on {branch}", task.title);
-            run.report(Event::Note { text });
-        }
     }
     Ok(())
 }
@@ -170,7 +165,6 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
 
     let mut tasks = run.list_tasks(&[]).await?;
     tasks.retain(|task| record_file(run, &task.key).path().exists());
-    report_orphaned_work(run, &tasks)?;
 
     for task in tasks {
         // Whatever it was snoozed for may be over. This fails if its time has just come.
@@ -197,8 +191,9 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
     Ok(landings)
 }
 
-/// Names the branches that earlier runs have left for tasks other than these.
-fn report_orphaned_work(run: &Run, tasks: &[Task]) -> Result<()> {
+/// Names the branches that earlier runs have left for tasks that have been pruned, or deleted from the plan.
+async fn report_orphaned_work(run: &Run) -> Result<()> {
+    let tasks = run.list_tasks(&[]).await?;
     let files = state_file::list(&run.team.job_dir());
     let keys = files.iter().filter_map(|file| file.file_stem()?.to_str());
 

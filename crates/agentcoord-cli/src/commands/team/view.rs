@@ -248,6 +248,7 @@ fn render_task(one: &TaskSummary, page: &mut Page) {
         TaskState::Missing { commit } => (Some(format!("it landed as {}", commit.short())), None),
         TaskState::Asking { question, thread } => (Some(question.clone()), Some(format!("board reply {thread} TEXT"))),
         TaskState::Failed { reason } => (Some(reason.clone()), Some(format!("tasks retry {}", one.task.id))),
+        TaskState::Lost => (Some("if it didn't come from a plan, add it again".to_owned()), None),
         _ => (None, None),
     };
     let worktree = one.worktree.iter().map(|root| root.display().to_string());

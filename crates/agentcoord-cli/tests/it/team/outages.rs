@@ -126,6 +126,17 @@ fn tasks_that_the_backend_loses_end_the_run_and_keep_their_work() {
 }
 
 #[test]
+fn summary_names_the_lost_tasks_that_no_plan_can_bring_back() {
+    let redis = RedisServer::start();
+    let project = project(&[], &format!("redis-cli -u {} flushall", redis.url()))
+        .with_variable("AGENTCOORD_REDIS_URL", &redis.url())
+        .with_variable("AGENTCOORD_BACKEND", "redis");
+
+    let script = "agentcoord tasks add First; agentcoord tasks add Second; agentcoord team --yes -- sh $TOP/agent";
+    run(&project, 1, script).assert_mentions(&["Second (gone from the queue)", "add it again"]);
+}
+
+#[test]
 fn run_says_that_it_is_waiting_for_the_backend() {
     let redis = RedisServer::start();
     let agent = format!(
@@ -179,16 +190,14 @@ fn task_is_only_done_once_an_agent_has_worked_on_its_current_text() {
 
 #[test]
 fn pruned_tasks_leave_no_questions_behind_and_their_work_is_named() {
-    let project = project(
-        &["One", "Two"],
-        "touch $task; [ $task = New ] || echo 'QUESTION: which?'",
-    );
+    let agent = "if grep -q Anew $prompt; then touch new; else touch $task; echo 'QUESTION: which?'; fi";
+    let project = project(&["One", "Two"], agent);
     run(&project, 6, "team");
 
-    let script = format!("{FORGET_TASKS}; put PLAN.md '- [ ] New'; team");
+    let script = format!("{FORGET_TASKS}; put PLAN.md '- [ ] One' '' '  Anew'; team");
     run(&project, 0, &script).assert_mentions(&["-spare", "has unfinished work"]);
 
-    assert_eq!(landed(&project), "New");
+    assert_eq!(landed(&project), "new");
 }
 
 #[test]

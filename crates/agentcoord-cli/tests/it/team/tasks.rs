@@ -243,10 +243,13 @@ fn commits_on_the_target_itself_go_through_the_check() {
 
 #[test]
 fn item_that_was_deleted_from_the_plan_is_left_out() {
-    let project = project(&["Keep", "Drop the database"], "[ -e $TOP/in ] || exit 77; touch $task");
+    let project = project(
+        &["Keep", "Drop the database"],
+        "touch $task; [ $task = Keep ] || exit 77",
+    );
     run(&project, 1, "team");
 
-    run(&project, 0, "touch ../in; echo '- [ ] Keep' > PLAN.md; team");
+    run(&project, 0, "echo '- [ ] Keep' > PLAN.md; team").assert_mentions(&["has unfinished work"]);
 
     assert_eq!(landed(&project), "Keep");
 }
