@@ -12,6 +12,14 @@ const TARGET: &str = "x86_64-pc-windows-gnu";
 /// The C compiler for Windows.
 const COMPILER: &str = "x86_64-w64-mingw32-gcc";
 
+/// Starts Wine without address randomization. Otherwise its heap occasionally covers a page that Windows needs at a fixed
+/// address, and the process fails to start. Only Wine's preloader prevents that, and Debian doesn't ship it.
+const RUNNER: &str = if cfg!(target_os = "linux") {
+    "setarch --addr-no-randomize wine"
+} else {
+    "wine"
+};
+
 /// The variable that lists the directories containing `git.exe` and `pwsh.exe`, in Windows `PATH` format. No Linux
 /// package manager provides them.
 const TOOLS: &str = "AGENTCOORD_WINDOWS_TOOLS";
@@ -81,7 +89,7 @@ pub(crate) fn test() -> Result<()> {
     }
     for tests in [&engine[..], &program] {
         let mut tests = command::cargo(tests);
-        tests.env("CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER", "wine");
+        tests.env("CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER", RUNNER);
         // The test that compares long operation sequences takes minutes, and isn't platform-specific.
         tests.env("AGENTCOORD_DIFFERENTIAL_OPERATIONS", "400");
         // These tell Wine where to find libraries and keep its state, and silence its warnings about missing features.
