@@ -1,12 +1,13 @@
 //! Saves enough evidence about a hung race to explain it without another run.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::Duration;
 
 use agentcoord::core::agent::AgentRegistry;
 use agentcoord::core::lock::FileLocks;
+use tempfile::TempDir;
 
 use super::Worker;
 
@@ -15,8 +16,10 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Saves the locks and their waiters, the agents, each process's stacks, and the race's directory with its histories.
 /// Returns where they were saved.
 pub(super) fn save(test: &str, worker: &Worker, running: &[(Worker, Child)]) -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}-{}", test.replace("::", "-"), worker.seed));
-    fs::create_dir_all(&dir).unwrap();
+    let prefix = format!("{}-{}-", test.replace("::", "-"), worker.seed);
+    let dir = TempDir::with_prefix_in(prefix, env!("CARGO_TARGET_TMPDIR"))
+        .unwrap()
+        .keep();
 
     for (worker, child) in running {
         fs::write(
