@@ -78,17 +78,19 @@ async fn event_reaches_a_waiting_stream_without_a_poll() {
         for _ in 0..3 {
             // After a cancelled wait, the next call resumes from the same position.
             drop(tokio::time::timeout(Duration::from_millis(20), stream.next()).await);
-            let seq = other.log_decision("test", "x", "y").await.unwrap();
 
-            let event = loop {
-                match next_item(&mut stream).await {
-                    StreamItem::Event(event) if event.verb == "audit/append" => break event,
-                    // The leader may seal the log at any time.
-                    StreamItem::Event(_) => {}
-                    other => panic!("{other:?}"),
+            let event = async {
+                loop {
+                    match next_item(&mut stream).await {
+                        StreamItem::Event(event) if event.verb == "audit/append" => break event,
+                        // The leader may seal the log at any time.
+                        StreamItem::Event(_) => {}
+                        other => panic!("{other:?}"),
+                    }
                 }
             };
-            assert_eq!(event.images[0].key, seq.to_string());
+            let (event, seq) = tokio::join!(biased; event, other.log_decision("test", "x", "y"));
+            assert_eq!(event.images[0].key, seq.unwrap().to_string());
         }
 
         other.close().await.unwrap();
