@@ -14,6 +14,15 @@ use crate::progress::Progress;
 /// The largest edit distance that still counts as a typo.
 const MAX_TYPO_DISTANCE: usize = 2;
 
+/// An edit distance in two parts. Adding or removing a remark counts for less than replacing words.
+#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TitleDistance {
+    /// The edits that the difference in length doesn't account for.
+    rewritten: usize,
+    /// The difference in length.
+    length: usize,
+}
+
 /// A task that an earlier import created.
 #[derive(Debug)]
 pub(crate) struct ImportedTask {
@@ -75,11 +84,11 @@ impl ImportedTask {
         Some(edit)
     }
 
-    /// The edit distance between this task's title and the item's, or `None` if they can't mean the same work.
-    pub(super) fn title_distance(&self, item: &Item) -> Option<usize> {
+    /// How much this task's title differs from the item's, or `None` if they can't mean the same work.
+    pub(super) fn title_distance(&self, item: &Item) -> Option<TitleDistance> {
         // People append a note when they tick off an item, so its title can only have grown.
         if !item.is_open() {
-            return item.title.contains(&self.record.title).then_some(0);
+            return item.title.contains(&self.record.title).then(TitleDistance::default);
         }
 
         let item_length = item.title.chars().count();
@@ -94,12 +103,16 @@ impl ImportedTask {
         };
 
         // The distance is at least the difference in length, which is much cheaper to compute.
-        if item_length.abs_diff(task_length) > max_distance {
+        let length = item_length.abs_diff(task_length);
+        if length > max_distance {
             return None;
         }
 
         let distance = strsim::levenshtein(&item.title, &self.record.title);
-        (distance <= max_distance).then_some(distance)
+        (distance <= max_distance).then(|| TitleDistance {
+            rewritten: distance - length,
+            length,
+        })
     }
 }
 

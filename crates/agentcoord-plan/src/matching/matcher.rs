@@ -249,6 +249,17 @@ mod tests {
             ("[ ] Read", "[ ] Read\n  Use serde.", "0"),
             ("# A\n[ ] Read", "# B\n[ ] Read\n  Use serde.", "0"),
             ("[ ] Add a reader\n[ ] Add a writer", "[ ] Add the writer", "1"),
+            (
+                "[ ] T1 Add the alpha model\n[ ] T2 Add the beta page (depends on T1)",
+                "[ ] T2 Add the beta page",
+                "1",
+            ),
+            (
+                "[ ] T1 Add the alpha model\n[ ] T2 Add the beta page (depends on T1)",
+                "[ ] T1 Add the beta page",
+                "1",
+            ),
+            ("[ ] Add a reader test\n[ ] Add a reader", "[ ] Add a readr", "1"),
             ("# A\n[ ] Add a reader", "# B\n[ ] Add the reader", "-"),
             ("[ ] Read", "[x] Read, done with serde", "0"),
             ("[ ] Read", "[x] Lead", "-"),
