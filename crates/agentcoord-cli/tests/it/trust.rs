@@ -206,9 +206,10 @@ fn repository_cannot_set_the_agent_name_or_signing_key() {
 #[test]
 fn config_marks_unapproved_settings() {
     let repository = Repository::new();
+    let long_host = "there.".repeat(30);
     configure(
         &repository.root(),
-        "namespace = 'shop'\noutput = 'table'\nredis_url = 'redis://u:s3cret@there'\n",
+        &format!("namespace = 'shop'\noutput = 'table'\nredis_url = 'redis://u:s3cret@{long_host}invalid'\n"),
     );
     let terminal = repository.terminal();
 
@@ -219,10 +220,8 @@ fn config_marks_unapproved_settings() {
     assert_eq!(keys, ["namespace", "redis_url"]);
 
     let text = terminal.run(&["config"]).stdout;
-    assert!(
-        text.contains("shop (not approved yet)") && !text.contains("s3cret"),
-        "{text}"
-    );
+    assert_eq!(text.matches("not approved yet").count(), 2, "{text}");
+    assert!(!text.contains("s3cret"), "{text}");
 
     let refused = terminal.run(&["status"]).stderr;
     assert!(

@@ -37,7 +37,7 @@ struct Item {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let mut grid = Grid::new(["KEY", "VALUE", "FROM"]).path("FROM");
+        let mut grid = Grid::new(["KEY", "VALUE", "FROM", "NOTE"]).path("FROM");
         for item in &self.items {
             let mut value = item.value.as_deref().unwrap_or("-");
             if item.key == BACKEND.name {
@@ -46,10 +46,14 @@ impl Render for View {
 
             let (tone, value) = match &item.warning {
                 Some(warning) => (Tone::Warn, format!("({warning})")),
-                None if item.counts => (Tone::Plain, value.to_owned()),
-                None => (Tone::Plain, format!("{value} (not approved yet)")),
+                None => (Tone::Plain, value.to_owned()),
             };
-            grid.row(tone, [item.key.clone(), value, item.origin.clone()]);
+            let note = if item.counts || item.warning.is_some() {
+                ""
+            } else {
+                "not approved yet"
+            };
+            grid.row(tone, [item.key.clone(), value, item.origin.clone(), note.to_owned()]);
         }
         page.grid(grid, usize::MAX, "");
     }
