@@ -50,7 +50,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    /// Reads a task's record. What a pruned task has left under the same ID is moved to a spare branch.
+    /// Reads a task's record. What a pruned task has left under the same ID is moved to another branch.
     fn read_for(run: &Run, detail: &TaskDetail) -> Result<Self> {
         let task = &detail.task;
         let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
@@ -59,8 +59,11 @@ impl Record {
         if record.origin.as_ref().is_some_and(is_another) {
             let (git, branch) = (&run.team.checkout.git, run.branch_of(&task.key));
             if git.find_commit(&branch_ref(&branch))?.is_some() {
-                let spare = find_free_name(git, &format!("{branch}-spare"))?;
-                git.command(["branch", "--move", &branch, &spare]).run()?;
+                let moved = find_free_name(git, &run.branch_of(&format!("pruned-{}", task.key)))?;
+                git.command(["branch", "--move", &branch, &moved]).run()?;
+
+                let text = format!("the unfinished work of a task that has been pruned is now on {moved}");
+                run.report(Event::Note { text });
             }
             record = Self::default();
         }
@@ -73,8 +76,13 @@ impl Record {
     }
 
     /// If the task has been edited, an agent has to read it again, even if the work was ready to land.
-    fn assign_to(&mut self, detail: &TaskDetail) {
-        if !self.is_for(detail) {
+    fn assign_to(&mut self, run: &Run, detail: &TaskDetail) {
+        if self.origin.is_some() && !self.is_for(detail) {
+            let text = format!(
+                "{} has been edited, and continues from any earlier work",
+                detail.task.key
+            );
+            run.report(Event::Note { text });
             self.summary = None;
             self.session = None;
         }
@@ -122,11 +130,11 @@ impl<'a> Job<'a> {
     ) -> Result<Self> {
         // Parking it has failed before, so the work is still there.
         if let Some(mut job) = Self::take_over(run, detail)? {
-            job.record.assign_to(detail);
+            job.record.assign_to(run, detail);
             return Ok(job);
         }
         let mut record = Record::read_for(run, detail)?;
-        record.assign_to(detail);
+        record.assign_to(run, detail);
 
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
         let mut job = Self::new(run, detail, record, (number, worktree), room);

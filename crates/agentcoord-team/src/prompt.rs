@@ -96,7 +96,10 @@ pub(crate) fn write_prompt(team: &Team, briefing: &Briefing, news: &News) -> Str
         ("The whole plan, for context only", &team.options.plan_text),
         ("Finished tasks that yours builds on", &dependencies),
         ("Tasks that other agents are doing", &briefing.others.join("\n")),
-        ("What an earlier attempt has left in the worktree", &briefing.diff),
+        (
+            "What an earlier attempt has left in the worktree (undo whatever doesn't fit the task)",
+            &briefing.diff,
+        ),
     ] {
         add_section(&mut prompt, heading, text);
     }

@@ -142,13 +142,19 @@ async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail
     Ok(())
 }
 
-/// Takes the plan's tag off the open tasks whose items have been deleted from it.
+/// Takes the plan's tag off the unfinished tasks whose items have been deleted from it.
 async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail]) -> Result<()> {
     let listed = BTreeSet::from_iter(tasks.iter().map(|detail| &detail.task.key));
     let own_tag = run.team.tags().swap_remove(0);
-    let waiting = [TaskStatus::Pending, TaskStatus::Scheduled, TaskStatus::Blocked];
+    let unfinished = [
+        TaskStatus::Pending,
+        TaskStatus::Scheduled,
+        TaskStatus::Blocked,
+        TaskStatus::Failed,
+        TaskStatus::Dead,
+    ];
 
-    for task in run.list_tasks(&waiting).await? {
+    for task in run.list_tasks(&unfinished).await? {
         if listed.contains(&task.key) {
             continue;
         }

@@ -161,7 +161,7 @@ fn new_item_inherits_nothing_from_a_pruned_task_with_its_id() {
     let script = r"agentcoord tasks -o id --status pending | xargs agentcoord tasks cancel
         agentcoord store prune --older-than 0s
         printf -- '- [ ] Third\n- [ ] Fourth\n' > PLAN.md; team";
-    run(&project, 0, script).assert_mentions(&["-spare"]);
+    run(&project, 0, script).assert_mentions(&["team/plan-pruned-"]);
 
     assert_eq!(landed(&project), "First Fourth Third");
 }
@@ -195,7 +195,7 @@ fn pruned_tasks_leave_no_questions_behind_and_their_work_is_named() {
     run(&project, 6, "team");
 
     let script = format!("{FORGET_TASKS}; put PLAN.md '- [ ] One' '' '  Anew'; team");
-    run(&project, 0, &script).assert_mentions(&["-spare", "has unfinished work"]);
+    run(&project, 0, &script).assert_mentions(&["team/plan-pruned-", "has unfinished work"]);
 
     assert_eq!(landed(&project), "new");
 }

@@ -243,13 +243,23 @@ fn commits_on_the_target_itself_go_through_the_check() {
 
 #[test]
 fn item_that_was_deleted_from_the_plan_is_left_out() {
-    let project = project(
-        &["Keep", "Drop the database"],
-        "touch $task; [ $task = Keep ] || exit 77",
-    );
+    for (agent_exit, team_exit) in [(77, 1), (1, 8)] {
+        let agent = format!("touch $task; [ $task = Keep ] || exit {agent_exit}");
+        let project = project(&["Keep", "Drop the database"], &agent);
+        run(&project, team_exit, "team");
+
+        run(&project, 0, "echo '- [ ] Keep' > PLAN.md; team").assert_mentions(&["has unfinished work"]);
+
+        assert_eq!(landed(&project), "Keep");
+    }
+}
+
+#[test]
+fn agent_and_person_are_told_about_work_from_before_an_edit() {
+    let project = project(&["Paint it red"], "touch work$turn; [ $turn != 1 ] || exit 77");
     run(&project, 1, "team");
 
-    run(&project, 0, "echo '- [ ] Keep' > PLAN.md; team").assert_mentions(&["has unfinished work"]);
+    run(&project, 0, "echo '- [ ] Paint it blue' > PLAN.md; team").assert_mentions(&["has been edited"]);
 
-    assert_eq!(landed(&project), "Keep");
+    assert!(prompt(&project, "Paint").contains("undo whatever doesn't fit"));
 }
