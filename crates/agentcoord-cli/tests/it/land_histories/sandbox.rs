@@ -1,5 +1,6 @@
 //! The temporary directory and environment that `land` runs in, with the means to pause its check and to kill it.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -182,9 +183,14 @@ impl Sandbox {
         std::thread::spawn(move || sender.send(child.wait().unwrap()));
 
         let started = Instant::now();
+        let mut has_yielded = BTreeSet::new();
         let status = loop {
             match receiver.recv_timeout(POLL_INTERVAL) {
-                Err(_) if started.elapsed() < 2 * MAX_WAIT => self.end_blocking_merge(&fs::read(&log_path).unwrap()),
+                Err(_) if started.elapsed() < 2 * MAX_WAIT => {
+                    let output = fs::read(&log_path).unwrap();
+                    self.end_blocking_merge(&output);
+                    self.end_reservations(&output, &mut has_yielded);
+                }
                 status => break status,
             }
         };
@@ -211,6 +217,20 @@ impl Sandbox {
             self.record(&format!("  {agent}: land {args:?} -> {exit:?}\n      | {output}"));
         }
         exit
+    }
+
+    /// Makes each agent that `land` is waiting for give up its reserved files. Agents take turns here, so it can't resolve
+    /// its conflict in the meantime.
+    fn end_reservations(&self, output: &[u8], has_yielded: &mut BTreeSet<String>) {
+        for line in String::from_utf8_lossy(output).lines() {
+            if let Some((start, _)) = line.split_once(" keeps conflicting in ")
+                && let Some((_, agent)) = start.rsplit_once(' ')
+                && has_yielded.insert(agent.to_owned())
+            {
+                self.record(&format!("  {agent} gives up its reservation"));
+                self.land(&self.repo(agent), &["--cancel"]);
+            }
+        }
     }
 
     /// Has the person give up their merge, once `land` says that it's waiting for that.
