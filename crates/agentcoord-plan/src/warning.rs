@@ -184,7 +184,9 @@ impl SkipReason {
 impl Mismatch {
     fn describe(self, file: &str) -> String {
         match self {
-            Self::OpenButFinished => format!("open in {file}, but their tasks have finished"),
+            Self::OpenButFinished => {
+                format!("open in {file}, but their tasks have finished (to queue one again, change its title)")
+            }
             Self::EditedButStarted => format!("changed in {file}, but an agent has already started or finished them"),
             Self::ClosedButClaimed => format!("not open in {file}, but an agent is working on them"),
             Self::StartedButQueued => format!("in progress in {file}, but any agent can claim their tasks"),

@@ -134,9 +134,9 @@ fn check_queue_follows_plan(repository: &Repository, terminal: &Terminal) {
         output.stderr
     );
     assert!(
-        output
-            .stderr
-            .contains("open in PLAN.md, but their tasks have finished: Write the form"),
+        output.stderr.contains(
+            "open in PLAN.md, but their tasks have finished (to queue one again, change its title): Write the form"
+        ),
         "{}",
         output.stderr
     );

@@ -10,7 +10,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::{LandError, target_of};
-use agentcoord_plan::{Diff, Import, Mismatch, Preview, ProgressBar, Reporter, Stage, TaskIds, ValidLines, Warning};
+use agentcoord_plan::{Diff, Import, Preview, TaskIds, ValidLines};
 use agentcoord_team::{Options, Summary, Team, TeamError};
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
@@ -36,27 +36,6 @@ enum Work {
     Plan(Diff),
     Lines(ValidLines),
     Queue(Vec<Task>),
-}
-
-/// Reports an import, except that a plan still lists the tasks that earlier runs have finished.
-struct Rerun<'a>(ImportReporter<'a>);
-
-impl Reporter for Rerun<'_> {
-    fn warn(&self, warning: &Warning) {
-        if !matches!(
-            warning,
-            Warning::OutOfSync {
-                mismatch: Mismatch::OpenButFinished,
-                ..
-            }
-        ) {
-            self.0.warn(warning);
-        }
-    }
-
-    fn start_stage(&self, stage: Stage, total: u64) -> Box<dyn ProgressBar> {
-        self.0.start_stage(stage, total)
-    }
 }
 
 /// Runs the plan.
@@ -117,7 +96,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
 async fn read_work(context: &Context, args: &Args) -> Result<Work, CliError> {
     let store = context.store().await?;
-    let reporter = Rerun(ImportReporter(context));
+    let reporter = ImportReporter(context);
     let Some(file) = &args.plan else {
         return list_open_tasks(context).await.map(Work::Queue);
     };

@@ -1,6 +1,6 @@
 //! What becomes of a task, depending on what its agent does.
 
-use super::fixture::{landed, project, prompt, run, states, tasks};
+use super::fixture::{TEAM, landed, project, prompt, run, states, tasks};
 
 #[test]
 fn plan_lands_on_its_own_branch_which_then_lands_on_main() {
@@ -262,4 +262,17 @@ fn agent_and_person_are_told_about_work_from_before_an_edit() {
     run(&project, 0, "echo '- [ ] Paint it blue' > PLAN.md; team").assert_mentions(&["has been edited"]);
 
     assert!(prompt(&project, "Paint").contains("undo whatever doesn't fit"));
+}
+
+#[test]
+fn open_item_is_never_skipped_silently() {
+    let project = project(&["One", "Two", "Changelog"], "echo $turn >> $task");
+    run(&project, 0, "team");
+
+    let script = "put PLAN.md '- [ ] Third' '- [ ] Fourth' '- [ ] Changelog'; team 2>&1 | grep 'have finished'";
+    let notes = project.sh("repo", &format!("{TEAM}{script}"));
+    assert_eq!(notes.matches("change its title): Changelog").count(), 1, "{notes}");
+
+    run(&project, 0, "put PLAN.md '- [ ] Changelog for the new plan'; team");
+    assert_eq!(project.sh("repo", "git show team/plan:Changelog | xargs"), "1 2");
 }
