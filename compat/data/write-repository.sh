@@ -110,23 +110,33 @@ resume_queue() {
     "$program" --as keeper locks release @land/main
 }
 
-# Prints a field of a branch's entry in the queue: entry_field BRANCH FIELD.
+# Prints a field of a branch's latest entry in the queue: entry_field BRANCH FIELD.
 entry_field() {
+    local file=.git/agentcoord/land/submissions.json list=submissions
+    # a40972fd had other names for these.
+    [ -e $file ] || file=.git/agentcoord/land/queue.json list=entries
+
     sqlite3 :memory: "SELECT value ->> '$2'
-        FROM json_each(CAST(readfile('.git/agentcoord/land/queue.json') AS TEXT), '$.entries')
-        WHERE value ->> 'branch' = '$1'"
+        FROM json_each(CAST(readfile('$file') AS TEXT), '$.$list')
+        WHERE value ->> 'branch' = '$1' ORDER BY key DESC LIMIT 1"
+}
+
+# Prints the ID of the process that's landing a branch. It's 0 until the process has started.
+find_worker() {
+    while [ "$(entry_field "$1" process)" = 0 ]; do sleep 0.1; done
+    entry_field "$1" process
 }
 
 # Waits until the process that's landing a branch has exited.
 await_worker() {
     local worker
-    worker=$(entry_field "$1" process)
+    worker=$(find_worker "$1")
     while ps -o stat= -p "$worker" | grep -qv Z; do sleep 0.1; done
 }
 
 # Kills the process that's landing a branch, as a reboot would.
 kill_worker() {
-    kill -9 "$(entry_field "$1" process)"
+    kill -9 "$(find_worker "$1")"
     await_worker "$1"
 }
 

@@ -2,7 +2,9 @@
 
 mod answers;
 mod flags;
+mod outcomes;
 mod repository;
 mod scripts;
 mod stored;
 mod tasks;
+mod team;

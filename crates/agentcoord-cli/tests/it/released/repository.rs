@@ -13,7 +13,10 @@ use super::stored::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
 use crate::conversation::{Conversation, refused, told};
 use crate::terminal::{Repository, Running, Said, Terminal, configure};
 
-const RELEASES: [&str; 2] = ["45eb191e", "a40972fd"];
+const RELEASES: [&str; 3] = ["45eb191e", "a40972fd", "27a4bb2c"];
+
+/// The releases that have `land --no-wait`.
+const RELEASES_WITH_BACKGROUND_LANDINGS: [&str; 2] = ["a40972fd", "27a4bb2c"];
 
 /// The directory that held the main checkout and the linked worktrees when they were recorded.
 const RECORDED_DIR: &str = "/tmp/agentcoord-compat";
@@ -41,16 +44,10 @@ impl Shop {
         };
 
         let fixture = fixture_dir(release, "repository");
-        shop.restore_history(&fixture.join("history"));
+        restore_history(&fixture.join("history"), &shop.terminal);
         shop.restore_state(&fixture.join("git"));
         shop.restore_approval(&fixture.join("trust"));
         shop
-    }
-
-    fn restore_history(&self, stream: &Path) {
-        let stream = File::open(stream).unwrap();
-        let import = Running::spawn(self.terminal.program("git").arg("fast-import").stdin(stream));
-        import.finish().expect_success();
     }
 
     fn restore_state(&self, recorded: &Path) {
@@ -68,12 +65,7 @@ impl Shop {
 
         let root = self.repository.root();
         copy_dir(&recorded.join("worktrees"), &root.join(".git/worktrees"));
-        for file in WalkDir::new(recorded).into_iter().map(Result::unwrap) {
-            relocate_paths(
-                &root.join(".git").join(file.path().strip_prefix(recorded).unwrap()),
-                &root,
-            );
-        }
+        relocate_state(recorded, &root);
     }
 
     /// Stores the approval under the name that the release would have given it in this directory.
@@ -126,6 +118,23 @@ impl Shop {
 
     fn has_run_check(&self) -> bool {
         self.check_log.exists()
+    }
+}
+
+/// Imports the recorded branches and refs.
+pub(super) fn restore_history(stream: &Path, terminal: &Terminal) {
+    let stream = File::open(stream).unwrap();
+    let import = Running::spawn(terminal.program("git").arg("fast-import").stdin(stream));
+    import.finish().expect_success();
+}
+
+/// Rewrites the recorded paths in the files that have been copied from `recorded` to a repository's `.git`.
+pub(super) fn relocate_state(recorded: &Path, root: &Path) {
+    for file in WalkDir::new(recorded).into_iter().map(Result::unwrap) {
+        relocate_paths(
+            &root.join(".git").join(file.path().strip_prefix(recorded).unwrap()),
+            root,
+        );
     }
 }
 
@@ -299,33 +308,35 @@ fn a_commit_made_by_a_conversation_is_still_protected_from_others() {
 
 #[test]
 fn a_background_landing_continues_and_completes_its_task() {
-    let shop = Shop::restore("a40972fd");
-    let refunds = shop.on_branch("refunds");
-    assert_eq!(shop.task("Allow refunds")["status"], "claimed");
+    for shop in RELEASES_WITH_BACKGROUND_LANDINGS.map(Shop::restore) {
+        let refunds = shop.on_branch("refunds");
+        assert_eq!(shop.task("Allow refunds")["status"], "claimed");
 
-    shop.resume_queue();
-    assert_eq!(refunds.data(&["land", "--wait", "5m"])["state"], "landed");
+        shop.resume_queue();
+        assert_eq!(refunds.data(&["land", "--wait", "5m"])["state"], "landed");
 
-    assert_eq!(shop.terminal.git(&["show", "main:src/refund.rs"]), "fn refund() {}\n");
-    assert_eq!(shop.task("Allow refunds")["status"], "completed");
+        assert_eq!(shop.terminal.git(&["show", "main:src/refund.rs"]), "fn refund() {}\n");
+        assert_eq!(shop.task("Allow refunds")["status"], "completed");
+    }
 }
 
 #[test]
 fn a_failed_background_landing_is_reported_and_its_fix_completes_the_task() {
-    let shop = Shop::restore("a40972fd");
-    let gifts = shop.on_branch("gifts");
-    shop.resume_queue();
+    for shop in RELEASES_WITH_BACKGROUND_LANDINGS.map(Shop::restore) {
+        let gifts = shop.on_branch("gifts");
+        shop.resume_queue();
 
-    let failed = gifts.run(&["land", "--wait", "5m"]);
-    let output = failed.text();
-    assert_eq!(failed.exit, 8, "{output}");
-    assert_contains(&output, "src/gift.rs:fn gift() { broken() }");
-    assert_eq!(shop.task("Wrap gifts")["status"], "claimed");
+        let failed = gifts.run(&["land", "--wait", "5m"]);
+        let output = failed.text();
+        assert_eq!(failed.exit, 8, "{output}");
+        assert_contains(&output, "src/gift.rs:fn gift() { broken() }");
+        assert_eq!(shop.task("Wrap gifts")["status"], "claimed");
 
-    shop.repository.write("../gifts/src/gift.rs", "fn gift() {}\n");
-    gifts.git(&["commit", "--all", "--message", "Fix the gifts"]);
-    assert_eq!(gifts.data(&["land", "--wait", "5m"])["state"], "landed");
+        shop.repository.write("../gifts/src/gift.rs", "fn gift() {}\n");
+        gifts.git(&["commit", "--all", "--message", "Fix the gifts"]);
+        assert_eq!(gifts.data(&["land", "--wait", "5m"])["state"], "landed");
 
-    assert_eq!(shop.terminal.git(&["show", "main:src/gift.rs"]), "fn gift() {}\n");
-    assert_eq!(shop.task("Wrap gifts")["status"], "completed");
+        assert_eq!(shop.terminal.git(&["show", "main:src/gift.rs"]), "fn gift() {}\n");
+        assert_eq!(shop.task("Wrap gifts")["status"], "completed");
+    }
 }

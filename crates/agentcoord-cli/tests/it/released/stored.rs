@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 4] = ["9d94254", "1863788", "45eb191e", "a40972fd"];
+const RELEASES: [&str; 5] = ["9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# Records a half-finished `agentcoord team` run, as a release leaves it.
+#
+# Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (27a4bb2c or later). It needs git and
+# sqlite3, and writes DIRECTORY/team:
+#
+#   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream
+#   git/      AgentCoord's files in .git: the SQLite workspace, the merge queue and the records of the unfinished tasks
+#
+# The plan has four items:
+#
+#   the cart      has landed on team/plan
+#   the taxes     are waiting for the answer to a question, with half of the work on their branch
+#   the search    was parked when its agent was logged out, with half of the work on its branch
+#   the filters   haven't been started, because they depend on the search
+#
+# Absolute paths are kept as the release wrote them, always under the fixed path below. The tests in `released/team.rs`
+# move everything to a temporary directory.
+set -euo pipefail
+program=$(realpath "$1")
+mkdir -p "$2"
+out=$(realpath "$2")/team
+work=/tmp/agentcoord-compat
+mkdir -m 700 "$work"
+trap 'rm -rf "$work"' EXIT
+
+# Keep the caller's settings and identity out of the recorded data.
+for name in $(compgen -e); do
+    [ "$name" = PATH ] || export -n "${name?}"
+done
+export HOME="$work/home" AGENTCOORD_BACKEND=files AGENTCOORD_CHECK=true GIT_CONFIG_NOSYSTEM=1
+umask 022
+
+create_repository() {
+    mkdir "$HOME"
+    git config --global user.name Ada
+    git config --global user.email ada@example.com
+    git init --quiet --initial-branch main "$work/shop"
+    cd "$work/shop"
+
+    cat >PLAN.md <<'PLAN'
+# Shop
+
+- [ ] Add a cart
+
+  It keeps its items for a week.
+- [ ] Add taxes
+- [ ] T3 Add search
+- [ ] T4 Add filters (depends on T3)
+PLAN
+    git add .
+    git commit --quiet --message "Plan the shop"
+}
+
+create_agent() {
+    cat >"$work/agent" <<'AGENT'
+cat >/dev/null
+case $AGENTCOORD_TASK in
+*'Add a cart'*) echo whole >cart && echo "The cart is ready." ;;
+*'Add taxes'*) echo half >taxes && echo "QUESTION: Which tax rate applies?" ;;
+*'Add search'*) echo half >search && exit 77 ;;
+*) exit 1 ;;
+esac
+AGENT
+}
+
+# A single agent takes the items in order. The run exits with 1 once that agent is logged out and the cart has landed.
+run_team() {
+    local states
+    "$program" --json team PLAN.md --yes -- sh "$work/agent" >"$work/summary" </dev/null || [ $? = 1 ]
+
+    states=$(grep -o '"state":"[a-z]*"' "$work/summary" | cut -d '"' -f 4 | xargs)
+    if [ "$states" != "landed asking unfinished blocked" ]; then
+        echo "The run left its tasks in unexpected states: $states"
+        return 1
+    fi
+}
+
+save() {
+    rm -rf "$out"
+    mkdir -p "$out/git"
+    git fast-export --branches --glob=refs/agentcoord >"$out/history"
+
+    find .git/agentcoord -name agentcoord.db -exec sqlite3 {} 'PRAGMA wal_checkpoint(TRUNCATE)' \; >/dev/null
+    cp -r .git/agentcoord "$out/git"
+    # The scratch worktrees for checks are caches.
+    rm -rf "$out"/git/agentcoord/scratch
+    find "$out" -type f \( -name '*-wal' -o -name '*-shm' -o -name '*.lock' \) -delete
+    find "$out" -type d -empty -delete
+    # Keep the state directory's id, but not the machine and inode that follow it.
+    cut -d ' ' -f 1 .git/agentcoord/host >"$out/git/agentcoord/host"
+}
+
+create_repository
+create_agent
+run_team
+save

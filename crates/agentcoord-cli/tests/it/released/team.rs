@@ -1,0 +1,148 @@
+//! Upgrading in the middle of a plan: `team` continues a run that a release has left half-finished.
+//!
+//! `compat/data/write-team.sh` recorded the run, and describes how far each task had come. These tests only look at what
+//! the agent is given and at what lands, so that they don't depend on how `team` recognizes a task.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::repository::{relocate_state, restore_history};
+use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
+use crate::terminal::{Repository, Terminal};
+
+const RELEASES: [&str; 1] = ["27a4bb2c"];
+
+/// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
+/// It keeps its prompts and a list of its turns next to this script.
+const AGENT: &str = r#"set -e
+top=$(dirname "$0")
+task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'cart|taxes|search|filters')
+echo "$task" >> "$top/turns"
+cat > "$top/prompt-$task"
+[ "$task" != filters ] || cp search search-seen-by-filters
+echo whole >> "$task"
+"#;
+
+/// The recorded run, restored into a temporary directory.
+struct Run {
+    repository: Repository,
+    terminal: Terminal,
+}
+
+impl Run {
+    fn restore(release: &str) -> Self {
+        let repository = Repository::init();
+        // The recording will outlive the default retention, after which a run may prune the finished task.
+        let terminal = repository
+            .terminal()
+            .variable("AGENTCOORD_RETENTION", "3650d")
+            .variable("AGENTCOORD_CHECK", "true");
+
+        let fixture = fixture_dir(release, "team");
+        restore_history(&fixture.join("history"), &terminal);
+        terminal.git(&["reset", "--quiet", "--hard"]);
+        restore_state_dir(&fixture.join("git/agentcoord"), &repository);
+        relocate_state(&fixture.join("git"), &repository.root());
+        advance_epoch(&repository);
+
+        repository.write("../agent", AGENT);
+        Self { repository, terminal }
+    }
+
+    /// Runs the plan, asserts the exit code, and returns the summary's tasks.
+    #[track_caller]
+    fn resume(&self, exit: i32) -> Vec<Value> {
+        let agent = self.repository.root().with_file_name("agent");
+        let args = [
+            "--json",
+            "team",
+            "PLAN.md",
+            "--yes",
+            "--",
+            "sh",
+            agent.to_str().unwrap(),
+        ];
+        let output = self.terminal.run(&args);
+
+        assert_eq!(output.exit, exit, "{}", output.text());
+        output.data()["tasks"].as_array().unwrap().clone()
+    }
+
+    /// Reads a file that the agent keeps.
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.repository.root().with_file_name(name)).unwrap()
+    }
+
+    fn read_landed(&self, file: &str) -> String {
+        self.terminal.git(&["show", &format!("team/plan:{file}")])
+    }
+
+    /// Counts the commits on the plan's branch that change a file.
+    fn count_commits(&self, file: &str) -> usize {
+        self.terminal
+            .git(&["rev-list", "team/plan", "--", file])
+            .lines()
+            .count()
+    }
+
+    fn list_threads(&self) -> Vec<String> {
+        let args = [
+            "-o", "id", "board", "list", "--status", "active", "--status", "resolved",
+        ];
+        let listed = self.terminal.run(&args).expect_success();
+        listed.lines().map(str::to_owned).collect()
+    }
+
+    /// Finishes the tasks that can continue, then answers the question and finishes the last one.
+    fn finish_plan(&self) {
+        let threads = self.list_threads();
+        assert_eq!(threads.len(), 1);
+
+        let tasks = self.resume(6);
+        assert_eq!(self.read("turns"), "search\nfilters\n");
+        for task in ["cart", "search", "filters"] {
+            assert_eq!(find_task(&tasks, task)["state"], "landed", "{task}");
+        }
+        assert_eq!(find_task(&tasks, "taxes")["state"], "asking");
+        assert_eq!(find_task(&tasks, "taxes")["thread"], threads[0]);
+        assert_eq!(self.count_commits("taxes"), 0);
+
+        self.terminal.data(&["board", "reply", &threads[0], "Nineteen percent"]);
+        let tasks = self.resume(0);
+        assert_eq!(self.read("turns"), "search\nfilters\ntaxes\n");
+        assert!(self.read("prompt-taxes").contains("Nineteen percent"));
+        assert_eq!(find_task(&tasks, "taxes")["state"], "landed");
+        assert_eq!(self.list_threads(), threads);
+
+        for (file, text) in [
+            ("cart", "whole\n"),
+            ("taxes", "half\nwhole\n"),
+            ("search", "half\nwhole\n"),
+            ("filters", "whole\n"),
+            ("search-seen-by-filters", "half\nwhole\n"),
+        ] {
+            assert_eq!(self.read_landed(file), text, "{file}");
+            assert_eq!(self.count_commits(file), 1, "{file}");
+        }
+    }
+}
+
+/// Returns the only task that has `word` in its title.
+#[track_caller]
+fn find_task<'a>(tasks: &'a [Value], word: &str) -> &'a Value {
+    let found = Vec::from_iter(
+        tasks
+            .iter()
+            .filter(|task| task["title"].as_str().unwrap().contains(word)),
+    );
+    assert_eq!(found.len(), 1, "{word}: {tasks:?}");
+    found[0]
+}
+
+#[test]
+fn a_half_finished_run_continues_where_it_stopped() {
+    for run in RELEASES.map(Run::restore) {
+        run.finish_plan();
+    }
+}
