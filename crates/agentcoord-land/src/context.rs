@@ -25,6 +25,9 @@ pub struct LandContext<'a> {
     pub queue: &'a Queue,
     /// The target, if it isn't the one in the settings.
     pub onto: Option<&'a str>,
+    /// Whether the caller is a team's runner. It has announced its check, so no commit's settings apply, and its tasks
+    /// go to other machines if it dies.
+    pub is_team: bool,
 }
 
 impl<'a> LandContext<'a> {
@@ -35,6 +38,7 @@ impl<'a> LandContext<'a> {
             checkout,
             queue,
             onto: None,
+            is_team: false,
         }
     }
 
@@ -86,6 +90,10 @@ impl<'a> LandContext<'a> {
 
     /// Reads the repository's settings file as it is in a commit or a tree.
     pub(crate) fn read_committed_settings(self, revision: &str) -> Result<Option<CommittedSettings>> {
+        if self.is_team {
+            return Ok(None);
+        }
+
         let Checkout { git, root, .. } = self.checkout;
         let content = git.read_file(revision, &RepoPath::new(REPOSITORY_FILE))?;
         Ok(content.and_then(|content| CommittedSettings::load(self.settings(), root, content)))

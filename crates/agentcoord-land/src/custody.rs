@@ -2,7 +2,8 @@
 //!
 //! The claim is delegated to a session of its own. That session isn't below the agent's, so the agent may leave. It
 //! isn't tied to the worker's process either, so a killed worker doesn't let another agent redo the work. Instead, the
-//! session stops making progress, which puts it in the inbox, and expires a day later.
+//! session stops making progress, which puts it in the inbox, and expires a day later. A team's tasks are the exception:
+//! other machines are waiting for those, and a trailer keeps them from landing twice.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -13,10 +14,11 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
 use agentcoord::task_state::LANDING_NOTE;
-use agentcoord::{CoordinationClient, Error, OutcomeKind, audit};
+use agentcoord::{Connection, CoordinationClient, Error, OutcomeKind, audit};
 use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
 use serde_json::json;
+use tokio::task::JoinSet;
 
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
@@ -28,7 +30,8 @@ const AGENT_NAME: &str = "merge-queue";
 const ROLE: &str = "command";
 /// How long a task stays claimed after its worker was killed, in milliseconds.
 const HOLDER_TTL: u64 = 24 * 3_600_000;
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
+const TEAM_HOLDER_TTL: u64 = 45_000;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a task waits for its next try if the target or the reviewer was broken and nobody is there to repair it, in milliseconds.
 const BROKEN_TARGET_DELAY: u64 = 5 * 60_000;
 
@@ -65,7 +68,11 @@ impl Custody<'_> {
             host: agentcoord::machine_name(),
             process: None,
             kind: SessionKind::Shell,
-            ttl: HOLDER_TTL,
+            ttl: if self.context.is_team {
+                TEAM_HOLDER_TTL
+            } else {
+                HOLDER_TTL
+            },
             parent: None,
             resume: false,
             metadata: None,
@@ -120,13 +127,13 @@ impl Custody<'_> {
             return std::future::pending().await;
         };
 
-        let cancelled = async {
-            let outcome = client.wait_task(&claim.key).await;
-            outcome.is_ok_and(|outcome| matches!(outcome.kind, OutcomeKind::Cancelled { .. }))
-        };
-        tokio::select! {
-            true = cancelled => {}
-            never = keep_alive(client, claim) => match never {},
+        // In a task of its own, this continues while git blocks the worker's thread.
+        let mut heartbeat = JoinSet::new();
+        heartbeat.spawn(keep_alive(client.connection().clone(), claim.clone()));
+
+        let outcome = client.wait_task(&claim.key).await;
+        if !outcome.is_ok_and(|outcome| matches!(outcome.kind, OutcomeKind::Cancelled { .. })) {
+            std::future::pending().await
         }
     }
 
@@ -265,12 +272,12 @@ impl Custody<'_> {
     }
 }
 
-async fn keep_alive(client: &CoordinationClient, claim: &Claim) -> Infallible {
+async fn keep_alive(connection: Connection, claim: Claim) -> Infallible {
     let holder = Actor::Session(claim.holder.clone());
 
     loop {
         tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-        if let Err(error) = client.connection().run(&holder, Heartbeat { progress: true }).await {
+        if let Err(error) = connection.run(&holder, Heartbeat { progress: true }).await {
             tracing::info!("could not renew the claim on {}: {error}", claim.key);
         }
     }

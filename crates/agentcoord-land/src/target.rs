@@ -119,7 +119,7 @@ impl Target {
     }
 
     /// Updates the remote-tracking branch, if there's a remote.
-    pub(crate) fn fetch(&self, git: &Git, interrupt: &Interrupt) -> Result<()> {
+    pub fn fetch(&self, git: &Git, interrupt: &Interrupt) -> Result<()> {
         let Some(remote) = self.remote() else { return Ok(()) };
         let refspec = format!("+{}:{}", branch_ref(&self.branch), self.tracking_ref(remote));
         let options = [
@@ -204,7 +204,8 @@ impl Target {
         })
     }
 
-    pub(crate) fn tracking_ref(&self, remote: &str) -> String {
+    /// Returns the name of the ref that tracks it on a remote.
+    pub fn tracking_ref(&self, remote: &str) -> String {
         format!("refs/remotes/{remote}/{}", self.branch)
     }
 

@@ -1,5 +1,7 @@
 //! The first step of an import: detecting a source's format and parsing it, without touching the workspace.
 
+use std::collections::BTreeSet;
+
 use agentcoord::core::op::sha256;
 use serde_json::Value;
 
@@ -17,6 +19,9 @@ use crate::warning::{SkipReason, Warning};
 
 /// The most tasks that are taken from a text without checkboxes. In a longer text, most lists aren't a plan.
 const MAX_GUESSED_ITEMS: usize = 100;
+/// How much text has to belong to no task before that's worth a note.
+const MIN_UNUSED_BYTES: usize = 80;
+const MIN_UNUSED_PERCENT: usize = 20;
 
 /// A source whose format is known.
 #[derive(Debug)]
@@ -116,12 +121,30 @@ impl PlanReader<'_> {
         }
 
         let explanation = self.explain_selection(&document)?;
-        self.warn(document.warnings.into_iter().chain(explanation));
+        let unused = self.measure_unused_text(text, &document);
+        self.warn(document.warnings.into_iter().chain(explanation).chain(unused));
 
         let mut items = document.items;
         self.resolve_conflicts(&mut items);
         self.warn(Warning::skipped(SkipReason::Cycle, set_aside_cycles(&mut items)));
         Ok(self.build_plan(items, text.as_bytes()))
+    }
+
+    /// Says how much of the text, apart from its headings, belongs to no item, if that's more than an introduction.
+    fn measure_unused_text(&self, text: &str, document: &Document) -> Option<Warning> {
+        let used: BTreeSet<&usize> = document.items.iter().flat_map(|item| &item.lines).collect();
+        let lines = text.lines().enumerate().filter(|(_, line)| !line.starts_with('#'));
+
+        let mut total = 0;
+        let mut unused = 0;
+        for (index, line) in lines {
+            total += line.trim().len();
+            unused += if used.contains(&index) { 0 } else { line.trim().len() };
+        }
+
+        let percent = (unused * 100).checked_div(total)?;
+        let file = self.file.to_owned();
+        (unused >= MIN_UNUSED_BYTES && percent >= MIN_UNUSED_PERCENT).then_some(Warning::UnusedText { file, percent })
     }
 
     /// Says what was taken for a Markdown plan's tasks, if that isn't obvious.

@@ -13,6 +13,8 @@
 //!
 //! Once the tasks exist, a [`TaskGraph`] shows what blocks what, and [`Ticks`] checks off the completed ones in
 //! their plan.
+//!
+//! `team` keeps track of its tasks by itself, so it only has a [`PlanFile`] divided into [`Part`]s.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
@@ -29,6 +31,7 @@ mod progress;
 mod report;
 mod reporter;
 mod source;
+mod split;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -47,6 +50,7 @@ pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
+pub use self::split::{LeftOut, MAX_SPLIT_BYTES, Part, PlanFile, TrackedPart};
 pub use self::stream::{JsonLines, TaskIds, ValidLines};
 pub use self::tick::{CompletedTask, Obstacle, PlanOrigin, TickError, Ticks, find_plan_origins};
 pub use self::title::{TaskLabel, shorten_title};

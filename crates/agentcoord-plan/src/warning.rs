@@ -20,6 +20,8 @@ pub enum Warning {
     NoOpenItems { file: String },
     /// The plan has no checkboxes, so something else was taken for its tasks.
     GuessedItems { file: String, guess: Guess },
+    /// This percentage of the plan's text belongs to no task.
+    UnusedText { file: String, percent: usize },
     /// These parts of the plan weren't imported.
     Skipped { reason: SkipReason, items: Vec<String> },
     /// These tasks differ from the plan in a way that an import doesn't fix.
@@ -124,6 +126,11 @@ impl fmt::Display for Warning {
             Self::NoItems { file } => write!(f, "no tasks found in {file}; Markdown tasks look like `- [ ] title`"),
             Self::NoOpenItems { file } => write!(f, "{file} has no open items"),
             Self::GuessedItems { file, guess } => write!(f, "{file} has no checkboxes, so its tasks are {guess}"),
+            Self::UnusedText { file, percent } => write!(
+                f,
+                "{percent}% of the text in {file} belongs to no task; `agentcoord team --split agent` has a coding agent \
+                 split all of it"
+            ),
             Self::Skipped { reason, items } => write!(f, "ignoring {}: {}", reason.describe(), abbreviate_list(items)),
             Self::OutOfSync { file, mismatch, tasks } => {
                 write!(f, "{}: {}", mismatch.describe(file), abbreviate_list(tasks))

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
 use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId, branch_ref};
-use agentcoord_land::find_free_name;
+use agentcoord_land::{find_free_name, find_series_start};
 
 use crate::error::{Result, TeamError};
+use crate::marks::mark_trailer;
 use crate::nested::{absorb_new_repositories, find_changed_submodule};
-use crate::target::TRAILER;
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
 const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
@@ -31,6 +31,27 @@ impl Branch<'_> {
         let git = self.git();
         if git.messages([&git.resolve_head()?])?.trim() == UNFINISHED {
             git.command(["reset", "--quiet", "--soft", "HEAD^"]).run()?;
+        }
+        Ok(())
+    }
+
+    /// Brings the target into the branch if that's possible without help, and otherwise leaves it as it is.
+    pub(crate) fn catch_up(&self) -> Result<()> {
+        let git = self.git().with_config(&["commit.gpgSign=false"]);
+        let (verb, command) = match find_series_start(&git, &git.resolve_head()?, self.target)? {
+            Some(start) => {
+                let rebase = git.command(["rebase", "--quiet", "--no-update-refs", "--onto"]);
+                ("rebase", rebase.args([self.target, &start]))
+            }
+            None => (
+                "merge",
+                git.command(["merge", "--quiet", "--ff", "--no-edit"]).arg(self.target),
+            ),
+        };
+
+        if command.run().is_err() {
+            // It may have failed before there was anything to abort.
+            drop(git.command([verb, "--abort"]).run());
         }
         Ok(())
     }
@@ -61,7 +82,7 @@ impl Branch<'_> {
     ///
     /// Returns what a hook has said if it refuses.
     pub(crate) fn commit(&self, git: &Git, title: &str, mark: &str, limit: &Interrupt) -> Result<Option<String>> {
-        let trailer = format!("{TRAILER}: {mark}");
+        let trailer = mark_trailer(mark);
 
         if self.collect()? {
             let git = git.with_env(OWN_COMMIT_VARIABLE, "1");
@@ -76,7 +97,12 @@ impl Branch<'_> {
         }
 
         let git = self.git();
-        if self.has_changes()? && !git.messages([&git.resolve_head()?])?.contains(&trailer) {
+        if self.has_changes()?
+            && !git
+                .messages([&git.resolve_head()?])?
+                .lines()
+                .any(|line| line == trailer)
+        {
             let amend = [
                 "commit",
                 "--quiet",
@@ -193,7 +219,8 @@ impl Branch<'_> {
         Ok(git.update_refs([(branch_ref(&name), Some(commit))])?)
     }
 
-    fn fork(&self) -> Result<CommitId> {
+    /// Returns the commit of the target that the branch starts from.
+    pub(crate) fn fork(&self) -> Result<CommitId> {
         let git = self.git();
         Ok(git
             .merge_base(&git.resolve_head()?, self.target)?

@@ -13,7 +13,8 @@ use crate::error::Result;
 use crate::event::Event;
 use crate::job::Job;
 use crate::landing::Next;
-use crate::run::{RETRY_DELAY, Release, Run, to_note};
+use crate::run::{RETRY_DELAY, Release, Run};
+use crate::tasks::to_note;
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 const RETIRED: u64 = u64::MAX;

@@ -7,7 +7,9 @@ use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_git::{CommitId, GitError, RepoPath};
 use agentcoord_land::LandError;
+use agentcoord_plan::PlanError;
 use agentcoord_util::state_file::StateFileError;
+use agentcoord_util::text::summarize;
 
 /// The result of a step of a run.
 pub type Result<T, E = TeamError> = std::result::Result<T, E>;
@@ -43,12 +45,45 @@ pub enum TeamError {
     #[error("other machines may share this workspace, and they can only get the landed work through a git remote")]
     NoRemote,
 
-    #[error("task {task} landed as {}, but {branch} doesn't have that commit", commit.short())]
-    LandingMissing {
-        task: String,
+    #[error(transparent)]
+    Plan(PlanError),
+
+    #[error("{0} has no open tasks")]
+    NoTasks(String),
+
+    #[error("HEAD is detached, and there's no main branch to start from instead")]
+    NoBase,
+
+    #[error("the run starts from {branch} on {remote}, but {remote} has no such branch")]
+    BaseNotPushed { branch: String, remote: String },
+
+    #[error("{plan} has changed on the remote's {branch}, and your copy lacks those changes")]
+    PlanOutdated { plan: String, branch: String },
+
+    #[error("{plan} is too long for an agent to split; the limit is {max_kilobytes} KB")]
+    PlanTooLong { plan: String, max_kilobytes: usize },
+
+    #[error("no agent could split the plan into tasks, so nothing was started")]
+    SplitFailed { problems: Vec<String>, log: PathBuf },
+
+    #[error(
+        "{branch} doesn't have the work that landed for these open items, and it isn't known to be merged: {}",
+        summarize(titles, 5)
+    )]
+    WorkMissing {
         branch: String,
-        commit: CommitId,
+        titles: Vec<String>,
+        commit: Option<CommitId>,
     },
+
+    #[error("could not update {branch}, because {reason}")]
+    TargetStuck { branch: String, reason: String },
+
+    #[error("the record of a run can't be read from {0}")]
+    DamagedRecord(String),
+
+    #[error("the run was changed from elsewhere while it was starting")]
+    Overtaken,
 
     #[error("`{command}` fails on {branch} ({why}), before any agent has changed anything")]
     TargetFails {

@@ -1,4 +1,4 @@
-//! A task that this runner is working on, with its worktree and the little that has to survive the runner.
+//! A task that this runner is working on, with its worktree.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -6,118 +6,38 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::task::{Task, TaskDetail};
-use agentcoord::core::time::WallMs;
 use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
-use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, branch_ref};
-use agentcoord_land::{LandContext, Withdrawal, find_free_name};
-use agentcoord_util::state_file::{self, DurableFile};
-use serde::{Deserialize, Serialize};
+use agentcoord_git::{Checkout, CommitId, branch_ref};
+use agentcoord_land::{LandContext, LandError, Withdrawal};
+use agentcoord_util::state_file;
 use tokio::sync::SemaphorePermit;
 
 use crate::branch::Branch;
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
+use crate::job_record::JobRecord;
+use crate::marks::{mark_of, mark_trailer};
+use crate::record::CATCH_UP;
 use crate::run::{Release, Run};
-use crate::target::mark_of;
 
 /// The variable that has the number of the worktree, for choosing ports and test databases.
 pub(crate) const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 
-/// What's stored about a task until it's done.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Record {
-    /// The task's mark and when it was created. If both differ, another task has been given the same ID.
-    origin: Option<(String, WallMs)>,
-    /// The files as the setup left them, before any agent had started.
-    pub(crate) untouched: Option<TreeId>,
-    /// The worktree that has its work. Without one, the work is on its branch.
-    pub(crate) worktree: Option<usize>,
-    /// The ignored files that were copied there.
-    provided: Vec<RepoPath>,
-    /// The agent that's running there.
-    pub(crate) process: Option<ProcessIdentity>,
-    pub(crate) session: Option<Session>,
-    /// How often the work has been sent back because of a fault, and because of a conflict.
-    pub(crate) faults: u32,
-    pub(crate) conflicts: u32,
-    /// Why the work hasn't landed, for the next agent.
-    pub(crate) feedback: Option<String>,
-    /// The agent's closing words, from when it first had something to land.
-    pub(crate) summary: Option<String>,
-    /// Whether the worktree has a conflict that no agent has started on.
-    pub(crate) is_conflict_untouched: bool,
-}
-
-impl Record {
-    /// Reads a task's record. What a pruned task has left under the same ID is moved to another branch.
-    fn read_for(run: &Run, detail: &TaskDetail) -> Result<Self> {
-        let task = &detail.task;
-        let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
-        let is_another = |(mark, at): &(String, WallMs)| *mark != mark_of(detail) && *at != task.created_at;
-
-        if record.origin.as_ref().is_some_and(is_another) {
-            let (git, branch) = (&run.team.checkout.git, run.branch_of(&task.key));
-            if git.find_commit(&branch_ref(&branch))?.is_some() {
-                let moved = find_free_name(git, &run.branch_of(&format!("pruned-{}", task.key)))?;
-                git.command(["branch", "--move", &branch, &moved]).run()?;
-
-                let text = format!("the unfinished work of a task that has been pruned is now on {moved}");
-                run.report(Event::Note { text });
-            }
-            record = Self::default();
-        }
-        Ok(record)
-    }
-
-    /// Returns whether the work was done for what the task says now.
-    pub(crate) fn is_for(&self, detail: &TaskDetail) -> bool {
-        self.origin.as_ref().is_some_and(|(mark, _)| *mark == mark_of(detail))
-    }
-
-    /// If the task has been edited, an agent has to read it again, even if the work was ready to land.
-    fn assign_to(&mut self, run: &Run, detail: &TaskDetail) {
-        if self.origin.is_some() && !self.is_for(detail) {
-            let text = format!(
-                "{} has been edited, and continues from any earlier work",
-                detail.task.key
-            );
-            run.report(Event::Note { text });
-            self.summary = None;
-            self.session = None;
-        }
-        self.origin = Some((mark_of(detail), detail.task.created_at));
-    }
-
-    /// Otherwise the work only has to be landed.
-    pub(crate) fn needs_agent(&self) -> bool {
-        self.summary.is_none() || self.feedback.is_some()
-    }
-}
-
-/// A conversation that can be resumed. Agents store those by directory.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Session {
-    pub(crate) id: String,
-    pub(crate) agent: String,
-    pub(crate) worktree: usize,
-    pub(crate) cost: f64,
-}
-
 #[derive(Debug)]
 pub(crate) struct Job<'a> {
     pub(crate) run: &'a Run,
-    /// What its trailer says.
+    /// Names its branch and its file, and goes into its trailer.
     pub(crate) mark: String,
     pub(crate) task: TaskName,
-    pub(crate) record: Record,
+    pub(crate) record: JobRecord,
     pub(crate) worktree: Checkout,
     pub(crate) number: usize,
     /// The changes to the environment that keep commands from using another checkout's files.
     pub(crate) variables: Vec<(OsString, Option<OsString>)>,
     pub(crate) started: Instant,
     branch: String,
-    _room: Option<SemaphorePermit<'a>>,
+    /// Keeps too many tasks from being started at once.
+    room: Option<SemaphorePermit<'a>>,
 }
 
 impl<'a> Job<'a> {
@@ -128,28 +48,38 @@ impl<'a> Job<'a> {
         target: &CommitId,
         room: Option<SemaphorePermit<'a>>,
     ) -> Result<Self> {
+        let mark = mark_of(&detail.task);
         // Parking it has failed before, so the work is still there.
-        if let Some(mut job) = Self::take_over(run, detail)? {
-            job.record.assign_to(run, detail);
+        if let Some(mut job) = Self::take_over(run, (&detail.task).into(), mark)? {
+            job.record.assign_to(detail);
             return Ok(job);
         }
-        let mut record = Record::read_for(run, detail)?;
-        record.assign_to(run, detail);
+        let mut record = run.team.job_file(mark).read()?.unwrap_or_default();
+        record.assign_to(detail);
 
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
-        let mut job = Self::new(run, detail, record, (number, worktree), room);
-        if let Err(error) = job.fill(target).await {
+        let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
+        job.room = room;
+        let has_branch = run.team.refs.git().find_commit(&branch_ref(&job.branch))?.is_some();
+        let is_catch_up = detail.task.tags.iter().any(|tag| tag == CATCH_UP);
+        if let Err(error) = job.fill(target, is_catch_up).await {
             run.pool.give_back(number, false);
             return Err(error);
+        }
+
+        // Parked work may be from before the base moved, or before what it now waits for. The setup's changes aren't work.
+        let git = &job.worktree.git;
+        let tree = git.tree_of(&git.resolve_head()?)?;
+        if has_branch && !is_catch_up && job.record.needs_agent() && job.record.untouched != Some(tree) {
+            job.branch(target).catch_up()?;
         }
         job.branch(target).unpark()?;
         Ok(job)
     }
 
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.
-    pub(crate) fn take_over(run: &'a Run, detail: &TaskDetail) -> Result<Option<Self>> {
-        let task = &detail.task;
-        let mut record = record_file(run, &task.key).read()?.unwrap_or_default();
+    pub(crate) fn take_over(run: &'a Run, task: TaskName, mark: &str) -> Result<Option<Self>> {
+        let mut record = run.team.job_file(mark).read()?.unwrap_or_default();
         if let Some(process) = record.process.take() {
             kill(&process);
         }
@@ -160,44 +90,38 @@ impl<'a> Job<'a> {
         let Some(worktree) = run.pool.take_over(number) else {
             // Another task may get that number.
             record.worktree = None;
-            return Ok(record_file(run, &task.key).write(&record).map(|()| None)?);
+            return Ok(run.team.job_file(mark).write(&record).map(|()| None)?);
         };
 
         // Only a git that was killed can have left this.
         drop(std::fs::remove_file(worktree.git_dir.join("index.lock")));
-        Ok(Some(Self::new(run, detail, record, (number, worktree), None)))
+        Ok(Some(Self::new(run, task, mark, record, (number, worktree))))
     }
 
-    fn new(
-        run: &'a Run,
-        detail: &TaskDetail,
-        record: Record,
-        (number, worktree): (usize, Checkout),
-        room: Option<SemaphorePermit<'a>>,
-    ) -> Self {
-        let task = &detail.task;
-        run.add_job(&task.key);
+    fn new(run: &'a Run, task: TaskName, mark: &str, record: JobRecord, (number, worktree): (usize, Checkout)) -> Self {
+        run.add_job(mark);
         Self {
             run,
-            mark: mark_of(detail),
-            task: task.into(),
-            branch: run.branch_of(&task.key),
+            task,
+            mark: mark.to_owned(),
+            branch: run.team.branch_of(mark),
             variables: Vec::new(),
             started: Instant::now(),
-            _room: room,
+            room: None,
             record,
             worktree,
             number,
         }
     }
 
-    async fn fill(&mut self, target: &CommitId) -> Result<()> {
+    async fn fill(&mut self, target: &CommitId, is_catch_up: bool) -> Result<()> {
         let (team, name) = (&self.run.team, branch_ref(&self.branch));
-        let git = &team.checkout.git;
-        let tip = git.find_commit(&name)?;
+        let git = team.refs.git();
+        let mut tip = git.find_commit(&name)?;
         if tip.is_none() {
-            git.update_refs([(name.clone(), Some(target))])?;
-            self.record.summary = None;
+            tip = is_catch_up.then(|| self.begin_catch_up(target)).transpose()?;
+            git.update_refs([(name.clone(), Some(tip.as_ref().unwrap_or(target)))])?;
+            self.record.summary = is_catch_up.then(String::new);
         }
 
         let contents = Contents {
@@ -206,8 +130,13 @@ impl<'a> Job<'a> {
             setup: team.recipe.setup.as_ref(),
         };
         let scratch = ScratchSettings::from_settings(&team.settings);
-        let mut prepared =
-            PreparedWorktree::within(&team.checkout, &self.worktree, contents, &scratch, &team.time_limit())?;
+        let mut prepared = PreparedWorktree::within(
+            &team.refs.checkout,
+            &self.worktree,
+            contents,
+            &scratch,
+            &team.refs.limit,
+        )?;
 
         let (shell, log) = (
             find_shell(team.settings.environment()),
@@ -224,7 +153,7 @@ impl<'a> Job<'a> {
         };
         // If the task's own changes have broken the setup, its agent has to repair that.
         if tip.is_none() {
-            team.require_pass(verdict, log)
+            team.require_pass(verdict, &team.target, log)
                 .inspect_err(|_| drop(git.update_refs([(name, None)])))?;
         }
 
@@ -237,8 +166,24 @@ impl<'a> Job<'a> {
         self.save()
     }
 
+    /// Returns a commit with the base's files, to be submitted as it is. It's a merge, so the merge queue merges the
+    /// target into it instead of rebasing the base's commits, and any conflict comes back as usual.
+    fn begin_catch_up(&self, target: &CommitId) -> Result<CommitId> {
+        let (refs, branch) = (&self.run.team.refs, self.run.team.record.base.as_deref());
+        let base = refs
+            .fetch_branch(branch.ok_or(TeamError::NoBase)?)?
+            .ok_or(TeamError::NoBase)?;
+        let fork = refs
+            .git()
+            .merge_base(&base, target)?
+            .ok_or(LandError::UnrelatedHistory)?;
+
+        let message = format!("{}\n\n{}", self.task.title, mark_trailer(&self.mark));
+        refs.commit(&refs.git().tree_of(&base)?, &[&fork, &base], &message)
+    }
+
     pub(crate) fn save(&self) -> Result<()> {
-        Ok(record_file(self.run, &self.task.id).write(&self.record)?)
+        Ok(self.run.team.job_file(&self.mark).write(&self.record)?)
     }
 
     pub(crate) fn branch<'b>(&'b self, target: &'b CommitId) -> Branch<'b> {
@@ -246,7 +191,7 @@ impl<'a> Job<'a> {
             name: &self.branch,
             worktree: &self.worktree,
             provided: &self.record.provided,
-            originals: &self.run.team.checkout.root,
+            originals: &self.run.team.refs.checkout.root,
             target,
         }
     }
@@ -276,7 +221,7 @@ impl<'a> Job<'a> {
     async fn park(&mut self) -> Result<()> {
         // A failed submission would be in the inbox, with advice to fix it in this worktree.
         for failed in self.run.team.queue.submissions()? {
-            if failed.is_for(&self.task.id) && failed.state.is_failed() {
+            if failed.branch == self.branch && failed.state.is_failed() {
                 self.land_context().withdraw(&failed.id, Withdrawal::Cancelled).await?;
             }
         }
@@ -287,7 +232,7 @@ impl<'a> Job<'a> {
         if !is_reusable {
             self.record.feedback = None;
         }
-        let git = &self.run.team.checkout.git;
+        let git = self.run.team.refs.git();
         let is_empty = git.is_ancestor(&git.resolve(&branch_ref(&self.branch))?, &target)?;
 
         self.record.worktree = None;
@@ -297,7 +242,7 @@ impl<'a> Job<'a> {
 
     /// Forgets a task that's done.
     pub(crate) fn finish(self) -> Result<()> {
-        state_file::remove(record_file(self.run, &self.task.id).path())?;
+        state_file::remove(self.run.team.job_file(&self.mark).path())?;
         self.free_worktree(self.worktree.operation_in_progress().is_none(), true)
     }
 
@@ -307,7 +252,7 @@ impl<'a> Job<'a> {
         self.run.pool.give_back(self.number, is_reusable && is_detached);
 
         if deletes_branch {
-            let git = &self.run.team.checkout.git;
+            let git = self.run.team.refs.git();
             git.update_refs([(branch_ref(&self.branch), None)])?;
         }
         Ok(())
@@ -316,7 +261,7 @@ impl<'a> Job<'a> {
 
 impl Drop for Job<'_> {
     fn drop(&mut self) {
-        self.run.remove_job(&self.task.id);
+        self.run.remove_job(&self.mark);
     }
 }
 
@@ -329,15 +274,20 @@ impl From<&Task> for TaskName {
     }
 }
 
-pub(crate) fn record_file(run: &Run, key: &str) -> DurableFile<Record> {
-    DurableFile::new(run.team.job_dir().join(format!("{key}.json")))
-}
-
 impl Run {
+    /// Lists the marks of the tasks that have unfinished work on this machine.
+    pub(crate) fn list_jobs(&self) -> Vec<String> {
+        let files = state_file::list(&self.team.job_dir());
+        files
+            .iter()
+            .filter_map(|file| Some(file.file_stem()?.to_str()?.to_owned()))
+            .collect()
+    }
+
     /// Keeps new tasks out of every worktree that has work in it, even if its task has been deleted.
     pub(crate) fn reserve_used_worktrees(&self) {
-        let files = state_file::list(&self.team.job_dir()).into_iter();
-        let records = files.filter_map(|file| DurableFile::<Record>::new(file).read().ok().flatten());
+        let marks = self.list_jobs().into_iter();
+        let records = marks.filter_map(|mark| self.team.job_file(&mark).read().ok().flatten());
 
         for number in records.filter_map(|record| record.worktree) {
             self.pool.take_over(number);

@@ -8,6 +8,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::Caller;
 use agentcoord_check::last_lines;
+use agentcoord_git::CommitId;
 use agentcoord_land::{
     AutoMergeScope, Conflicts, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice, Withdrawal,
     Worker, WorkerError, describe_outcome,
@@ -19,6 +20,7 @@ use serde_json::json;
 use crate::error::Result;
 use crate::event::{Event, Stop};
 use crate::job::Job;
+use crate::marks::mark_trailer;
 use crate::run::Release;
 
 /// How many times an agent may work on a task whose result is faulty, including the first.
@@ -44,7 +46,10 @@ pub(crate) enum Next {
 impl Job<'_> {
     /// Commits the agent's work and submits it under the seat's claim.
     pub(crate) async fn submit(&mut self, seat: &CoordinationClient) -> Result<Next> {
-        let target = self.run.find_target()?;
+        let target = self.run.land_context().fetch_target()?;
+        if self.run.find_landing(&self.mark, &target)?.is_some() {
+            return self.finish_without_landing().await;
+        }
         let head = self.worktree.git.find_head()?;
         let is_midway = self.worktree.operation_in_progress().is_some();
 
@@ -58,7 +63,7 @@ impl Job<'_> {
             }
         }
 
-        let request = self.build_request(seat);
+        let request = self.build_request(seat, target);
         let plan = match self.land_context().plan(request.clone()).await {
             Err(LandError::Unstaged(paths)) => {
                 self.worktree.git.add(&paths)?;
@@ -76,7 +81,7 @@ impl Job<'_> {
                 Ok(Next::Land(id))
             }
             Ok(Plan::Existing(submission)) => Ok(Next::Land(submission.id)),
-            Ok(Plan::NothingToLand(_)) => self.finish_unchanged("the target already has the same changes").await,
+            Ok(Plan::NothingToLand(_)) => self.finish_without_landing().await,
             Ok(Plan::Conflict(_, conflicts)) if is_midway && self.worktree.git.find_head()? == head => {
                 self.send_back("the conflicts are still there", &describe_conflicts(&conflicts))
             }
@@ -94,7 +99,7 @@ impl Job<'_> {
         }
     }
 
-    fn build_request(&self, seat: &CoordinationClient) -> Request {
+    fn build_request(&self, seat: &CoordinationClient, target: CommitId) -> Request {
         Request {
             caller: Some(Caller {
                 actor: Actor::Session(seat.session_id().clone()),
@@ -106,6 +111,7 @@ impl Job<'_> {
             options: Options {
                 auto_merge: AutoMergeScope::of(&self.run.team.settings),
                 summary: self.record.summary.clone(),
+                unique_trailer: Some((mark_trailer(&self.mark), target)),
                 ..Options::default()
             },
             may_revert: false,
@@ -158,9 +164,7 @@ impl Job<'_> {
                 }
                 Ok(Next::Finish)
             }
-            State::Withdrawn(Withdrawal::NothingToLand) => {
-                self.finish_unchanged("the target already has the same changes").await
-            }
+            State::Withdrawn(Withdrawal::NothingToLand) => self.finish_without_landing().await,
             // Submitting it again starts the rebase.
             State::Failed(Failure::Conflict(_) | Failure::Rewritten) => Ok(Next::Work),
             State::Failed(_) if submission.has_broken_target() => {
@@ -178,7 +182,7 @@ impl Job<'_> {
                     )
                 };
                 // What broke it may be missing from the worktree.
-                self.catch_up();
+                self.branch(&run.find_target()?).catch_up()?;
                 self.send_back(what, &format!("{context}{output}"))
             }
             State::Failed(_) => {
@@ -201,19 +205,22 @@ impl Job<'_> {
         release
     }
 
-    /// Rebases the branch onto the target if that's possible without help, and otherwise leaves it as it is.
-    fn catch_up(&self) {
-        let git = self.worktree.git.without_hooks().with_config(&["commit.gpgSign=false"]);
-        let rebase = |target| git.command(["rebase", "--quiet", "--no-update-refs"]).arg(target).run();
-
-        if !self.run.find_target().is_ok_and(|target| rebase(target).is_ok()) {
-            drop(git.command(["rebase", "--abort"]).run());
+    /// Completes a task whose branch adds nothing. Another machine may have landed it in the meantime.
+    async fn finish_without_landing(&self) -> Result<Next> {
+        match self
+            .run
+            .complete_if_landed(&self.task, &self.mark, &self.run.find_target()?)
+            .await?
+        {
+            true => Ok(Next::Finish),
+            false => self.finish_unchanged("the target already has the same changes").await,
         }
     }
 
     pub(crate) async fn finish_unchanged(&self, reason: &str) -> Result<Next> {
         let result = json!({"unchanged": true, "summary": reason});
         self.run.complete(&self.task.id, result).await?;
+        self.run.save_outcomes().await;
 
         let (task, reason) = (self.task.clone(), reason.to_owned());
         self.run.report(Event::Unchanged { task, reason });

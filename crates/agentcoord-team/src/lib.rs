@@ -2,6 +2,8 @@
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 //!
+//! A run is recorded in git (`record`), and each `start` rebuilds whatever the task queue lacks from that record.
+//!
 //! It has no queue of its own. Each seat claims a task from the task queue, runs its agent in a worktree, commits the
 //! result and submits that to the merge queue. The seat then moves on, while the landing either completes the task or
 //! sends it back to be fixed.
@@ -18,26 +20,37 @@ mod branch;
 mod crew;
 mod error;
 mod event;
+mod finish;
 mod job;
+mod job_record;
 mod landing;
+mod marks;
+mod naming;
 mod nested;
 mod prompt;
 mod questions;
+mod record;
+mod refs;
 mod run;
 mod runner;
 pub mod scripted;
 mod seat;
+mod start;
 mod summary;
-mod target;
+mod tasks;
 mod team;
+mod ticks;
 mod turn;
 mod worktrees;
 
 pub use agent::{Agent, PRODUCTS, Product};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};
-pub use prompt::write_sample_prompt;
+pub use marks::is_part_of_run;
 pub use questions::QUESTION_TAG;
+pub use record::{list_tracked_parts, save_outcomes};
 pub use runner::run;
-pub use summary::{Summary, TaskState, TaskSummary};
-pub use team::{Limits, Options, Team, find_log};
+pub use start::{Outlook, PlannedTask};
+pub use summary::{LeftOutItem, Summary, TaskState, TaskSummary};
+pub use tasks::list_open_tasks;
+pub use team::{Limits, Options, Split, Team, Work, find_log};

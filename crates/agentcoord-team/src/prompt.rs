@@ -3,7 +3,9 @@
 use std::fmt::Write;
 
 use agentcoord::core::task::TaskDetail;
+use agentcoord_git::CommitId;
 
+use crate::record::RunRecord;
 use crate::team::Team;
 
 const NOTHING_NEEDED: &str = "NOTHING NEEDED:";
@@ -23,6 +25,8 @@ pub(crate) struct Briefing {
     pub(crate) others: Vec<String>,
     /// The changes that earlier attempts have left in the worktree.
     pub(crate) diff: String,
+    /// The commit with which a task of the same text has landed before.
+    pub(crate) earlier_commit: Option<CommitId>,
 }
 
 impl From<&TaskDetail> for Briefing {
@@ -72,17 +76,8 @@ impl<'a> Answer<'a> {
     }
 }
 
-/// Returns the prompt for a task with this title, for a preview.
-pub fn write_sample_prompt(team: &Team, title: &str) -> String {
-    let briefing = Briefing {
-        title: title.to_owned(),
-        ..Briefing::default()
-    };
-    write_prompt(team, &briefing, &News::default())
-}
-
 /// Writes the prompt that starts a session.
-pub(crate) fn write_prompt(team: &Team, briefing: &Briefing, news: &News) -> String {
+pub(crate) fn write_prompt(team: &Team, record: &RunRecord, briefing: &Briefing, news: &News) -> String {
     let mut prompt = format!(
         "You're one of several agents working through a plan, with nobody watching. Do this one task, in the current \
          directory.\n{}{}",
@@ -92,8 +87,27 @@ pub(crate) fn write_prompt(team: &Team, briefing: &Briefing, news: &News) -> Str
 
     let list = |(title, text): &(String, String)| format!("- {title}: {}\n", shorten(text, MAX_SECTION_BYTES / 8));
     let dependencies: String = briefing.dependencies.iter().map(list).collect();
+    let earlier = briefing.earlier_commit.as_ref().map(|commit| {
+        format!(
+            "A task with the same text was done before, in commit {}. The plan asks for it again.",
+            commit.short()
+        )
+    });
+    let plan = match team
+        .work
+        .file()
+        .filter(|_| team.options.plan_text.len() > MAX_SECTION_BYTES)
+    {
+        Some(file) => (
+            "The parts of the plan that belong to no task",
+            &file.quote_rest(&record.list_parts()),
+        ),
+        None => ("The whole plan, for context only", &team.options.plan_text),
+    };
+
     for (heading, text) in [
-        ("The whole plan, for context only", &team.options.plan_text),
+        ("An earlier run", &earlier.unwrap_or_default()),
+        plan,
         ("Finished tasks that yours builds on", &dependencies),
         ("Tasks that other agents are doing", &briefing.others.join("\n")),
         (

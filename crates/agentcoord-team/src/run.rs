@@ -6,11 +6,8 @@ use std::time::Duration;
 
 use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
-use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{
-    CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskFilter, TaskStatus,
-};
+use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskStatus};
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{Connection, CoordinationClient, audit};
 use agentcoord_caller::Invocation;
@@ -18,14 +15,14 @@ use agentcoord_git::{CommitId, Interrupt};
 use agentcoord_land::LandContext;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration::millis;
-use agentcoord_util::escape::escape_line;
 use parking_lot::Mutex;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
-use crate::target::LandedTasks;
+use crate::marks::{Trailers, mark_tag};
+use crate::tasks::{list_tasks, to_note};
 use crate::team::Team;
 use crate::worktrees::Pool;
 
@@ -58,20 +55,23 @@ pub(crate) struct Run {
     pub(crate) stop: watch::Sender<Option<Option<Stop>>>,
     /// Notified when a seat opens, and when the last job ends.
     pub(crate) changed: Notify,
-    pub(crate) landed: Mutex<LandedTasks>,
-    /// The dollars spent by the agents that report them.
-    pub(crate) cost: Mutex<Option<f64>>,
+    /// The tag that seats claim tasks by. While the base has to be merged, it's that one task's.
+    pub(crate) tag: watch::Sender<String>,
+    /// Held while the record is being updated.
+    pub(crate) recording: tokio::sync::Mutex<()>,
+    landed: Mutex<Trailers>,
     /// How many landings in a row have ended without a verdict.
     pub(crate) landing_errors: AtomicU32,
     /// These stay open to the end, because a task can come back to a seat that has left.
     sessions: Mutex<Vec<CoordinationClient>>,
-    /// The tasks that have a job.
+    /// The marks of the tasks that have a job.
     jobs: Mutex<BTreeSet<String>>,
 }
 
 impl Run {
     pub(crate) async fn open(team: Team, invocation: Invocation, events: mpsc::UnboundedSender<Event>) -> Result<Self> {
         let seats = team.options.agents.iter().map(|agent| agent.seats);
+        let catch_up = team.record.find_catch_up().map(|entry| mark_tag(&entry.mark));
 
         Ok(Self {
             connection: invocation.long_lived_connection().await?.clone(),
@@ -80,7 +80,8 @@ impl Run {
             stop: watch::Sender::new(None),
             changed: Notify::new(),
             landed: Mutex::default(),
-            cost: Mutex::default(),
+            tag: watch::Sender::new(catch_up.unwrap_or_else(|| team.record.tags().swap_remove(0))),
+            recording: tokio::sync::Mutex::default(),
             landing_errors: AtomicU32::default(),
             sessions: Mutex::default(),
             jobs: Mutex::default(),
@@ -91,7 +92,11 @@ impl Run {
     }
 
     pub(crate) fn land_context(&self) -> LandContext<'_> {
-        LandContext::new(&self.invocation, &self.team.checkout, &self.team.queue).landing_on(&self.team.target)
+        let context = LandContext::new(&self.invocation, &self.team.refs.checkout, &self.team.queue);
+        LandContext {
+            is_team: true,
+            ..context.landing_on(&self.team.target)
+        }
     }
 
     /// Returns where the target is, as of the last fetch.
@@ -99,8 +104,14 @@ impl Run {
         Ok(self.land_context().resolve_target()?)
     }
 
-    pub(crate) fn branch_of(&self, key: &str) -> String {
-        format!("team/{}-{key}", self.team.name)
+    /// Finds the commit with which a task has landed, given where the target is.
+    pub(crate) fn find_landing(&self, mark: &str, target: &CommitId) -> Result<Option<CommitId>> {
+        Ok(self
+            .landed
+            .lock()
+            .advance(self.team.refs.git(), target)?
+            .find(mark)
+            .cloned())
     }
 
     pub(crate) fn report(&self, event: Event) {
@@ -129,19 +140,19 @@ impl Run {
         })
     }
 
-    pub(crate) fn add_job(&self, key: &str) {
-        self.jobs.lock().insert(key.to_owned());
+    pub(crate) fn add_job(&self, mark: &str) {
+        self.jobs.lock().insert(mark.to_owned());
     }
 
-    pub(crate) fn remove_job(&self, key: &str) {
-        self.jobs.lock().remove(key);
+    pub(crate) fn remove_job(&self, mark: &str) {
+        self.jobs.lock().remove(mark);
         if !self.has_jobs() {
             self.changed.notify_one();
         }
     }
 
-    pub(crate) fn has_job(&self, key: &str) -> bool {
-        self.jobs.lock().contains(key)
+    pub(crate) fn has_job(&self, mark: &str) -> bool {
+        self.jobs.lock().contains(mark)
     }
 
     pub(crate) fn has_jobs(&self) -> bool {
@@ -149,7 +160,7 @@ impl Run {
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {
-        let spent = self.cost.lock().zip(self.team.options.limits.cost);
+        let spent = self.team.cost.lock().zip(self.team.options.limits.cost);
         spent.is_some_and(|(spent, cap)| spent >= cap)
     }
 
@@ -196,22 +207,7 @@ impl Run {
 
     /// Lists the run's tasks that have one of these statuses, or else all of them.
     pub(crate) async fn list_tasks(&self, statuses: &[TaskStatus]) -> Result<Vec<Task>> {
-        let store = self.connection.store().await?;
-        let mut filter = TaskFilter {
-            statuses: statuses.to_vec(),
-            tags: self.team.tags()[..1].to_vec(),
-            ..TaskFilter::default()
-        };
-
-        let mut tasks = Vec::new();
-        loop {
-            let page = store.tasks().list(&filter).await?;
-            tasks.extend(page.items);
-            filter.cursor = page.cursor;
-            if filter.cursor.is_none() {
-                return Ok(tasks);
-            }
-        }
+        list_tasks(&self.connection.store().await?, &self.team.record.tags()[..1], statuses).await
     }
 
     /// Reads a task, if one of our seats has it. It can be cancelled, reassigned or deleted at any time.
@@ -235,6 +231,19 @@ impl Run {
             self.connection.run(&actor, request).await?;
         }
         Ok(())
+    }
+
+    /// Completes a task if its trailer is on the target, and returns whether it is.
+    pub(crate) async fn complete_if_landed(&self, task: &TaskName, mark: &str, target: &CommitId) -> Result<bool> {
+        let Some(commit) = self.find_landing(mark, target)? else {
+            return Ok(false);
+        };
+        self.complete(&task.id, json!({"commit": commit})).await?;
+
+        let reason = format!("it has already landed, as {}", commit.short());
+        let task = task.clone();
+        self.report(Event::Unchanged { task, reason });
+        Ok(true)
     }
 
     /// Gives up a claim. Otherwise the task would be stuck with its seat, so this outlasts an outage of the backend.
@@ -274,15 +283,13 @@ impl Run {
                 let is_final = self.connection.run(&actor, request).await?.status.is_final();
                 let task = name.clone();
                 self.report(Event::Failed { task, reason, is_final });
+                if is_final {
+                    self.save_outcomes().await;
+                }
             }
         }
         Ok(())
     }
-}
-
-/// Makes any text fit into a task's one-line fields.
-pub(crate) fn to_note(text: &str) -> String {
-    escape_line(&redact::message(text))
 }
 
 pub(crate) async fn pause_after(error: &TeamError) {

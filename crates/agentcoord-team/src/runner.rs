@@ -8,23 +8,22 @@ use std::time::Duration;
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
-use agentcoord::core::task::{Task, TaskDetail, TaskStatus, WakeTask};
+use agentcoord::core::task::{Task, TaskStatus, WakeTask};
 use agentcoord_caller::{Invocation, NoticeLog};
-use agentcoord_git::branch_ref;
-use agentcoord_land::{Seen, Withdrawal, is_target_tag};
-use agentcoord_util::state_file;
+use agentcoord_land::{Seen, Withdrawal};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use crate::crew::Crew;
-use crate::error::{Result, TeamError};
-use crate::event::{Event, Stop};
-use crate::job::{Job, record_file};
+use crate::error::Result;
+use crate::event::{Event, Stop, TaskName};
+use crate::job::Job;
 use crate::landing::Next;
+use crate::marks::{mark_of, mark_tag};
 use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::run::{Release, Run, pause_after};
 use crate::seat::occupy_seat;
-use crate::summary::{Summary, TaskState};
+use crate::summary::Summary;
 use crate::team::Team;
 
 /// How often to look for answers, and for what other machines have done.
@@ -32,13 +31,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A list isn't a snapshot, and a task is unblocked a moment after its dependency ends. So one look proves nothing.
 const MIN_IDLE_LOOKS: u32 = 2;
 
-/// Works on the tasks with these IDs, and any others that get the team's tag, until nothing more can be done or
-/// `interrupted` resolves.
+/// Works on the tasks of a team that has been [started](Team::start), and any others that get its tag, until nothing
+/// more can be done or `interrupted` resolves.
 ///
 /// This blocks, so `runtime` needs threads of its own.
 pub fn run(
     team: Team,
-    task_ids: &[String],
     runtime: &Handle,
     events: mpsc::UnboundedSender<Event>,
     interrupted: impl Future<Output = ()>,
@@ -47,17 +45,15 @@ pub fn run(
     let run = &runtime.block_on(Run::open(team, invocation, events))?;
     run.reserve_used_worktrees();
     run.pool.remove_free();
+    if run.team.is_over {
+        return runtime.block_on(run.finish());
+    }
 
     let agents = run.team.options.agents.iter().cloned();
     let crews = &Vec::from_iter(agents.map(|agent| Crew::new(run, agent)));
 
-    let mut adopted = Vec::new();
-    for id in task_ids {
-        adopted.push(runtime.block_on(run.show_task(id))?);
-    }
-
     let started = std::thread::scope(|scope| {
-        let stop = runtime.block_on(lead(run, crews, scope, &adopted, interrupted));
+        let stop = runtime.block_on(lead(run, crews, scope, interrupted));
         run.stop(stop.as_ref().map_or(None, Clone::clone));
         stop
     });
@@ -70,7 +66,7 @@ pub fn run(
 
         run.pool.remove_free();
         started?;
-        run.summarize(adopted).await
+        run.finish().await
     })
 }
 
@@ -78,17 +74,11 @@ async fn lead<'scope, 'run>(
     run: &'run Run,
     crews: &'scope [Crew<'run>],
     scope: &'scope Scope<'scope, '_>,
-    tasks: &[TaskDetail],
     interrupted: impl Future<Output = ()>,
 ) -> Result<Option<Stop>> {
     let client = run.open_own_session().await?;
-    adopt_tasks(run, &client, tasks).await?;
     let landings = recover(run, &client).await?;
-    if run.team.options.plan.is_some() {
-        leave_out_removed_tasks(run, &client, tasks).await?;
-    }
     client.close().await?;
-    report_orphaned_work(run).await?;
 
     let mut names = BTreeSet::new();
     for crew in crews {
@@ -121,72 +111,39 @@ async fn lead<'scope, 'run>(
     })
 }
 
-/// Gives the tasks the run's tags, and makes sure that the target has the work of those that are completed.
-async fn adopt_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail]) -> Result<()> {
-    let (tags, target) = (run.team.tags(), run.find_target()?);
-
-    for TaskDetail { task, .. } in tasks {
-        if let TaskState::Missing { commit } = run.find_state(task, &target).await? {
-            let (task, branch) = (task.key.clone(), run.team.target.clone());
-            return Err(TeamError::LandingMissing { task, branch, commit });
-        }
-
-        if !tags.iter().all(|tag| task.tags.contains(tag)) {
-            let kept = task.tags.iter().filter(|tag| !is_target_tag(tag));
-            let all = BTreeSet::from_iter(kept.chain(&tags).cloned());
-            client
-                .edit_task(&task.key, |edit| edit.tags(Vec::from_iter(all)))
-                .await?;
-        }
-    }
-    Ok(())
-}
-
-/// Takes the plan's tag off the unfinished tasks whose items have been deleted from it.
-async fn leave_out_removed_tasks(run: &Run, client: &CoordinationClient, tasks: &[TaskDetail]) -> Result<()> {
-    let listed = BTreeSet::from_iter(tasks.iter().map(|detail| &detail.task.key));
-    let own_tag = run.team.tags().swap_remove(0);
-    let unfinished = [
-        TaskStatus::Pending,
-        TaskStatus::Scheduled,
-        TaskStatus::Blocked,
-        TaskStatus::Failed,
-        TaskStatus::Dead,
-    ];
-
-    for task in run.list_tasks(&unfinished).await? {
-        if listed.contains(&task.key) {
-            continue;
-        }
-        let kept = Vec::from_iter(task.tags.iter().filter(|tag| **tag != own_tag).cloned());
-        client.edit_task(&task.key, |edit| edit.tags(kept)).await?;
-    }
-    Ok(())
-}
-
 /// Parks the work that an earlier runner has left in worktrees. Returns the jobs that were in the merge queue instead.
 async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Vec<(Job<'run>, Id)>> {
     let submissions = run.team.queue.submissions()?;
+    let tasks = run.list_tasks(&[]).await?;
     let mut landings = Vec::new();
 
-    let mut tasks = run.list_tasks(&[]).await?;
-    tasks.retain(|task| record_file(run, &task.key).path().exists());
-
-    for task in tasks {
+    for mark in run.list_jobs() {
+        let task = tasks.iter().find(|task| mark_of(task) == mark);
         // Whatever it was snoozed for may be over. This fails if its time has just come.
-        if task.status == TaskStatus::Scheduled && !is_waiting_for_answer(&task) {
+        if let Some(task) = task.filter(|task| task.status == TaskStatus::Scheduled && !is_waiting_for_answer(task)) {
             drop(client.run(WakeTask { key: task.key.clone() }).await);
         }
-        let detail = run.show_task(&task.key).await?;
-        let Some(job) = Job::take_over(run, &detail)? else {
+
+        let unnamed = || TaskName {
+            id: mark.clone(),
+            title: String::new(),
+        };
+        let Some(job) = Job::take_over(run, task.map_or_else(unnamed, TaskName::from), &mark)? else {
             continue;
         };
+        let is_wanted = match task {
+            Some(task) => job.record.is_for(&run.show_task(&task.key).await?),
+            None => false,
+        };
 
+        let branch = run.team.branch_of(&mark);
         let last = submissions
             .iter()
-            .rfind(|one| one.is_for(&task.key) && one.root == job.worktree.root);
+            .rfind(|one| one.branch == branch && one.root == job.worktree.root);
         match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
-            Some(submission) if job.record.is_for(&detail) => landings.push((job, submission.id.clone())),
+            Some(submission) if is_wanted || submission.state.is_landed() => {
+                landings.push((job, submission.id.clone()))
+            }
             Some(outdated) => {
                 job.land_context().withdraw(&outdated.id, Withdrawal::Cancelled).await?;
                 job.put_back(Release::PutBack).await;
@@ -195,22 +152,6 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         }
     }
     Ok(landings)
-}
-
-/// Names the branches that earlier runs have left for tasks that have been pruned, or deleted from the plan.
-async fn report_orphaned_work(run: &Run) -> Result<()> {
-    let tasks = run.list_tasks(&[]).await?;
-    let files = state_file::list(&run.team.job_dir());
-    let keys = files.iter().filter_map(|file| file.file_stem()?.to_str());
-
-    for key in keys.filter(|key| tasks.iter().all(|task| task.key != *key)) {
-        let branch = run.branch_of(key);
-        if run.team.checkout.git.find_commit(&branch_ref(&branch))?.is_some() {
-            let text = format!("{branch} has unfinished work for a task that isn't part of this run");
-            run.report(Event::Note { text });
-        }
-    }
-    Ok(())
 }
 
 /// Looks after the tasks that no seat has.
@@ -259,8 +200,23 @@ impl Watch<'_, '_> {
         if run.has_jobs() {
             return Ok(None);
         }
-        let tasks = run.list_tasks(&[]).await?;
+        let mut tasks = run.list_tasks(&[]).await?;
         let is_done = |task: &Task| task.status == TaskStatus::Completed;
+
+        // The other tasks can only make progress once the base has been merged.
+        let tag = run.tag.borrow().clone();
+        if let Some(catch_up) = run
+            .team
+            .record
+            .find_catch_up()
+            .filter(|entry| tag == mark_tag(&entry.mark))
+        {
+            if tasks.iter().any(|task| mark_of(task) == catch_up.mark && is_done(task)) {
+                run.tag.send_replace(run.team.record.tags().swap_remove(0));
+            } else {
+                tasks.retain(|task| mark_of(task) == catch_up.mark);
+            }
+        }
 
         if tasks.iter().any(can_make_progress) {
             let has_agents = !self.crews.iter().all(Crew::is_retired);

@@ -6,14 +6,14 @@ use std::time::Duration;
 use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{DelegateTask, TaskDetail};
-use serde_json::json;
 use tokio::sync::SemaphorePermit;
 
 use crate::crew::Crew;
 use crate::error::Result;
-use crate::event::{Event, Stop};
+use crate::event::Stop;
 use crate::job::Job;
 use crate::landing::Next;
+use crate::marks::mark_of;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
 use crate::turn::Turn;
@@ -38,12 +38,14 @@ struct Seat<'scope, 'run> {
 
 impl<'scope, 'run> Seat<'scope, 'run> {
     async fn serve(&self, scope: &'scope Scope<'scope, '_>) {
+        let mut tag = self.run.tag.subscribe();
         loop {
             let job = tokio::select! {
                 biased;
                 () = self.run.stopped() => return,
                 () = self.client.lost() => return,
                 job = self.crew.next_fix() => job,
+                _ = tag.changed() => None,
                 claimed = self.claim() => self.start(claimed).await,
             };
 
@@ -59,7 +61,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
             self.crew.wait_until_available().await;
             let room = self.run.pool.reserve().await;
 
-            let tag = self.run.team.tags().swap_remove(0);
+            let tag = self.run.tag.borrow().clone();
             match self.client.claim_task(tag.as_str()).wait(Duration::MAX).await {
                 Ok(Some(task)) => return (task.detail().clone(), room),
                 Ok(None) => {}
@@ -92,24 +94,17 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let run = self.run;
         let task = &detail.task;
         // The claim has ended behind the back of the job that had it, which still has to park its work.
-        if run.has_job(&task.key) {
+        if run.has_job(mark_of(task)) {
             return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
         }
         let target = run.land_context().fetch_target()?;
 
-        // Its task may have been pruned and imported again, or the backend may have lost its completion.
-        let landed = run.landed.lock().find(&run.team.checkout.git, &target, detail)?;
-        if let Some(commit) = landed {
-            run.complete(&task.key, json!({"commit": commit})).await?;
-            let reason = format!("it has already landed, as {}", commit.short());
-            run.report(Event::Unchanged {
-                task: task.into(),
-                reason,
-            });
+        // Another machine may have landed it, or the backend may have lost its completion.
+        if run.complete_if_landed(&task.into(), mark_of(task), &target).await? {
             return Ok(Err(Release::PutBack));
         }
 
-        let questions = list_questions(run, task).await?;
+        let questions = list_questions(run, mark_of(task)).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             return Ok(Err(until_answered()));
         }

@@ -1,30 +1,56 @@
-//! What has become of a run's tasks, according to the queue and to git.
+//! What has become of a run's tasks, according to its record, the queue and git.
 
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 use std::path::PathBuf;
 
-use agentcoord::core::task::{Task, TaskDetail, TaskStatus};
+use agentcoord::Store;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_git::{CommitId, branch_ref};
+use agentcoord_plan::Part;
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
-use crate::job::record_file;
-use crate::questions::{is_waiting_for_answer, list_questions};
-use crate::run::Run;
+use crate::marks::mark_of;
+use crate::questions::{Threads, is_waiting_for_answer};
+use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
+use crate::team::Team;
+use crate::worktrees::Pool;
 
 /// How a run has ended.
 #[derive(Debug, Serialize)]
 pub struct Summary {
     /// The branch that has the landed work.
     pub target: String,
-    /// Every task, in the order of the plan.
+    /// The branch that the work is meant for.
+    pub base: Option<String>,
+    /// Whether the run had ended before this command, so that there was nothing to do.
+    #[serde(rename = "ended")]
+    pub had_ended: bool,
+    /// Every task of this run, in the order of the plan.
     pub tasks: Vec<TaskSummary>,
+    /// The open parts of the plan that have no task.
+    pub left_out: Vec<LeftOutItem>,
+    /// The tasks that aren't ticked, but were finished in an earlier run.
+    pub earlier: Vec<TaskSummary>,
+    /// The tasks that have left the plan with unfinished work.
+    pub abandoned: Vec<TaskSummary>,
     /// Why it ended early, if it did.
     pub stopped: Option<Stop>,
     /// What this run has cost in dollars, counting only the agents that say.
     pub cost: Option<f64>,
+}
+
+/// A part of the plan that has no task.
+#[derive(Debug, Serialize)]
+pub struct LeftOutItem {
+    /// How it begins.
+    pub title: String,
+    /// Why it has none.
+    pub reason: String,
+    /// Whether the plan is unfinished until a person ticks or removes it.
+    #[serde(rename = "required")]
+    pub is_required: bool,
 }
 
 /// What has become of one task.
@@ -67,97 +93,148 @@ pub enum TaskState {
     Unfinished,
 }
 
-impl Run {
-    /// Accounts for the tasks that the run has now, and for the open ones that it began with.
-    pub(crate) async fn summarize(&self, adopted: Vec<TaskDetail>) -> Result<Summary> {
-        let target = self.land_context().fetch_target().or_else(|_| self.find_target())?;
-        let branches = self.team.checkout.git.list_refs(&branch_ref("team/"))?;
+pub(crate) fn list_left_out(record: &RunRecord) -> Vec<LeftOutItem> {
+    let describe = |part: &Part| {
+        part.left_out.clone().map(|left_out| LeftOutItem {
+            title: part.title.clone(),
+            reason: left_out.reason,
+            is_required: left_out.is_required,
+        })
+    };
+    record
+        .left_out
+        .iter()
+        .filter(|part| !part.is_ticked)
+        .filter_map(describe)
+        .collect()
+}
 
-        let mut tasks = Vec::new();
-        for (task, state) in self.list_states(adopted, &target).await? {
-            let own = self.branch_of(&task.key);
+impl Team {
+    /// Accounts for the entries of an up-to-date record. `tasks` has the run's tasks by mark.
+    pub(crate) async fn summarize(
+        &self,
+        store: &Store,
+        pool: &Pool,
+        mut record: RunRecord,
+        tasks: HashMap<String, Task>,
+    ) -> Result<Summary> {
+        let branches = self.refs.git().list_refs(&branch_ref("team/"))?;
+        let threads = Threads::list(store).await?;
+        self.add_loose_tasks(store, &mut record, &tasks).await?;
+        let absent = match record.tip.as_ref().filter(|_| !self.is_over) {
+            Some(tip) => self.list_absent(record.list_landed().collect(), tip)?,
+            None => Vec::new(),
+        };
+
+        let describe = |entry: &Entry, state: TaskState| -> Result<TaskSummary> {
+            let own = self.branch_of(&entry.mark);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
-            let record = record_file(self, &task.key).read()?.unwrap_or_default();
-
-            tasks.push(TaskSummary {
-                task: (&task).into(),
+            let job = self.job_file(&entry.mark).read()?.unwrap_or_default();
+            Ok(TaskSummary {
+                task: entry.into(),
                 state,
                 branches: names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect(),
-                worktree: record.worktree.map(|number| self.pool.root_of(number)),
-            });
-        }
+                worktree: job.worktree.map(|number| pool.root_of(number)),
+            })
+        };
 
-        Ok(Summary {
-            target: self.team.target.clone(),
-            tasks,
-            stopped: self.stop.borrow().clone().flatten(),
+        let mut summary = Summary {
+            target: self.target.clone(),
+            base: record.base.clone(),
+            had_ended: self.is_over,
+            tasks: Vec::new(),
+            left_out: list_left_out(&self.record),
+            earlier: Vec::new(),
+            abandoned: Vec::new(),
+            stopped: None,
             cost: *self.cost.lock(),
-        })
+        };
+        for entry in record
+            .entries
+            .iter()
+            .filter(|entry| entry.part.key != CATCH_UP || !entry.is_done())
+        {
+            let state = match absent.iter().find(|(other, _)| other.mark == entry.mark) {
+                Some(&(_, commit)) => TaskState::Missing { commit: commit.clone() },
+                None => self.find_state(store, &threads, entry, tasks.get(&entry.mark)).await?,
+            };
+            let list = if entry.is_earlier {
+                &mut summary.earlier
+            } else {
+                &mut summary.tasks
+            };
+            list.push(describe(entry, state)?);
+        }
+        for entry in &record.retired {
+            let task = describe(entry, TaskState::Cancelled)?;
+            if !task.branches.is_empty() || task.worktree.is_some() {
+                summary.abandoned.push(task);
+            }
+        }
+        Ok(summary)
     }
 
-    async fn list_states(&self, mut adopted: Vec<TaskDetail>, target: &CommitId) -> Result<Vec<(Task, TaskState)>> {
-        let mut listed = self.list_tasks(&[]).await?;
-        let keys = BTreeSet::from_iter(listed.iter().map(|task| &task.key));
-        adopted.retain(|TaskDetail { task, .. }| !task.status.is_final() && !keys.contains(&task.key));
+    /// Adds the tasks that someone has given the run's tag, unless they were finished before it started.
+    async fn add_loose_tasks(
+        &self,
+        store: &Store,
+        record: &mut RunRecord,
+        tasks: &HashMap<String, Task>,
+    ) -> Result<()> {
+        let is_recent = |task: &&Task| task.completed_at.is_none_or(|at| at >= self.started_at);
+        let mut loose: Vec<&Task> = tasks.values().filter(is_recent).collect();
+        let marks: Vec<&String> = record
+            .entries
+            .iter()
+            .chain(&record.retired)
+            .map(|entry| &entry.mark)
+            .collect();
+        loose.retain(|task| mark_of(task) == task.key && !marks.contains(&&task.key));
+        loose.sort_by_key(|task| task.seq);
 
-        let mut states = Vec::new();
-        for detail in adopted {
-            // A list isn't a snapshot, so it doesn't prove that a task is gone.
-            match self.find_task(&detail.task.key).await {
-                Err(error) if error.is_not_found() => {
-                    let commit = self.landed.lock().find(&self.team.checkout.git, target, &detail)?;
-                    let state = commit.map_or(TaskState::Lost, |commit| TaskState::Landed { commit });
-                    states.push((detail.task, state));
+        for task in loose {
+            let mut entry = Entry::new(Part::named(&task.key, &task.title), None);
+            entry.mark.clone_from(&task.key);
+            entry.copy_outcome(store, task).await?;
+            record.entries.push(entry);
+        }
+        Ok(())
+    }
+
+    async fn find_state(
+        &self,
+        store: &Store,
+        threads: &Threads,
+        entry: &Entry,
+        task: Option<&Task>,
+    ) -> Result<TaskState> {
+        Ok(match (entry.outcome.clone(), task) {
+            (Some(Outcome::Landed { commit, .. }), _) => TaskState::Landed { commit },
+            (Some(Outcome::Unchanged { reason }), _) => TaskState::Unchanged { reason },
+            (Some(Outcome::Failed { reason }), _) => TaskState::Failed { reason },
+            (Some(Outcome::Cancelled), _) => TaskState::Cancelled,
+            (None, None) if self.unqueued.contains(&entry.mark) => TaskState::Blocked,
+            (None, None) => TaskState::Lost,
+            (None, Some(task)) if task.status == TaskStatus::Blocked => TaskState::Blocked,
+            (None, Some(task)) if is_waiting_for_answer(task) => {
+                match threads.read_questions(store, &entry.mark).await?.pop() {
+                    Some(question) if question.answer.is_none() => TaskState::Asking {
+                        question: question.text,
+                        thread: question.thread,
+                    },
+                    _ => TaskState::Unfinished,
                 }
-                found => listed.push(found?),
             }
-        }
-        for task in listed {
-            let state = self.find_state(&task, target).await?;
-            states.push((task, state));
-        }
-
-        states.sort_by_key(|(task, _)| task.record.seq);
-        Ok(states)
-    }
-
-    pub(crate) async fn find_state(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
-        Ok(match task.status {
-            TaskStatus::Completed => self.find_landing(task, target).await?,
-            TaskStatus::Failed | TaskStatus::Dead => TaskState::Failed {
-                reason: task.error.clone().unwrap_or_default(),
-            },
-            TaskStatus::Cancelled => TaskState::Cancelled,
-            TaskStatus::Blocked => TaskState::Blocked,
-            _ if is_waiting_for_answer(task) => match list_questions(self, task).await?.pop() {
-                Some(question) if question.answer.is_none() => TaskState::Asking {
-                    question: question.text,
-                    thread: question.thread,
-                },
-                _ => TaskState::Unfinished,
-            },
-            _ => TaskState::Unfinished,
+            (None, Some(_)) => TaskState::Unfinished,
         })
     }
+}
 
-    async fn find_landing(&self, task: &Task, target: &CommitId) -> Result<TaskState> {
-        let git = &self.team.checkout.git;
-        let detail = self.show_task(&task.key).await?;
-        if let Some(commit) = self.landed.lock().find(git, target, &detail)? {
-            return Ok(TaskState::Landed { commit });
+impl From<&Entry> for TaskName {
+    fn from(entry: &Entry) -> Self {
+        Self {
+            id: entry.id.clone(),
+            title: entry.part.title.clone(),
         }
-
-        // An agent that was started by hand adds no trailer.
-        let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
-
-        Ok(match serde_json::from_value::<CommitId>(result["commit"].clone()) {
-            Ok(commit) if git.find_commit(commit.as_str())?.is_some() && git.is_ancestor(&commit, target)? => {
-                TaskState::Landed { commit }
-            }
-            Ok(commit) => TaskState::Missing { commit },
-            Err(_) => TaskState::Unchanged {
-                reason: result["summary"].as_str().unwrap_or("it was marked as done").to_owned(),
-            },
-        })
     }
 }

@@ -1,6 +1,7 @@
 //! What a run is asked to do, and everything that's verified before an agent starts.
 
-use std::fs::{self, File};
+use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,17 +9,23 @@ use agentcoord::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
-use agentcoord_check::{
-    CheckOutput, CheckRunner, Contents, PreparedWorktree, Purpose, Recipe, ScratchSettings, Verdict, find_shell,
-};
-use agentcoord_git::{Checkout, Interrupt, branch_ref};
-use agentcoord_land::{LandContext, LandError, Queue, target_tag};
+use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
+use agentcoord_git::{CommitId, TreeId, branch_ref};
+use agentcoord_land::{LandContext, LandError, Queue, target_of};
+use agentcoord_plan::PlanFile;
 use agentcoord_system::files;
-use agentcoord_system::locks::{self, LockFile};
+use agentcoord_system::locks::LockFile;
+use agentcoord_util::digest::short_digest;
+use agentcoord_util::duration::now_millis;
+use agentcoord_util::state_file::DurableFile;
+use parking_lot::Mutex;
 
 use crate::agent::Agent;
 use crate::error::{Result, TeamError};
-use crate::target::{create_target, name_run};
+use crate::job_record::JobRecord;
+use crate::naming::{name_plan, name_queue};
+use crate::record::{Records, RunRecord};
+use crate::refs::{Position, Refs};
 
 /// Where each run has a directory, inside the shared git directory.
 const RUNS_DIR: &str = "agentcoord/team";
@@ -38,6 +45,40 @@ pub struct Options {
     pub limits: Limits,
     /// Whether to keep running while only questions remain.
     pub waits_for_answers: bool,
+    /// Whether to disregard what the plan's last run has done.
+    pub starts_over: bool,
+    /// Whether to try failed tasks again.
+    pub retries: bool,
+    /// Whether to do tasks again whose work has landed, but is neither on the target nor merged.
+    pub repeats_missing: bool,
+}
+
+/// Where a run's tasks come from.
+#[derive(Debug)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Work {
+    /// A plan, and who divides it into tasks.
+    Plan { file: Box<PlanFile>, split: Split },
+    /// Tasks that exist already. For a plan of issues or JSON lines, there are none until it has been imported.
+    Tasks(Vec<Task>),
+}
+
+/// Who divides a plan into tasks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Split {
+    /// One of the team's agents.
+    Agent,
+    /// The importer.
+    Literal,
+}
+
+impl Work {
+    pub(crate) fn file(&self) -> Option<&PlanFile> {
+        match self {
+            Self::Plan { file, .. } => Some(file),
+            Self::Tasks(_) => None,
+        }
+    }
 }
 
 /// When to stop an agent, or the whole run.
@@ -60,30 +101,72 @@ pub struct Limits {
 pub struct Team {
     /// What the caller wants.
     pub options: Options,
+    /// What there is to do.
+    pub work: Work,
     /// The branch that the tasks land on.
     pub target: String,
     /// The check and the setup.
     pub recipe: Recipe,
-    /// Tells this run from others in the names of tags, branches and directories.
+    /// The name of its record.
     pub(crate) name: String,
+    /// Stands for the text of the plan.
+    pub(crate) digest: String,
     pub(crate) instructions: String,
     pub(crate) settings: Settings,
-    pub(crate) checkout: Checkout,
+    pub(crate) refs: Refs,
     pub(crate) queue: Queue,
-    lock: Option<LockFile>,
+    /// A Unix time in milliseconds.
+    pub(crate) started_at: u64,
+    /// The dollars spent by the agents that report them.
+    pub(crate) cost: Mutex<Option<f64>>,
+
+    /// What the start has found out, from here on. These trees have passed the check.
+    pub(crate) passed: BTreeSet<TreeId>,
+    pub(crate) record: RunRecord,
+    /// The marks of the entries that have no task, because what they wait for won't be done.
+    pub(crate) unqueued: BTreeSet<String>,
+    /// Whether the last run has ended, and there's nothing new to do.
+    pub(crate) is_over: bool,
+    pub(crate) lock: Option<LockFile>,
 }
 
 impl Team {
-    /// Reads the settings from the caller's checkout. This changes nothing.
+    /// Reads the settings from the caller's checkout, and finds the run that it continues. This changes nothing.
     ///
-    /// `queued` has the open tasks, for a run without a plan.
-    pub fn new(context: LandContext<'_>, options: Options, queued: &[Task]) -> Result<Self> {
+    /// Without a plan, `work` has all the open tasks in the queue.
+    pub fn new(context: LandContext<'_>, options: Options, mut work: Work) -> Result<Self> {
         let (settings, git) = (context.invocation.settings(), &context.checkout.git);
         git.find_head()?.ok_or(TeamError::NoCommits)?;
         let identity = git.command(["var", "GIT_COMMITTER_IDENT"]).run();
         identity.map_err(|_| TeamError::NoIdentity)?;
 
-        let (name, target) = name_run(options.plan.as_deref(), options.onto.as_deref(), queued);
+        let refs = Refs::new(context);
+        Records(&refs).fetch()?;
+        let digest = work
+            .file()
+            .map_or_else(|| short_digest([&options.plan_text]), |file| file.digest.clone());
+        let onto = options.onto.as_deref();
+        let (name, target) = match (&options.plan, &mut work) {
+            (None, Work::Tasks(tasks)) => {
+                // A claimed task is someone else's, unless a run has given it a target.
+                tasks.retain(|task| task.session.is_none() || target_of(task).is_some());
+                let (name, target) = name_queue(onto, tasks);
+                tasks.retain(|task| target_of(task).is_none_or(|own| own == target));
+                if tasks.is_empty() && !options.retries {
+                    return Err(TeamError::NoTasks("the queue".to_owned()));
+                }
+                (name, target)
+            }
+            (plan, _) => {
+                let usual = || Some(context.target(false).ok()?.branch);
+                let branch = git.current_branch()?.or_else(usual).unwrap_or_default();
+                let path = plan.as_deref().unwrap_or_default();
+                let name = name_plan(&Records(&refs).list()?, path, &digest, &branch, onto);
+                let target = onto.map_or_else(|| format!("team/{name}"), str::to_owned);
+                (name, target)
+            }
+        };
+
         let is_valid = git.command(["check-ref-format", "--branch", &target]).run().is_ok();
         if !is_valid {
             return Err(LandError::InvalidBranchName(target).into());
@@ -108,19 +191,32 @@ impl Team {
             recipe: Recipe::from_settings(settings, None)?.ok_or(LandError::NoCheck)?,
             instructions: settings.approved_command(TEAM_PROMPT, None)?.unwrap_or_default(),
             settings: settings.clone(),
-            checkout: context.checkout.clone(),
             queue: context.queue.clone(),
+            started_at: now_millis(),
+            cost: Mutex::default(),
+            passed: BTreeSet::new(),
+            record: RunRecord::default(),
+            unqueued: BTreeSet::new(),
+            is_over: false,
             lock: None,
             options,
+            work,
             target,
             name,
+            digest,
+            refs,
         })
     }
 
-    /// Lists the tags that the run's tasks have. It claims them by the first.
-    pub fn tags(&self) -> Vec<String> {
-        let plan = self.options.plan.as_ref().map(|_| format!("plan:{}", self.name));
-        plan.into_iter().chain([target_tag(&self.target)]).collect()
+    /// Returns whether an agent divides the plan into tasks.
+    pub fn splits_with_agent(&self) -> bool {
+        matches!(
+            self.work,
+            Work::Plan {
+                split: Split::Agent,
+                ..
+            }
+        )
     }
 
     /// Lists the shell commands that agents may run.
@@ -129,19 +225,25 @@ impl Team {
         setup.chain([self.recipe.check.as_str()]).collect()
     }
 
-    /// Becomes the plan's only runner in this clone, creates the target, and makes sure that it passes the check.
-    pub async fn prepare(&mut self, context: LandContext<'_>) -> Result<()> {
+    pub(crate) fn create_dirs(&self) -> Result<()> {
         for dir in [self.log_dir(), self.job_dir()] {
             files::create_private_directories(&dir).map_err(TeamError::io("create", &dir))?;
         }
-        let path = self.dir().join("runner.lock");
-        let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
-        locks::try_lock(&lock).map_err(|_| TeamError::AlreadyRunning)?;
-        self.lock = Some(lock);
+        Ok(())
+    }
 
-        self.prune_logs();
-        create_target(context, &self.target, &self.time_limit())?;
-        self.check_target(context).await
+    /// Moves the target, here and on the remote.
+    pub(crate) fn move_target(&self, from: &Position, to: &CommitId) -> Result<()> {
+        let stays = self.options.onto.is_some() && from.tip.as_ref() == Some(to);
+        let (true, Some(local), Some(remote)) = (stays, &from.local, &from.remote) else {
+            return self.refs.move_branch(from, to);
+        };
+
+        // The person's own branch is only fast-forwarded. If that's not possible, the merge queue says why.
+        if self.refs.git().is_ancestor(local, remote)? {
+            drop(self.refs.move_local_branch(from, remote));
+        }
+        Ok(())
     }
 
     /// Returns the directory with a log for each task.
@@ -153,12 +255,17 @@ impl Team {
         self.dir().join("tasks")
     }
 
-    pub(crate) fn dir(&self) -> PathBuf {
-        self.checkout.common_dir.join(RUNS_DIR).join(&self.name)
+    pub(crate) fn job_file(&self, mark: &str) -> DurableFile<JobRecord> {
+        DurableFile::new(self.job_dir().join(format!("{mark}.json")))
     }
 
-    pub(crate) fn time_limit(&self) -> Interrupt {
-        Interrupt::after(self.settings.duration(LAND_TIMEOUT))
+    /// Returns the name of the branch with a task's unfinished work.
+    pub(crate) fn branch_of(&self, mark: &str) -> String {
+        format!("team/{}-{mark}", self.name)
+    }
+
+    pub(crate) fn dir(&self) -> PathBuf {
+        self.refs.checkout.common_dir.join(RUNS_DIR).join(&self.name)
     }
 
     pub(crate) fn check_runner<'a>(&self, shell: &'a Path, log: &'a Path) -> CheckRunner<'a> {
@@ -170,37 +277,14 @@ impl Team {
         }
     }
 
-    async fn check_target(&self, context: LandContext<'_>) -> Result<()> {
-        let commit = context.landing_on(&self.target).fetch_target()?;
-        let contents = Contents {
-            head: commit.as_str(),
-            tree: &self.checkout.git.tree_of(&commit)?,
-            setup: self.recipe.setup.as_ref(),
-        };
-        let (purpose, scratch) = (
-            Purpose::Landing(commit.clone()),
-            ScratchSettings::from_settings(&self.settings),
-        );
-        let mut worktree = PreparedWorktree::new(&self.checkout, &purpose, contents, &scratch, &self.time_limit())?;
-
-        let (shell, log) = (
-            find_shell(self.settings.environment()),
-            self.log_dir().join("check.log"),
-        );
-        let runner = self.check_runner(&shell, &log);
-        let verdict = runner.run(&mut worktree, &self.recipe, std::future::pending()).await?;
-        worktree.release();
-        self.require_pass(verdict, log)
-    }
-
-    /// Turns the failure of a command on the unchanged target into an error.
-    pub(crate) fn require_pass(&self, verdict: Verdict, log: PathBuf) -> Result<()> {
+    /// Turns the failure of a command on an unchanged branch into an error.
+    pub(crate) fn require_pass(&self, verdict: Verdict, branch: &str, log: PathBuf) -> Result<()> {
         match verdict {
             Verdict::Passed => Ok(()),
             Verdict::Stopped => Err(LandError::Cancelled.into()),
             Verdict::Failed(step, failure) => Err(TeamError::TargetFails {
                 command: self.recipe.command(step).to_owned(),
-                branch: self.target.clone(),
+                branch: branch.to_owned(),
                 why: failure.to_string(),
                 log,
             }),
@@ -208,7 +292,7 @@ impl Team {
     }
 
     /// Deletes every run's logs once they're as old as the tasks that get pruned. Any that stay go the next time.
-    fn prune_logs(&self) {
+    pub(crate) fn prune_logs(&self) {
         let list = |dir: PathBuf| {
             fs::read_dir(dir)
                 .into_iter()

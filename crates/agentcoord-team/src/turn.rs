@@ -22,11 +22,13 @@ use crate::agent::{Ending, Finished, Log, Outage, Process, Transcript};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::job::{Job, Session, WORKTREE_NUMBER};
+use crate::job::{Job, WORKTREE_NUMBER};
+use crate::job_record::Session;
 use crate::landing::Next;
 use crate::prompt::{Answer, Briefing, News, shorten, write_follow_up, write_prompt};
 use crate::questions::{ask, list_questions, until_answered};
-use crate::run::{Release, Run, SEAT_ROLE, to_note};
+use crate::run::{Release, Run, SEAT_ROLE};
+use crate::tasks::to_note;
 
 const CLAIM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -55,6 +57,16 @@ impl Turn<'_, '_> {
             run.stop(Some(Stop::Outage(error.to_string())));
         }
         taken_back?;
+
+        // The ticks that a merge brings from the base aren't the agent's.
+        let is_catch_up = run
+            .team
+            .record
+            .find_catch_up()
+            .is_some_and(|entry| entry.mark == job.mark);
+        if let Some(plan) = run.team.tracked_plan().filter(|_| !is_catch_up) {
+            plan.undo_ticks(&job.worktree, &job.branch(&run.find_target()?).fork()?)?;
+        }
 
         let said = transcript.last_words();
         let failure = match ending {
@@ -102,7 +114,7 @@ impl Turn<'_, '_> {
     async fn read_answer(&self, job: &mut Job<'_>, transcript: &Transcript) -> Result<Next> {
         let answer = Answer::parse(&transcript.message);
         if let Answer::Question(question) = answer {
-            let thread = ask(self.run, &job.task, question).await?;
+            let thread = ask(self.run, &job.task, &job.mark, question).await?;
             let (task, question) = (job.task.clone(), question.to_owned());
             self.run.report(Event::Asked { task, question, thread });
             return Ok(Next::PutBack(until_answered()));
@@ -183,7 +195,7 @@ impl Turn<'_, '_> {
 
     fn record_session(&self, job: &mut Job<'_>, transcript: &Transcript) -> Result<()> {
         if let Some(cost) = transcript.cost() {
-            *self.run.cost.lock().get_or_insert(0.0) += cost;
+            *self.run.team.cost.lock().get_or_insert(0.0) += cost;
         }
         if let Some(id) = transcript.session.clone() {
             job.record.session = Some(Session {
@@ -214,11 +226,16 @@ impl Turn<'_, '_> {
 
     async fn write_prompt(&self, job: &Job<'_>, detail: &TaskDetail, is_resumed: bool) -> Result<String> {
         let run = self.run;
-        let questions = list_questions(run, &detail.task).await?.into_iter();
+        let record = &run.team.record;
+        let mut entry = record
+            .entries
+            .iter()
+            .find(|entry| entry.mark == job.mark)
+            .cloned()
+            .unwrap_or_default();
+        entry.add_answers(list_questions(run, &job.mark).await?);
         let news = News {
-            answers: questions
-                .filter_map(|question| Some((question.text, question.answer?)))
-                .collect(),
+            answers: entry.answers,
             feedback: job.record.feedback.clone(),
         };
         let mut briefing = Briefing::from(detail);
@@ -233,11 +250,34 @@ impl Turn<'_, '_> {
                 .dependencies
                 .push((dependency.title.unwrap_or_default(), summary));
         }
+        // A task doesn't depend on those that were done before it was queued.
+        for other in record
+            .entries
+            .iter()
+            .filter(|other| entry.part.after.contains(&other.part.key))
+        {
+            if other.is_done()
+                && briefing
+                    .dependencies
+                    .iter()
+                    .all(|(title, _)| *title != other.part.title)
+            {
+                let summary = other.summary().unwrap_or("done").to_owned();
+                briefing.dependencies.push((other.part.title.clone(), summary));
+            }
+        }
+        let twin = record
+            .retired
+            .iter()
+            .rev()
+            .filter(|other| other.part.key == entry.part.key);
+        briefing.earlier_commit = twin.filter_map(|other| other.commit()).next().cloned();
+
         let claimed = run.list_tasks(&[TaskStatus::Claimed, TaskStatus::InProgress]).await?;
         let others = claimed.iter().filter(|other| other.key != job.task.id);
         briefing.others = others.map(|other| format!("- {}", other.title)).collect();
         briefing.diff = job.branch(&run.find_target()?).diff()?;
-        Ok(write_prompt(&run.team, &briefing, &news))
+        Ok(write_prompt(&run.team, record, &briefing, &news))
     }
 
     fn build_command(

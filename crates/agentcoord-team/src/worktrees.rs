@@ -36,7 +36,7 @@ impl Pool {
 
         let seats: usize = team.options.agents.iter().map(|agent| usize::from(agent.seats)).sum();
         let pool = Self {
-            git: team.checkout.git.without_hooks(),
+            git: team.refs.checkout.git.without_hooks(),
             dir: files::real(&dir).map_err(TeamError::io("open", &dir))?,
             taken: Mutex::default(),
             room: Semaphore::new(seats * WORKTREES_PER_SEAT),
@@ -51,10 +51,16 @@ impl Pool {
             let name = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
             dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name)
         };
-        let common_dir = &team.checkout.common_dir;
+        let common_dir = &team.refs.checkout.common_dir;
         let common_dir = files::real(common_dir).map_err(TeamError::io("open", common_dir))?;
 
-        for old in team.checkout.worktrees()?.into_iter().map(|worktree| worktree.root) {
+        for old in team
+            .refs
+            .checkout
+            .worktrees()?
+            .into_iter()
+            .map(|worktree| worktree.root)
+        {
             let new = self.dir.join(old.file_name().unwrap_or_default());
             // If the repository was copied instead, the worktree still belongs to the original.
             let is_ours = files::real(&common_dir_of(&old)).map_or(true, |owner| owner == common_dir);

@@ -3,6 +3,7 @@
 use agentcoord_check::last_lines;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::TeamError;
+use agentcoord_util::escape::escape_line;
 
 use super::CliError;
 use crate::exit::Exit;
@@ -27,13 +28,43 @@ impl From<TeamError> for CliError {
             TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
             TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),
-            TeamError::LandingMissing { branch, commit, .. } => refused
+            TeamError::Plan(error) => error.into(),
+            TeamError::NoTasks(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
+                .next("list them in a Markdown file, like this", "- [ ] Add a login page"),
+            TeamError::NoBase => refused.next("start from a branch", "git switch --create NAME"),
+            TeamError::BaseNotPushed { branch, remote } => refused.next(
+                "push it",
+                format!("git push {} {}", shell_quote(&remote), shell_quote(&branch)),
+            ),
+            TeamError::PlanOutdated { .. } => refused.next("get them", "git pull"),
+            TeamError::PlanTooLong { .. } => {
+                Self::invalid(message).next("divide it into several files, or add", "--split literal")
+            }
+            TeamError::SplitFailed { problems, log } => Self::new(Exit::Failed, "FAILED", message)
+                .notes(problems.iter().map(|problem| escape_line(problem)).collect())
                 .next(
-                    "bring it in, and then switch back",
-                    format!("git switch {} && git merge {}", shell_quote(&branch), commit.short()),
+                    "read what was said",
+                    format!("less {}", shell_quote(&log.to_string_lossy())),
                 )
-                .next("or, if the work has been merged, check it off", "agentcoord tasks tick")
-                .next("or start over, with a copy of the plan", "cp PLAN.md PLAN-2.md"),
+                .next("or take each checkbox as a task, by adding", "--split literal"),
+            TeamError::WorkMissing { branch, commit, .. } => {
+                let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
+                refused
+                    .next(
+                        "restore the branch",
+                        format!("git branch --force {} {commit}", shell_quote(&branch)),
+                    )
+                    .next("or, if the work has been merged, check it off", "agentcoord tasks tick")
+                    .next("or start over, by adding", "--fresh")
+            }
+            TeamError::DamagedRecord(name) => refused.next(
+                "upgrade AgentCoord, or else forget that run",
+                format!("git update-ref -d {}", shell_quote(&name)),
+            ),
+            TeamError::TargetStuck { .. } => refused,
+            TeamError::Overtaken => Self::new(Exit::Failed, "FAILED", message)
+                .retryable()
+                .notes(vec!["run the same command again".to_owned()]),
             TeamError::TargetFails { log, branch, .. } => Self::new(Exit::CheckFailed, "CHECK_FAILED", message)
                 .notes(last_lines(&log))
                 .next(

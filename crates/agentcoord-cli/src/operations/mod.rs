@@ -10,6 +10,7 @@ pub(crate) mod landings;
 pub(crate) mod locks;
 pub(crate) mod outcomes;
 pub(crate) mod reinstall;
+pub(crate) mod runs;
 pub(crate) mod selection;
 pub(crate) mod session;
 pub(crate) mod tasks;

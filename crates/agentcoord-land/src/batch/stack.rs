@@ -95,6 +95,15 @@ pub(crate) fn replay_on(
         return Ok(Err(Event::Fail(Failure::Rewritten)));
     }
 
+    if let Some((trailer, since)) = &submission.options.unique_trailer {
+        let search = checkout
+            .git
+            .command(["rev-list", "-1", "--fixed-strings", "--grep", trailer]);
+        if !search.arg(format!("{since}..{onto}")).text()?.is_empty() {
+            return Ok(Err(Event::Withdraw(Withdrawal::NothingToLand)));
+        }
+    }
+
     // Otherwise a branch on top of one that failed would land the failed commits too, and complete only its own task.
     let series = Series::find(&checkout.git, records, &submission.tip, onto, upstream)?;
     for base in &submission.bases {

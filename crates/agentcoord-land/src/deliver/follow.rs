@@ -13,7 +13,7 @@ const REASON: &str = "land: follow";
 ///
 /// No single git command both updates a worktree and fails if the branch has moved, so the files go first and the ref
 /// follows by compare-and-swap. After a kill in between, calling this again finishes the job.
-pub(crate) fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
+pub fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
     let name = branch_ref(branch);
     let Some(current) = checkout.git.find_commit(&name)?.filter(|current| current != new) else {
         return Ok(None);

@@ -8,7 +8,8 @@ mod pull_request;
 mod push;
 
 pub(crate) use fast_forward::{Detached, FastForward, ensure_movable, ensure_not_busy};
-pub(crate) use follow::follow;
+pub use follow::follow;
 pub(crate) use obstacles::find_unversioned_in_the_way;
 pub(crate) use pull_request::{PullRequest, record_later_merges};
+pub use push::push_branch;
 pub(crate) use push::{INQUIRY_LIMIT, push};

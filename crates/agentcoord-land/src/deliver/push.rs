@@ -40,7 +40,7 @@ pub(crate) fn push(
 }
 
 /// Sets a branch on the remote, provided it's at `expected`. The user's `pre-push` hook runs, since LFS uploads there.
-pub(super) fn push_branch(
+pub fn push_branch(
     git: &Git,
     remote: &str,
     branch: &str,

@@ -99,6 +99,13 @@ impl LandedCommits {
     }
 }
 
+/// Records that `merged` has all the changes of `tip`, as after a squash merge, so that a branch on top of `tip` only
+/// lands its own commits.
+pub fn record_merge(git: &Git, tip: &CommitId, merged: &CommitId) -> Result<()> {
+    let commits = git.rev_list(tip, [merged])?;
+    LandedCommits::record(git, commits.iter().map(|commit| &commit.id), merged)
+}
+
 fn ref_name(old: &CommitId, new: &CommitId) -> String {
     format!("{PREFIX}{old}-{new}")
 }

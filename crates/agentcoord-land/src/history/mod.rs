@@ -8,8 +8,10 @@ mod sign;
 mod undone;
 
 pub(crate) use landed::LandedCommits;
+pub use landed::record_merge;
 pub(crate) use lineage::Lineage;
 pub(crate) use replay::{Replay, Replayed, replay};
 pub(crate) use series::Series;
+pub use series::find_series_start;
 pub(crate) use sign::sign;
 pub(crate) use undone::ensure_nothing_is_undone;

@@ -168,6 +168,14 @@ impl Series {
     }
 }
 
+/// Returns the commit that the changes of `tip` start from, not counting those that have landed on `target`. A branch
+/// that has merges, or nothing left to land, has none.
+pub fn find_series_start(git: &Git, tip: &CommitId, target: &CommitId) -> Result<Option<CommitId>> {
+    let series = Series::find(git, &LandedCommits::load(git)?, tip, target, None)?;
+    let first = series.commits.first().filter(|_| series.is_linear());
+    Ok(first.and_then(|first| first.parents.first().cloned()))
+}
+
 fn newest_landed(
     git: &Git,
     records: &LandedCommits,

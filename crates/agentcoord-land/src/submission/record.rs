@@ -37,6 +37,10 @@ pub struct Options {
     /// What the agent has said about its work, for the task's result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
+    /// A trailer that identifies the work, and a commit of the target that lacks it. If the target gains that trailer,
+    /// someone else has landed the same work, and the submission is withdrawn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unique_trailer: Option<(String, CommitId)>,
 }
 
 impl Options {

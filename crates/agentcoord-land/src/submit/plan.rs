@@ -319,7 +319,8 @@ impl LandContext<'_> {
         let lists =
             [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
         let signing = self.checkout.git.signing_settings()?;
-        draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}").as_bytes());
+        let mode = if self.is_team { " team" } else { "" };
+        draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}{mode}").as_bytes());
 
         // A command that doesn't wait gives its build slots back when it exits.
         if !draft.submission.options.is_background {

@@ -48,16 +48,6 @@ pub(super) enum Edit {
 }
 
 impl Diff {
-    /// Gives every new task these tags too.
-    pub fn add_tags(&mut self, tags: &[String]) {
-        for planned in &mut self.new {
-            let own = &mut planned.task.tags;
-            own.extend_from_slice(tags);
-            own.sort();
-            own.dedup();
-        }
-    }
-
     /// Describes the changes without making them.
     pub fn preview(self) -> Preview {
         let mut preview = Preview::default();

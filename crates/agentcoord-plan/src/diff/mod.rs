@@ -14,5 +14,5 @@ mod schedule;
 
 pub use self::changes::Diff;
 pub use self::issues::Issues;
-pub(crate) use self::plan::ORIGIN_PREFIX;
 pub use self::plan::Plan;
+pub(crate) use self::plan::{ORIGIN_PREFIX, describe_excerpt, desired_task};

@@ -8,9 +8,10 @@ use agentcoord::core::task::NewTask;
 
 use super::builder::DiffBuilder;
 use super::changes::{Diff, Edit};
-use super::queue::load_slots;
+use super::queue::{Slot, load_slots};
 use super::schedule::{Decision, schedule};
 use crate::error::PlanError;
+use crate::formats::backlog;
 use crate::item::{Item, ItemState, Wording};
 use crate::matching::{ImportedTask, Matches, find_imported_tasks};
 use crate::order::sort_topologically;
@@ -49,6 +50,49 @@ impl Plan {
 
     pub(crate) fn items(&self) -> &[Item] {
         &self.items
+    }
+
+    pub(crate) fn items_mut(&mut self) -> &mut [Item] {
+        &mut self.items
+    }
+
+    /// Returns whether it comes from JSON or YAML, where each item has an ID.
+    #[must_use]
+    pub fn is_structured(&self) -> bool {
+        self.items.iter().any(|item| item.id.is_some())
+    }
+
+    /// Returns whether it's a single task, whose dependencies are in other files.
+    #[must_use]
+    pub fn is_task_file(&self) -> bool {
+        self.key == backlog::PLAN_KEY
+    }
+
+    /// Returns, for each item, the open items that it waits for, or else one without a task that holds it up.
+    pub(crate) fn find_order(&self) -> Vec<Result<Vec<usize>, usize>> {
+        let count = self.items.len();
+        let schedule = schedule(
+            &self.items,
+            &sort_topologically(&self.items),
+            vec![Slot::default(); count],
+        );
+        let slots = &schedule.graph.slots;
+
+        // A slot without an item is a checkpoint, which only stands for what it waits for.
+        let expand = |slot: &usize| match slots.get(*slot).filter(|_| *slot >= count) {
+            Some(checkpoint) => checkpoint
+                .waits_for
+                .iter()
+                .copied()
+                .filter(|other| *other < count)
+                .collect(),
+            None => vec![*slot],
+        };
+        let find = |(decision, slot): (&Decision, &Slot)| match decision {
+            Decision::Postpone(obstacle) => Err(*obstacle),
+            _ => Ok(slot.waits_for.iter().flat_map(expand).collect()),
+        };
+        schedule.decisions.iter().zip(slots).map(find).collect()
     }
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
@@ -202,8 +246,18 @@ fn describe_origin(item: &Item, path: Option<&str>) -> Option<String> {
     }
 }
 
+/// The task for a text that's been cut from the plan at `path`.
+pub(crate) fn describe_excerpt(title: &str, text: String, context: &str, path: &str) -> NewTask {
+    let item = Item {
+        description: Some(text),
+        context: context.to_owned(),
+        ..Item::titled(title)
+    };
+    desired_task(&Plan::new(String::new(), String::new(), Some(path), vec![item]).items[0])
+}
+
 /// The task that an item describes, apart from its identity and dependencies.
-fn desired_task(item: &Item) -> NewTask {
+pub(crate) fn desired_task(item: &Item) -> NewTask {
     let defaults = NewTask::titled(item.title.clone());
     NewTask {
         description: item.description.clone(),

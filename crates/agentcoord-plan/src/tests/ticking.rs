@@ -41,7 +41,7 @@ const ENCODINGS: &[fn(&str) -> Vec<u8>] = &[
 
 async fn find_ticks(workspace: &Workspace, content: impl AsRef<[u8]>) -> Result<Ticks, TickError> {
     fs::write(workspace.root().join("plan"), content).expect("a file");
-    Ticks::find(&workspace.store().await, workspace.root(), "plan", "plan").await
+    Ticks::find(&workspace.store().await, workspace.root(), "plan", "plan", None).await
 }
 
 fn read_plan(workspace: &Workspace) -> Vec<u8> {

@@ -7,7 +7,7 @@ use crate::source::text::{decode_utf16, encode_utf16, is_utf16, line_ranges};
 
 /// Ticks the checkbox on each of these lines, which are in ascending order and start at 1. Returns `None` if one of
 /// them has no checkbox.
-pub(super) fn tick_lines(bytes: &[u8], numbers: &[usize]) -> Option<Vec<u8>> {
+pub(crate) fn tick_lines(bytes: &[u8], numbers: &[usize]) -> Option<Vec<u8>> {
     if !is_utf16(bytes) {
         return replace_marks(bytes, str::from_utf8(bytes).ok()?, numbers, |text| text.into());
     }

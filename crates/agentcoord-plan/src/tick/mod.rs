@@ -9,6 +9,7 @@ mod file;
 mod origins;
 mod ticks;
 
+pub(crate) use self::edit::tick_lines;
 pub use self::error::TickError;
 pub use self::origins::{PlanOrigin, find_plan_origins};
 pub use self::ticks::{CompletedTask, Obstacle, Ticks};

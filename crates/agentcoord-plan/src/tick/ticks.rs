@@ -18,6 +18,7 @@ use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, Turnover, fi
 use crate::order::Phases;
 use crate::progress::Progress;
 use crate::source::Source;
+use crate::split::{Part, PlanFile, TrackedPart};
 
 /// What ticking a plan would change. Nothing is written until [`Ticks::write`] is called.
 #[derive(Debug)]
@@ -61,8 +62,14 @@ pub enum Obstacle {
 
 impl Ticks {
     /// Compares the plan in `file` with its tasks. `file` may be relative to `cwd`, and `path` is what
-    /// [`Import::read`] was given for it.
-    pub async fn find(store: &Store, cwd: &Path, file: &str, path: &str) -> Result<Self, TickError> {
+    /// [`Import::read`] was given for it. If `team` has run the plan, `tracked` has that run's tasks.
+    pub async fn find(
+        store: &Store,
+        cwd: &Path,
+        file: &str,
+        path: &str,
+        tracked: Option<&[TrackedPart]>,
+    ) -> Result<Self, TickError> {
         let location = cwd.join(file);
         let old = read_file(&location, cwd, file)?;
         let plan = parse_plan(&old, file, path)?;
@@ -70,7 +77,7 @@ impl Ticks {
 
         let (matches, _) = find_imported_tasks(store, plan.key(), items).await?;
         let has_tasks = !matches.orphans.is_empty() || matches.by_item.iter().any(Option::is_some);
-        if !has_tasks && items.iter().any(Item::is_open) {
+        if !has_tasks && tracked.is_none() && items.iter().any(Item::is_open) {
             return Err(TickError::NotImported { file: file.to_owned() });
         }
 
@@ -85,7 +92,13 @@ impl Ticks {
         };
         ticks.sort_out(items, &matches);
 
-        let lines: Vec<usize> = ticks.ticked.iter().filter_map(|task| task.line).collect();
+        let mut lines: Vec<usize> = ticks.ticked.iter().filter_map(|task| task.line).collect();
+        if let Some(tracked) = tracked {
+            let file = PlanFile::parse(ticks.old.clone(), path, Phases::InOrder)?;
+            lines.extend(ticks.add_parts(&file, tracked));
+            lines.sort_unstable();
+            lines.dedup();
+        }
         ticks.new = tick_lines(&ticks.old, &lines)
             .filter(|new| parse_plan(new, file, path).is_ok_and(|new| differs_only_in(&lines, items, new.items())))
             .ok_or_else(|| TickError::SideEffects { file: file.to_owned() })?;
@@ -104,6 +117,36 @@ impl Ticks {
             Ok(false) => Err(TickError::Changed { file }),
             Err(cause) => Err(TickError::Unwritable { file, cause }),
         }
+    }
+
+    /// Adds the tasks of a run, and returns the lines to tick for them.
+    fn add_parts(&mut self, file: &PlanFile, tracked: &[TrackedPart]) -> Vec<usize> {
+        let found: Vec<Option<Part>> = tracked.iter().map(|one| file.find(&one.part)).collect();
+        let is_replaced = found.iter().flatten().count() * 2 <= found.len();
+        let mut lines = Vec::new();
+
+        for (TrackedPart { id, part, .. }, found) in tracked.iter().zip(found).filter(|(one, _)| one.is_done) {
+            // The run may have adopted an imported task.
+            self.ticked.retain(|task| task.id != *id);
+            self.skipped.retain(|(task, _)| task.id != *id);
+
+            let boxes = found.map(|part| file.list_open_boxes(&part));
+            let task = CompletedTask {
+                id: id.clone(),
+                title: part.title.clone(),
+                line: boxes.iter().flatten().next().copied(),
+            };
+            match boxes {
+                None => self.skipped.push((task, Obstacle::NotFound)),
+                Some(boxes) if boxes.is_empty() => self.already_ticked += 1,
+                Some(_) if is_replaced => self.skipped.push((task, Obstacle::PlanReplaced)),
+                Some(boxes) => {
+                    self.ticked.push(task);
+                    lines.extend(boxes);
+                }
+            }
+        }
+        lines
     }
 
     /// Works out what to do for each completed task.

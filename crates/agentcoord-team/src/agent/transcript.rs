@@ -38,6 +38,7 @@ pub(crate) struct Transcript {
     pub(crate) denied: String,
     /// Whether the last thing that it printed was about a limit.
     pub(super) is_held_up: bool,
+    max_message_bytes: usize,
     earlier_cost: f64,
     error: Option<String>,
     status: Option<u64>,
@@ -49,13 +50,22 @@ impl Transcript {
         Self {
             product,
             earlier_cost,
+            max_message_bytes: MAX_TEXT_BYTES,
             ..Self::default()
+        }
+    }
+
+    /// Makes it keep more of the final message.
+    pub(crate) fn keeping(self, max_message_bytes: usize) -> Self {
+        Self {
+            max_message_bytes,
+            ..self
         }
     }
 
     pub(super) fn read_stdout(&mut self, line: &str) {
         let Some(product) = self.product else {
-            return append(&mut self.message, line);
+            return append(&mut self.message, line, self.max_message_bytes);
         };
         let event: Value = serde_json::from_str(line).unwrap_or_default();
 
@@ -70,7 +80,7 @@ impl Transcript {
 
     pub(super) fn read_stderr(&mut self, line: &str) {
         self.is_held_up = self.product.is_some() && mentions(line, &LIMIT_PHRASES);
-        append(&mut self.stderr, line);
+        append(&mut self.stderr, line, MAX_TEXT_BYTES);
     }
 
     fn record(&mut self, fact: Fact, value: &Value) {
@@ -80,9 +90,10 @@ impl Transcript {
             Fact::Session => self.session = value.as_str().map(str::to_owned),
             Fact::Message | Fact::ToolUse => {
                 self.message.clear();
-                append(&mut self.message, if fact == Fact::Message { text } else { "" });
+                let text = if fact == Fact::Message { text } else { "" };
+                append(&mut self.message, text, self.max_message_bytes);
             }
-            Fact::MessagePart => append(&mut self.message, text),
+            Fact::MessagePart => append(&mut self.message, text, self.max_message_bytes),
             Fact::Cost => self.session_cost = value.as_f64().or(self.session_cost),
             Fact::CostOfStep => {
                 let so_far = self.session_cost.unwrap_or(self.earlier_cost);
@@ -95,7 +106,7 @@ impl Transcript {
             Fact::Status => self.status = value.as_u64(),
             Fact::ResetsAt => self.resets_at = value.as_u64(),
             Fact::Denied if value.as_array().is_some_and(Vec::is_empty) => {}
-            Fact::Denied => append(&mut self.denied, &format!("{value} ")),
+            Fact::Denied => append(&mut self.denied, &format!("{value} "), MAX_TEXT_BYTES),
         }
     }
 
@@ -132,9 +143,9 @@ fn mentions(text: &str, phrases: &[&str]) -> bool {
     phrases.iter().any(|phrase| text.contains(phrase))
 }
 
-fn append(text: &mut String, more: &str) {
+fn append(text: &mut String, more: &str, max_bytes: usize) {
     text.push_str(more);
-    let excess = text.len().saturating_sub(MAX_TEXT_BYTES);
+    let excess = text.len().saturating_sub(max_bytes);
     let start = (excess..=text.len()).find(|at| text.is_char_boundary(*at));
     text.drain(..start.unwrap_or_default());
 }

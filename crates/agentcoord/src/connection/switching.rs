@@ -38,6 +38,10 @@ impl Connection {
     /// workspace's state, or if the workspace is Redis-only and has a live session.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
+        // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
+        if self.host().namespace().mode_row()?.is_none() {
+            self.store().await?;
+        }
         *self.inner.link.opened.lock().await = None;
 
         let active = self.engine().clone();

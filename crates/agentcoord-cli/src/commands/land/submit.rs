@@ -131,6 +131,7 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
             task: None,
             auto_merge: AutoMergeScope::of(context.settings()),
             summary: None,
+            unique_trailer: None,
         },
         may_revert: args.allow_revert,
         // These flags say that the current work is finished.

@@ -11,6 +11,7 @@ use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::runs::save_run_outcomes;
 use crate::output::Fact;
 use crate::output::text::count;
 
@@ -50,6 +51,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     };
 
     let connection = context.connection().await?;
+    save_run_outcomes(context).await;
+
     let mut pruned = Pruned::default();
     loop {
         pruned.add(&connection.run(&actor, body).await?);

@@ -1,9 +1,9 @@
-//! `tasks tick`: ticks the items of completed tasks in the plans that they were imported from.
+//! `tasks tick`: ticks the items of completed tasks in the plans that they were imported from, or that `team` has run.
 
 use std::path::Path;
 use std::time::Duration;
 
-use agentcoord_plan::{CompletedTask, Obstacle, PlanError, TickError, Ticks, find_plan_origins};
+use agentcoord_plan::{CompletedTask, Obstacle, PlanError, PlanOrigin, TickError, Ticks, find_plan_origins};
 use agentcoord_util::duration;
 use agentcoord_util::escape::mention;
 use serde::Serialize;
@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, with_locks};
+use crate::operations::runs::{list_tracked_parts, save_run_outcomes};
 use crate::output::text::{count, task_label};
 use crate::output::{Page, Render, Tone};
 
@@ -91,7 +92,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let tick = async || {
         let (mut plans, skipped_plans) = find_ticks(context, args.file.as_deref()).await?;
         plans.retain(|plan| plan.ticks.ticked.is_empty() || changed.contains(&plan.path));
-        write_plans(plans, skipped_plans)
+        let view = write_plans(plans, skipped_plans)?;
+        save_run_outcomes(context).await;
+        Ok(view)
     };
 
     // A file outside the worktree can't be locked, by us or by anyone else.
@@ -147,10 +150,12 @@ fn to_lock_argument(context: &Context, path: &str) -> Option<String> {
 async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<PendingPlan>, Vec<SkippedPlan>), CliError> {
     let store = context.store().await?;
     let settings = context.settings();
+    let runs = list_tracked_parts(context).await?;
+    let tracked = |path: &str| runs.get(path).map(Vec::as_slice);
 
     if let Some(file) = file {
         let path = context.plan_path(file);
-        let ticks = Ticks::find(&store, &settings.cwd, file, &path).await?;
+        let ticks = Ticks::find(&store, &settings.cwd, file, &path, tracked(&path)).await?;
         let file = file.to_owned();
         return Ok((vec![PendingPlan { file, path, ticks }], Vec::new()));
     }
@@ -158,10 +163,23 @@ async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<Pendin
     let mut plans = Vec::new();
     let mut skipped = Vec::new();
 
-    for origin in find_plan_origins(&store, &settings.root).await? {
+    let mut origins = find_plan_origins(&store, &settings.root).await?;
+    for (path, parts) in &runs {
+        let is_known = origins.iter().any(|origin| origin.path == *path);
+        let completed = parts.iter().filter(|part| part.is_done).count();
+        if !is_known && completed > 0 && settings.root.join(path).is_file() {
+            origins.push(PlanOrigin {
+                path: path.clone(),
+                is_in_worktree: true,
+                completed,
+            });
+        }
+    }
+
+    for origin in origins {
         let file = origin.path;
         let message = if origin.is_in_worktree {
-            match Ticks::find(&store, &settings.root, &file, &file).await {
+            match Ticks::find(&store, &settings.root, &file, &file, tracked(&file)).await {
                 Ok(ticks) => {
                     let path = file.clone();
                     plans.push(PendingPlan { file, path, ticks });

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use agentcoord_plan::Phases;
 use agentcoord_team::{Agent, Limits, PRODUCTS, Product};
 use agentcoord_util::duration;
 
@@ -19,10 +20,10 @@ const MAX_SEATS: u16 = 64;
     after_help = "Each task gets its own worktree. Its work is committed, checked and landed on a branch named after \
         the plan, and conflicts and failed checks go back to the agent. Run the same command again to continue.\n\n\
         The exit code is 0 if every task is done or cancelled, 8 if one has failed, 1 if the run can't continue, and \
-        6 if work is left, such as a task that's waiting for an answer."
+        6 if work is left, such as a task that's waiting for an answer, or an item that needs a person."
 )]
 pub(crate) struct Args {
-    /// A plan, in any format that `tasks import` reads [default: the tasks that are in the queue]
+    /// A plan, as any text file [default: the tasks that are in the queue]
     #[arg(value_name = "PLAN")]
     pub(super) plan: Option<String>,
     /// A coding agent, how many of it, and extra arguments, as in 'claude-code:2 --model opus' (can be repeated)
@@ -41,6 +42,16 @@ pub(crate) struct Args {
     /// Show the tasks, the agents and a sample prompt, without changing anything
     #[arg(long)]
     pub(super) dry_run: bool,
+    /// Who divides the plan into tasks: an agent, or the literal rules of `tasks import` [default: agent, if the team
+    /// has a coding agent]
+    #[arg(long, value_name = "HOW", value_enum, requires = "plan")]
+    pub(super) split: Option<SplitChoice>,
+    /// Try the tasks that have failed again
+    #[arg(long)]
+    pub(super) retry: bool,
+    /// Start over from your branch, whatever earlier runs of the plan have done
+    #[arg(long)]
+    pub(super) fresh: bool,
     /// Ignore the order of the plan's Phase, Wave and Step sections
     #[arg(long)]
     pub(super) no_phases: bool,
@@ -67,6 +78,12 @@ pub(crate) struct Args {
     command: Vec<String>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum SplitChoice {
+    Agent,
+    Literal,
+}
+
 impl Args {
     pub(super) fn limits(&self) -> Limits {
         Limits {
@@ -75,6 +92,14 @@ impl Args {
             pause: self.limit_pause,
             run: self.deadline,
             cost: self.max_cost,
+        }
+    }
+
+    pub(super) fn phases(&self) -> Phases {
+        if self.no_phases {
+            Phases::Ignored
+        } else {
+            Phases::InOrder
         }
     }
 

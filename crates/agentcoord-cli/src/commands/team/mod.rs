@@ -1,47 +1,37 @@
-//! `team`: the command-line interface to `agentcoord-team`. It imports the plan, asks for consent, and shows the run.
+//! `team`: the command-line interface to `agentcoord-team`. It reads the plan, asks for consent, and shows the run.
 
 mod args;
 mod events;
+mod plan;
+mod proposal;
 mod view;
 
-use std::io::Read;
-
-use agentcoord::core::store::Backend;
-use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord_caller::IfUnknown;
-use agentcoord_land::{LandError, target_of};
-use agentcoord_plan::{Diff, Import, Preview, TaskIds, ValidLines};
-use agentcoord_team::{Options, Summary, Team, TeamError};
+use agentcoord_land::{LandContext, LandError};
+use agentcoord_team::{Options, Outlook, Summary, Team, TeamError};
+use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::summarize;
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use self::args::Args;
+use self::args::SplitChoice;
 use self::events::Printer;
-use self::view::{Proposal, View};
+use self::plan::{import_tasks, preview_import, read_start, read_work};
+use self::proposal::{Proposal, describe_split};
+use self::view::View;
 use crate::commands::Dispatch;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
 use crate::operations::landings::Repository;
-use crate::operations::tasks::import::{ImportReporter, read_import};
 use crate::output;
 use crate::process::Signals;
-
-/// How much of the plan is read for the agents' prompts.
-const MAX_PLAN_BYTES: u64 = 16_000;
-
-/// The tasks of a run, before anything has been written.
-enum Work {
-    Plan(Diff),
-    Lines(ValidLines),
-    Queue(Vec<Task>),
-}
 
 /// Runs the plan.
 ///
 /// # Errors
-/// If anything is wrong that can be found out before an agent starts.
+/// If anything is wrong that can be found out before an agent starts on a task.
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<View, CliError> {
     let repository = Repository::open(context)?;
     let land = repository.land_context(context);
@@ -56,31 +46,53 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         onto: args.onto.clone(),
         limits: args.limits(),
         waits_for_answers: args.serve || output::stderr_is_terminal() && !context.options().no_input,
+        starts_over: args.fresh,
+        retries: args.retry,
+        repeats_missing: false,
     };
 
-    let work = read_work(context, &args).await?;
-    let queued = if let Work::Queue(tasks) = &work {
-        &tasks[..]
-    } else {
-        &[]
-    };
-    let mut team = Team::new(land, options, queued).map_err(|error| match error {
+    let work = read_work(context, &args, &options.agents).await?;
+    let mut team = Team::new(land, options, work).map_err(|error| match error {
         TeamError::Land(LandError::NoCheck) => missing_check_error(land.checkout),
         error => error.into(),
     })?;
+    let import = preview_import(context, &args, &team).await?;
 
-    let proposal = Proposal::new(&team, land, &preview(context, work, &team).await?)?;
+    let mut printer = Printer::new(context);
     if args.dry_run {
-        return Ok(View::Preview(proposal));
+        if args.split == Some(SplitChoice::Agent) {
+            if args.fresh {
+                team.forget_split()?;
+            }
+            team.split(land, &mut |event| printer.print(&event)).await?;
+        }
+        let outlook = team.look_ahead(land).await?;
+        return Ok(View::Preview(Box::new(Proposal::new(&team, land, outlook, import))));
     }
-    confirm(context, &proposal, args.yes)?;
 
-    team.prepare(land).await?;
-    // The queue may have changed during the check.
-    let task_ids = import(context, read_work(context, &args).await?, &team).await?;
-    let base = land.target(false).ok().map(|target| target.branch);
+    let outlook = look_ahead_and_ask(context, land, &mut team, args.yes).await?;
+    let was_over = outlook.is_over;
+    if !was_over {
+        confirm(context, &Proposal::new(&team, land, outlook, import), args.yes)?;
+    }
+
+    team.lock_run()?;
+    if !was_over {
+        team.check_start(land).await?;
+    }
+    import_tasks(context, &args, &mut team).await?;
+    let outlook = team.start(land, &mut |event| printer.print(&event)).await?;
+    // Nobody has consented to work that has only just turned up.
+    if was_over && !outlook.is_over {
+        return Err(TeamError::Overtaken.into());
+    }
+    if team.splits_with_agent() && !outlook.is_over && !context.options().quiet {
+        output::write_stderr(&format!("{}\n", describe_split(&outlook).join("\n")));
+    }
+    drop(printer);
+
+    let usual_target = land.target(false).ok().map(|target| target.branch);
     let logs = team.log_dir();
-
     let serve = async {
         if args.serve {
             dispatch(context, &["serve".to_owned()])?.await?;
@@ -88,99 +100,46 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         std::future::pending().await
     };
     let (summary, signal) = tokio::select! {
-        ended = follow(context, team, task_ids) => ended,
+        ended = follow(context, team) => ended,
         failed = serve => failed,
     }?;
-    Ok(View::ended(summary, base, logs, signal))
+    Ok(View::ended(summary, usual_target, logs, signal, args.fresh))
 }
 
-async fn read_work(context: &Context, args: &Args) -> Result<Work, CliError> {
-    let store = context.store().await?;
-    let reporter = ImportReporter(context);
-    let Some(file) = &args.plan else {
-        return list_open_tasks(context).await.map(Work::Queue);
-    };
-    if file == "-" {
-        return Err(CliError::invalid(
-            "the plan has to be a file, so that a later run can recognize it",
-        ));
-    }
-
-    Ok(match read_import(context, file, args.no_phases)? {
-        Import::Plan(plan) => Work::Plan(plan.diff(&store, &reporter).await?),
-        Import::Issues(issues) => Work::Plan(issues.diff(&store, &reporter).await?),
-        Import::JsonLines(lines) => {
-            let open_store = async || context.store().await;
-            Work::Lines(lines.validate(&context.settings().root, open_store, &reporter).await?)
-        }
-    })
-}
-
-async fn list_open_tasks(context: &Context) -> Result<Vec<Task>, CliError> {
-    let store = context.store().await?;
-    let mut filter = TaskFilter {
-        statuses: TaskStatus::ALL
-            .into_iter()
-            .filter(|status| !status.is_final())
-            .collect(),
-        ..TaskFilter::default()
+/// Works out what the run would do, and asks the person about work that has failed or gone missing.
+async fn look_ahead_and_ask(
+    context: &Context,
+    land: LandContext<'_>,
+    team: &mut Team,
+    is_unattended: bool,
+) -> Result<Outlook, CliError> {
+    let ask = |question: String| {
+        let answer = if is_unattended {
+            None
+        } else {
+            input::confirm(context, &escape_line(&question))?
+        };
+        Ok::<_, CliError>(answer == Some(true))
     };
 
-    let mut tasks = Vec::new();
     loop {
-        let page = store.tasks().list(&filter).await?;
-        tasks.extend(page.items);
-        filter.cursor = page.cursor;
-        if filter.cursor.is_none() {
-            return Ok(tasks);
+        match team.look_ahead(land).await {
+            Err(error @ TeamError::WorkMissing { .. }) if ask(format!("{error}. Do them again?"))? => {
+                team.options.repeats_missing = true;
+            }
+            Ok(Outlook { failed, .. })
+                if !failed.is_empty()
+                    && !team.options.retries
+                    && ask(format!(
+                        "These tasks have failed: {}. Try them again?",
+                        summarize(&failed, 5)
+                    ))? =>
+            {
+                team.options.retries = true;
+            }
+            outlook => return Ok(outlook?),
         }
     }
-}
-
-async fn preview(context: &Context, work: Work, team: &Team) -> Result<Preview, CliError> {
-    Ok(match work {
-        Work::Plan(diff) => diff.preview(),
-        Work::Lines(lines) => lines.preview(&context.store().await?).await?,
-        Work::Queue(tasks) => {
-            let mut preview = Preview::default();
-            preview.report.duplicates = select_tasks(tasks, team).len();
-            preview
-        }
-    })
-}
-
-/// Creates the tasks, and returns their IDs.
-async fn import(context: &Context, work: Work, team: &Team) -> Result<Vec<String>, CliError> {
-    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let connection = context.connection().await?;
-
-    Ok(match work {
-        Work::Plan(mut diff) => {
-            diff.add_tags(&team.tags());
-            diff.apply(connection, &actor).await?.task_ids
-        }
-        Work::Lines(lines) => {
-            let report = lines
-                .apply(connection, &actor, TaskIds::Collect, &ImportReporter(context))
-                .await?;
-            report.task_ids
-        }
-        Work::Queue(tasks) => select_tasks(tasks, team),
-    })
-}
-
-/// Lists the IDs of the tasks that aren't meant for another target.
-fn select_tasks(mut tasks: Vec<Task>, team: &Team) -> Vec<String> {
-    tasks.retain(|task| target_of(task).is_none_or(|target| target == team.target));
-    tasks.into_iter().map(|task| task.key).collect()
-}
-
-/// The import reports a file that can't be read.
-fn read_start(context: &Context, file: &str) -> String {
-    let mut bytes = Vec::new();
-    let file = std::fs::File::open(context.settings().cwd.join(file));
-    drop(file.and_then(|file| file.take(MAX_PLAN_BYTES).read_to_end(&mut bytes)));
-    String::from_utf8_lossy(&bytes).replace('\0', "")
 }
 
 fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<(), CliError> {
@@ -202,7 +161,7 @@ fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<
 }
 
 /// Runs the team on threads of its own, and prints its events. Returns the signal that ended it, if one did.
-async fn follow(context: &Context, team: Team, task_ids: Vec<String>) -> Result<(Summary, Option<Exit>), CliError> {
+async fn follow(context: &Context, team: Team) -> Result<(Summary, Option<Exit>), CliError> {
     let mut signals = Signals::catch_termination()?;
     let mut printer = Printer::new(context);
     let (sender, mut events) = mpsc::unbounded_channel();
@@ -215,13 +174,7 @@ async fn follow(context: &Context, team: Team, task_ids: Vec<String>) -> Result<
             .build();
         let runtime = runtime.context("could not start the async runtime")?;
         let interrupted = async { drop(interrupted.await) };
-        Ok::<_, CliError>(agentcoord_team::run(
-            team,
-            &task_ids,
-            runtime.handle(),
-            sender,
-            interrupted,
-        )?)
+        Ok::<_, CliError>(agentcoord_team::run(team, runtime.handle(), sender, interrupted)?)
     });
 
     let mut interrupt = Some(interrupt);

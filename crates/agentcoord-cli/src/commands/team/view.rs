@@ -1,54 +1,26 @@
-//! What `team` is about to do, and what has come of it.
+//! What has come of a run.
 
 use std::path::PathBuf;
 
-use agentcoord_land::{Delivery, LandContext};
-use agentcoord_plan::Preview;
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Agent, Stop, Summary, TaskState, TaskSummary, Team, write_sample_prompt};
+use agentcoord_team::{Stop, Summary, TaskState, TaskSummary};
 use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::summarize;
 use serde::Serialize;
 
 use super::events::label;
-use crate::error::CliError;
+use super::proposal::{Proposal, describe_left_out};
 use crate::exit::Exit;
 use crate::output::{Page, Render};
+
+/// How many of the tasks that were done earlier are named.
+const MAX_EARLIER: usize = 20;
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum View {
-    Preview(Proposal),
-    Ended(Ended),
-}
-
-/// A run that hasn't started.
-#[derive(Debug, Serialize)]
-pub(crate) struct Proposal {
-    target: String,
-    /// The remote that the target is pushed to.
-    remote: Option<String>,
-    check: String,
-    task_count: usize,
-    /// The tasks that would be created or changed.
-    tasks: Vec<ProposedTask>,
-    agents: Vec<ProposedAgent>,
-    prompt: String,
-}
-
-#[derive(Debug, Serialize)]
-struct ProposedTask {
-    title: String,
-    after: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct ProposedAgent {
-    name: String,
-    count: u16,
-    command: Vec<String>,
-    permissions: &'static str,
-    /// Whether there's a cost cap that can't see what it spends.
-    escapes_cap: bool,
+    Preview(Box<Proposal>),
+    Ended(Box<Ended>),
 }
 
 #[derive(Debug, Serialize)]
@@ -56,115 +28,30 @@ pub(crate) struct Ended {
     #[serde(flatten)]
     summary: Summary,
     logs: PathBuf,
-    /// The branch that the target is meant for.
+    /// The branch that `land` lands on by default.
     #[serde(skip)]
-    base: Option<String>,
+    usual_target: Option<String>,
     #[serde(skip)]
     signal: Option<Exit>,
-}
-
-impl Proposal {
-    pub(super) fn new(team: &Team, land: LandContext<'_>, preview: &Preview) -> Result<Self, CliError> {
-        let report = &preview.report;
-        let task_count = report.created + report.updated + report.duplicates;
-        if task_count == 0 {
-            let place = team.options.plan.as_deref().unwrap_or("the queue");
-            let error = CliError::new(Exit::NotFound, "NOT_FOUND", format!("{place} has no open tasks"));
-            return Err(error.next("list them in a Markdown file, like this", "- [ ] Add a login page"));
-        }
-
-        let describe_agent = |agent: &Agent| ProposedAgent {
-            name: agent.product.map_or(agent.program(), |product| product.name).to_owned(),
-            count: agent.seats,
-            command: [
-                vec![agent.program().to_owned()],
-                agent.list_arguments(None, &team.allowed_commands()),
-            ]
-            .concat(),
-            permissions: agent
-                .product
-                .map_or("do anything that you can", |product| product.permissions),
-            escapes_cap: team.options.limits.cost.is_some() && !agent.product.is_some_and(|one| one.reports_cost()),
-        };
-        let tasks = preview.changes.iter().map(|change| ProposedTask {
-            title: change.title.clone(),
-            after: change.dependencies.clone(),
-        });
-        let sample = preview.changes.first().map_or("(the task)", |change| &change.title);
-
-        Ok(Self {
-            target: team.target.clone(),
-            remote: match land.delivery(false) {
-                Delivery::Local => None,
-                Delivery::Push(remote) | Delivery::PullRequest(remote) => Some(remote),
-            },
-            check: team.recipe.check.clone(),
-            task_count,
-            tasks: tasks.collect(),
-            agents: team.options.agents.iter().map(describe_agent).collect(),
-            prompt: write_sample_prompt(team, sample),
-        })
-    }
-
-    /// Says what a person agrees to by starting the run.
-    pub(super) fn describe(&self) -> Vec<String> {
-        let seats = self.agents.iter().map(|agent| usize::from(agent.count)).sum();
-        let tasks = count(self.task_count, "task");
-        let agents = count(seats, "agent");
-        let mut lines = vec![format!(
-            "{tasks}, {agents}, landing on {}. Check: {}",
-            self.target, self.check
-        )];
-
-        for agent in &self.agents {
-            let unseen = if agent.escapes_cap {
-                " The cost cap can't see what it spends."
-            } else {
-                ""
-            };
-            lines.push(format!(
-                "  {} × {} may {}.{unseen}",
-                agent.count, agent.name, agent.permissions
-            ));
-        }
-        lines
-            .push("  This isn't a sandbox: the code that agents write runs in the check, with your rights.".to_owned());
-        if let Some(remote) = &self.remote {
-            lines.push(format!("  Each landing is pushed to {remote}, before you've seen it."));
-        }
-        lines.iter().map(|line| escape_line(line)).collect()
-    }
-
-    fn render(&self, page: &mut Page) {
-        self.describe().into_iter().for_each(|line| page.line(line));
-
-        page.gap();
-        for ProposedTask { title, after } in &self.tasks {
-            let after = if after.is_empty() {
-                String::new()
-            } else {
-                format!(" (after {})", after.join(", "))
-            };
-            page.line(escape_line(&format!("- {title}{after}")));
-        }
-        page.gap();
-        for agent in &self.agents {
-            let words = Vec::from_iter(agent.command.iter().map(|word| shell_quote(word)));
-            page.line(escape_line(&format!("$ {}", words.join(" "))));
-        }
-        page.gap();
-        page.text(&self.prompt, 2);
-    }
+    #[serde(skip)]
+    was_fresh: bool,
 }
 
 impl View {
-    pub(super) fn ended(summary: Summary, base: Option<String>, logs: PathBuf, signal: Option<Exit>) -> Self {
-        Self::Ended(Ended {
-            base: base.filter(|base| *base != summary.target),
+    pub(super) fn ended(
+        summary: Summary,
+        usual_target: Option<String>,
+        logs: PathBuf,
+        signal: Option<Exit>,
+        was_fresh: bool,
+    ) -> Self {
+        Self::Ended(Box::new(Ended {
             summary,
             logs,
+            usual_target,
             signal,
-        })
+            was_fresh,
+        }))
     }
 }
 
@@ -175,7 +62,10 @@ impl Ended {
             tasks,
             stopped,
             cost,
+            ..
         } = &self.summary;
+        self.render_left_out(page);
+
         let mut counts: Vec<(&str, usize)> = vec![("landed", 0)];
         for word in tasks.iter().map(|task| to_word(&task.state)) {
             match counts.iter_mut().find(|(known, _)| *known == word) {
@@ -189,7 +79,19 @@ impl Ended {
             format!("${cost:.2}, for the agents that report it")
         });
         page.line(format!("{target}: {}. Cost: {cost}", counts.join(", ")));
-        tasks.iter().for_each(|task| render_task(task, page));
+        tasks
+            .iter()
+            .for_each(|task| render_task(task, to_word(&task.state), page));
+        for task in &self.summary.abandoned {
+            render_task(task, "no longer in the plan", page);
+        }
+        if !self.summary.earlier.is_empty() {
+            let titles = summarize(self.summary.earlier.iter().map(|one| &one.task.title), MAX_EARLIER);
+            page.line(escape_line(&format!("Not ticked, but done earlier: {titles}")));
+        }
+        if self.summary.had_ended {
+            return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");
+        }
 
         if let Some(stop) = stopped {
             page.line(escape_line(&match stop {
@@ -200,9 +102,10 @@ impl Ended {
                 Stop::Outage(why) => format!("The run can't continue: {why}"),
             }));
         }
-        if self.exit() != Exit::Done {
+        if tasks.iter().any(|task| is_open(&task.state)) {
+            let how = if self.was_fresh { " without --fresh" } else { "" };
             page.line(format!(
-                "To continue, run the same command again. The logs are in {}",
+                "To continue, run the same command again{how}. The logs are in {}",
                 self.logs.display()
             ));
         }
@@ -210,26 +113,39 @@ impl Ended {
         page.line("To see what happened to each task: agentcoord serve, or agentcoord tasks show ID");
 
         let has_landings = tasks.iter().any(|task| matches!(task.state, TaskState::Landed { .. }));
-        if let Some(base) = self.base.as_deref().filter(|_| has_landings) {
-            let base = shell_quote(base);
+        let base = self.summary.base.as_ref().or(self.usual_target.as_ref());
+        if let Some(base) = base.filter(|base| has_landings && *base != target) {
+            let onto = if Some(base) == self.usual_target.as_ref() {
+                String::new()
+            } else {
+                format!("AGENTCOORD_LAND_ONTO={} ", shell_quote(base))
+            };
             let target = shell_quote(target);
-            page.line(format!("Review it: git diff {base}...{target}"));
+            page.line(format!("Review it: git diff {}...{target}", shell_quote(base)));
             page.line(format!(
-                "Land it:   git switch {target} && agentcoord land --no-task && git switch -"
+                "Land it:   git switch {target} && {onto}agentcoord land --no-task && git switch -"
             ));
         }
     }
 
+    fn render_left_out(&self, page: &mut Page) {
+        for item in &self.summary.left_out {
+            page.line(escape_line(&describe_left_out(item)));
+        }
+        if self.needs_person() {
+            page.line("The plan isn't finished until you tick or remove what's left for you.");
+        }
+    }
+
+    fn needs_person(&self) -> bool {
+        self.summary.left_out.iter().any(|item| item.is_required)
+    }
+
     fn exit(&self) -> Exit {
         let has = |is_wanted: fn(&TaskState) -> bool| self.summary.tasks.iter().any(|task| is_wanted(&task.state));
-        let is_open = |state: &TaskState| {
-            !matches!(
-                state,
-                TaskState::Landed { .. } | TaskState::Unchanged { .. } | TaskState::Cancelled
-            )
-        };
 
         match self.summary.stopped {
+            _ if !has(is_open) && self.needs_person() => Exit::Nothing,
             _ if !has(is_open) => Exit::Done,
             Some(Stop::Interrupted) => self.signal.unwrap_or(Exit::Nothing),
             Some(Stop::NoAgents | Stop::Outage(_)) => Exit::Failed,
@@ -242,12 +158,15 @@ impl Ended {
     }
 }
 
-fn render_task(one: &TaskSummary, page: &mut Page) {
+fn render_task(one: &TaskSummary, state: &str, page: &mut Page) {
     let (detail, next) = match &one.state {
         TaskState::Unchanged { reason } => (Some(reason.clone()), None),
         TaskState::Missing { commit } => (Some(format!("it landed as {}", commit.short())), None),
-        TaskState::Asking { question, thread } => (Some(question.clone()), Some(format!("board reply {thread} TEXT"))),
-        TaskState::Failed { reason } => (Some(reason.clone()), Some(format!("tasks retry {}", one.task.id))),
+        TaskState::Asking { question, thread } => (
+            Some(question.clone()),
+            Some(format!("agentcoord board reply {thread} TEXT")),
+        ),
+        TaskState::Failed { reason } => (Some(reason.clone()), Some("add --retry to the command".to_owned())),
         TaskState::Lost => (Some("if it didn't come from a plan, add it again".to_owned()), None),
         _ => (None, None),
     };
@@ -257,14 +176,21 @@ fn render_task(one: &TaskSummary, page: &mut Page) {
         return;
     }
 
-    page.line(format!("  {} ({})", label(&one.task), to_word(&one.state)));
+    page.line(format!("  {} ({state})", label(&one.task)));
     let places = (!places.is_empty()).then(|| format!("work that hasn't landed: {}", places.join(", ")));
-    for line in [detail, places, next.map(|next| format!("next: agentcoord {next}"))]
+    for line in [detail, places, next.map(|next| format!("next: {next}"))]
         .iter()
         .flatten()
     {
         page.line(format!("    {}", escape_line(line)));
     }
+}
+
+fn is_open(state: &TaskState) -> bool {
+    !matches!(
+        state,
+        TaskState::Landed { .. } | TaskState::Unchanged { .. } | TaskState::Cancelled
+    )
 }
 
 fn to_word(state: &TaskState) -> &'static str {
@@ -279,10 +205,6 @@ fn to_word(state: &TaskState) -> &'static str {
         TaskState::Lost => "gone from the queue",
         TaskState::Unfinished => "unfinished",
     }
-}
-
-fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 impl Render for View {

@@ -7,11 +7,13 @@ use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord_caller::login_name;
+use agentcoord_team::is_part_of_run;
 use futures_util::future::try_join_all;
 
 use super::id::{PAGE_TASKS, explain_lookup_error, resolve_task_id};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::runs::save_run_outcomes;
 
 /// Reads a task, including its description, payload and result.
 pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskDetail, CliError> {
@@ -71,7 +73,11 @@ pub(crate) async fn change_task<V: Verb>(
     let connection = context.connection().await?;
     connection.run(actor, build_request(key.clone())).await?;
 
-    find_task(context, &key).await
+    let changed = find_task(context, &key).await?;
+    if is_part_of_run(&changed.task) {
+        save_run_outcomes(context).await;
+    }
+    Ok(changed)
 }
 
 /// Assigns a task to a session on behalf of the person at the terminal. If `to` is `None`, the task returns to the

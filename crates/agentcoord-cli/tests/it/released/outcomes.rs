@@ -159,8 +159,8 @@ fn record_unfinished_runs(outcomes: &mut Outcomes) {
         &format!("{cancel}; team --json --yes"),
     );
 
-    // The deleted item's work gets a note.
-    let delete = "grep -v Deleted PLAN.md > ../plan; mv ../plan PLAN.md; save delete";
+    // A plan that isn't committed gets a note.
+    let delete = "grep -v Deleted PLAN.md > ../plan; mv ../plan PLAN.md";
     outcomes.run_team(
         &project,
         "only a question is left",

@@ -146,3 +146,14 @@ fn a_half_finished_run_continues_where_it_stopped() {
         run.finish_plan();
     }
 }
+
+#[test]
+fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
+    for run in RELEASES.map(Run::restore) {
+        run.terminal.data(&["store", "prune", "--older-than", "0s"]);
+        let completed = run.terminal.data(&["tasks", "list", "--status", "completed"]);
+        assert_eq!(completed["items"], serde_json::json!([]));
+
+        run.finish_plan();
+    }
+}

@@ -11,11 +11,23 @@ team() { agentcoord team PLAN.md --yes --limit-pause 1ms "$@" -- sh "$TOP/agent"
 "#;
 
 /// Sets `$task` to the first word of the task's title, `$prompt` to the file with the prompt, and `$turn` to how often
-/// an agent has been started on the task, including this time.
+/// an agent has been started on the task, including this time. While it splits the plan, `$task` is empty.
 const AGENT: &str = r#"set -e
 task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[A-Za-z0-9]*' | cut -d '"' -f 4)
 echo >> "$TOP/turns-$task"; turn=$(wc -l < "$TOP/turns-$task" | tr -d ' ')
 prompt=$TOP/prompt-$task; cat > "$prompt"
+"#;
+
+/// Goes before an agent's script. Asked to split a plan, it makes a task of each open checkbox that isn't settled.
+pub(super) const SPLITTER: &str = r#"if [ -z "$task" ]; then
+    awk 'BEGIN { FS = "[|] "; printf "{\"tasks\": [" }
+        /^- K[0-9]+, lines/ { split($0, numbers, /[^0-9]+/); settled[numbers[3]] = 1 }
+        /^[0-9]+[|] - \[ \]/ && !settled[$1] {
+            printf "%s{\"id\": %d, \"title\": \"%s\", \"lines\": [[%d, %d]]}", comma, $1, substr($2, 7), $1, $1; comma = ","
+        }
+        END { print "]}" }' "$prompt"
+    exit
+fi
 "#;
 
 /// Creates a project whose check refuses a file called `bad`.
@@ -41,9 +53,9 @@ pub(super) fn states(output: &Output) -> String {
     Vec::from_iter(tasks.map(|task| task["state"].as_str().unwrap())).join(" ")
 }
 
-/// Lists the files on the plan's branch, apart from those that it starts with.
+/// Lists the files that the plan's branch has changed, apart from the plan.
 pub(super) fn landed(project: &Project) -> String {
-    project.sh("repo", "git diff --name-only main team/plan | xargs")
+    project.sh("repo", "git diff --name-only main team/plan -- ':!PLAN.md' | xargs")
 }
 
 pub(super) fn tasks(project: &Project) -> Vec<Value> {

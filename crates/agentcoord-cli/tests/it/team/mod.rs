@@ -2,7 +2,12 @@
 
 pub(crate) mod fixture;
 mod guide;
+mod machines;
 mod outages;
+mod records;
+mod runs;
 mod simulation;
+mod splitting;
 mod starting;
 mod tasks;
+mod weeks;

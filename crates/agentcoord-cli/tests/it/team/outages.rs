@@ -91,19 +91,6 @@ fn target_that_breaks_during_the_run_costs_no_attempt() {
 }
 
 #[test]
-fn git_is_the_record_of_what_is_done() {
-    let project = project(&["Once"], "echo $turn > work");
-    run(&project, 0, "team");
-    let tip = project.sh("repo", "git rev-parse team/plan");
-
-    run(&project, 5, "git branch -D team/plan; team").assert_mentions(&["doesn't have that commit", "git merge"]);
-
-    let script = format!("git branch --force team/plan {tip}; rm -r .git/agentcoord; team --json");
-    assert_eq!(states(&run(&project, 0, &script)), "landed");
-    assert_eq!(project.count_lines("turns-Once"), 1);
-}
-
-#[test]
 fn tasks_that_the_backend_loses_end_the_run_and_keep_their_work() {
     let flush = "if [ -e T2 ] && mkdir $TOP/flushed; then redis-cli -u $SERVER flushall; fi";
 
@@ -154,19 +141,6 @@ fn run_says_that_it_is_waiting_for_the_backend() {
 }
 
 #[test]
-fn new_item_inherits_nothing_from_a_pruned_task_with_its_id() {
-    let project = project(&["First", "Risky"], "touch $task; [ $task != Risky ] || exit 77");
-    run(&project, 1, "team");
-
-    let script = r"agentcoord tasks -o id --status pending | xargs agentcoord tasks cancel
-        agentcoord store prune --older-than 0s
-        printf -- '- [ ] Third\n- [ ] Fourth\n' > PLAN.md; team";
-    run(&project, 0, script).assert_mentions(&["team/plan-pruned-"]);
-
-    assert_eq!(landed(&project), "First Fourth Third");
-}
-
-#[test]
 fn task_is_only_done_once_an_agent_has_worked_on_its_current_text() {
     let agent = r#"echo $PPID > $TOP/runner; echo "$AGENTCOORD_TASK" | grep -o 'Use [a-z]*ish' > color"#;
 
@@ -186,18 +160,6 @@ fn task_is_only_done_once_an_agent_has_worked_on_its_current_text() {
         let color = project.sh("repo", "git show team/plan:color");
         assert_eq!(color, "Use bluish", "{in_check}; {between_runs}");
     }
-}
-
-#[test]
-fn pruned_tasks_leave_no_questions_behind_and_their_work_is_named() {
-    let agent = "if grep -q Anew $prompt; then touch new; else touch $task; echo 'QUESTION: which?'; fi";
-    let project = project(&["One", "Two"], agent);
-    run(&project, 6, "team");
-
-    let script = format!("{FORGET_TASKS}; put PLAN.md '- [ ] One' '' '  Anew'; team");
-    run(&project, 0, &script).assert_mentions(&["team/plan-pruned-", "has unfinished work"]);
-
-    assert_eq!(landed(&project), "new");
 }
 
 #[test]

@@ -1,9 +1,7 @@
 //! What a run verifies before it starts an agent, and which tasks it takes.
 
-use agentcoord_testkit::redis_server::RedisServer;
-
-use super::fixture::{TEAM, landed, project, run, states};
-use crate::land::fixture::expect_exit;
+use super::fixture::{landed, project, run, states};
+use crate::land::fixture::Project;
 
 #[test]
 fn bad_input_is_refused_before_any_agent_starts() {
@@ -24,6 +22,16 @@ fn bad_input_is_refused_before_any_agent_starts() {
             "no commits",
         ),
         ("git switch --quiet --create team/plan; team", 5, "is checked out"),
+        (
+            "git switch --quiet --detach; git branch -m main work; team",
+            5,
+            "HEAD is detached",
+        ),
+        (
+            "add_origin; git switch -qc new; export AGENTCOORD_LAND_REMOTE=origin; team",
+            5,
+            "git push origin new",
+        ),
         ("team --onto 'a b'", 2, "valid name"),
     ] {
         let project = project(&["A"], "");
@@ -38,10 +46,13 @@ fn bad_input_is_refused_before_any_agent_starts() {
 fn dry_run_changes_nothing() {
     let project = project(&["T1 First", "T2 Second (depends on T1)"], "");
 
-    run(&project, 0, "team --dry-run").assert_mentions(&["(after T1 First)", "# Your task"]);
+    run(&project, 0, "team --dry-run").assert_mentions(&["from main", "(after T1 First)", "From PLAN.md"]);
 
     assert_eq!(
-        project.sh("repo", "git branch --list 'team/*'; agentcoord tasks -o id"),
+        project.sh(
+            "repo",
+            "git for-each-ref refs/heads/team refs/agentcoord; agentcoord tasks -o id"
+        ),
         ""
     );
 }
@@ -76,25 +87,68 @@ fn setup_runs_in_each_worktree() {
 }
 
 #[test]
-fn two_clones_share_a_plan_through_redis_and_a_remote() {
-    // Neither of the first two finishes before both have started, so each clone gets one.
-    let agent = r#"until [ -e $TOP/turns-T1 -a -e $TOP/turns-T2 ]; do sleep 0.01; done
-        [ $task != T3 ] || cat T1 T2; touch $task"#;
-    let redis = RedisServer::start();
-    let project = project(&["T1", "T2", "T3 (depends on T1, T2)"], agent)
-        .with_variable("AGENTCOORD_REDIS_URL", &redis.url())
-        .with_variable("AGENTCOORD_BACKEND", "redis")
-        .with_variable("AGENTCOORD_NAMESPACE", "shared");
-    project.sh("repo", "add_origin; git clone --quiet ../server ../other");
-    run(&project, 5, "team").assert_mentions(&["git remote"]);
-
-    let script = format!("{TEAM} export AGENTCOORD_LAND_REMOTE=origin; team --json");
-    for runner in ["repo", "other"].map(|clone| project.start(clone, &script)) {
-        assert_eq!(states(&expect_exit(runner, 0)), "landed landed landed");
-    }
-
-    assert_eq!(
-        project.sh("server", "git diff --name-only main team/plan | xargs"),
-        "T1 T2 T3"
+fn task_that_another_agent_has_claimed_is_left_alone() {
+    let project = project(&[], "touch $task");
+    project.sh(
+        "repo",
+        "agentcoord tasks add Hotfix; agentcoord tasks add Chore; branch ann",
     );
+    project.sh("ann", "agentcoord tasks claim; change fix x");
+
+    let output = run(&project, 0, "agentcoord team --yes --json -- sh $TOP/agent");
+    project.land("ann", 0);
+
+    assert_eq!(states(&output), "landed");
+    assert_eq!(project.files(), "PLAN.md f fix");
+}
+
+#[test]
+fn work_lands_with_the_check_that_was_announced() {
+    // The package's settings apply, whether or not the root has any.
+    for root_settings in ["change .agentcoord/config.toml 'check = \"true\"'", "true"] {
+        let project = Project::without_check(root_settings);
+        if root_settings != "true" {
+            project.trust("repo");
+        }
+        let package = "put web/PLAN.md '- [ ] A'; change web/.agentcoord/config.toml 'check = \"test ! -e bad\"'";
+        project.sh("repo", package);
+        project.trust("repo/web");
+
+        let agent = "touch good; if [ -e bad ]; then rm bad; else touch bad; fi";
+        let output = run(
+            &project,
+            0,
+            &format!("cd web; agentcoord team PLAN.md --yes -- sh -c '{agent}'"),
+        );
+
+        output.assert_mentions(&["Check: test ! -e bad", "the check failed"]);
+        let changed = project.sh("repo", "git diff --name-only main team/web-plan | xargs");
+        assert_eq!(changed, "good web/PLAN.md");
+    }
+}
+
+#[test]
+fn target_is_only_created_once_the_base_passes_the_check() {
+    let project = project(&["A"], "touch $task");
+
+    run(&project, 8, "change bad x; team").assert_mentions(&["fails on main"]);
+    assert_eq!(
+        project.sh("repo", "git for-each-ref refs/heads/team refs/agentcoord/runs"),
+        ""
+    );
+
+    run(&project, 0, "git rm -q bad; save repair; team");
+}
+
+#[test]
+fn open_item_that_cannot_start_is_not_success() {
+    for items in [
+        ["T1 Choose (deferred)", "T2 Bill (depends on T1)", "T3"],
+        ["T1 (depends on T2)", "T2 Bill (depends on T1)", "T3"],
+    ] {
+        let project = project(&items, "touch $task");
+
+        run(&project, 6, "team").assert_mentions(&["Left for you: T2 Bill", "1 landed"]);
+        run(&project, 0, "change PLAN.md '- [ ] T3'; team");
+    }
 }

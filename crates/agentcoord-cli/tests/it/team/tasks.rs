@@ -1,6 +1,6 @@
 //! What becomes of a task, depending on what its agent does.
 
-use super::fixture::{TEAM, landed, project, prompt, run, states, tasks};
+use super::fixture::{landed, project, prompt, run, states, tasks};
 
 #[test]
 fn plan_lands_on_its_own_branch_which_then_lands_on_main() {
@@ -119,7 +119,7 @@ fn question_holds_its_task_back_until_it_is_answered() {
     );
     assert!(prompt(&project, "Ask").contains("oldest first"));
     assert_eq!(
-        project.sh("repo", "git show team/plan:work; git log --format=%s main..team/plan"),
+        project.sh("repo", "git show team/plan:work; git log --format=%s main..team/plan^"),
         "half\nwhole\nAsk"
     );
     assert_eq!(tasks(&project)[0]["attempt"], 1);
@@ -242,37 +242,26 @@ fn commits_on_the_target_itself_go_through_the_check() {
 }
 
 #[test]
-fn item_that_was_deleted_from_the_plan_is_left_out() {
-    for (agent_exit, team_exit) in [(77, 1), (1, 8)] {
-        let agent = format!("touch $task; [ $task = Keep ] || exit {agent_exit}");
-        let project = project(&["Keep", "Drop the database"], &agent);
-        run(&project, team_exit, "team");
+fn agents_ticks_never_land_but_its_other_edits_to_the_plan_do() {
+    let agent = r#"[ $task = One ] || { echo 'QUESTION: which?'; exit; }
+        sed 's/\[ \]/[x]/' PLAN.md > plan; mv plan PLAN.md; git commit -qam ticks; printf '\nA remark\n' >> PLAN.md"#;
+    let project = project(&["One", "Two"], agent);
 
-        run(&project, 0, "echo '- [ ] Keep' > PLAN.md; team").assert_mentions(&["has unfinished work"]);
+    run(&project, 6, "team");
 
-        assert_eq!(landed(&project), "Keep");
-    }
+    let plan = project.sh("repo", "git show team/plan:PLAN.md");
+    assert!(plan.contains("- [ ] Two") && plan.contains("A remark"), "{plan}");
 }
 
 #[test]
-fn agent_and_person_are_told_about_work_from_before_an_edit() {
-    let project = project(&["Paint it red"], "touch work$turn; [ $turn != 1 ] || exit 77");
-    run(&project, 1, "team");
+fn task_that_is_edited_after_its_work_was_done_goes_back_to_an_agent() {
+    let agent = r#"echo "$AGENTCOORD_TASK" | grep -o 'Use [a-z]*' > color; [ $turn != 1 ] || touch $TOP/outage"#;
+    let project = project(&["Paint"], agent).with_check("test ! -e $TOP/outage");
+    let team = "agentcoord team --yes -- sh $TOP/agent";
+    run(&project, 1, &format!("agentcoord tasks add 'Use red'; {team}"));
 
-    run(&project, 0, "echo '- [ ] Paint it blue' > PLAN.md; team").assert_mentions(&["has been edited"]);
+    let edit = "agentcoord tasks edit $(agentcoord tasks -o id --status pending --status scheduled) --title 'Use blue'";
+    run(&project, 0, &format!("rm ../outage; {edit}; {team}"));
 
-    assert!(prompt(&project, "Paint").contains("undo whatever doesn't fit"));
-}
-
-#[test]
-fn open_item_is_never_skipped_silently() {
-    let project = project(&["One", "Two", "Changelog"], "echo $turn >> $task");
-    run(&project, 0, "team");
-
-    let script = "put PLAN.md '- [ ] Third' '- [ ] Fourth' '- [ ] Changelog'; team 2>&1 | grep 'have finished'";
-    let notes = project.sh("repo", &format!("{TEAM}{script}"));
-    assert_eq!(notes.matches("change its title): Changelog").count(), 1, "{notes}");
-
-    run(&project, 0, "put PLAN.md '- [ ] Changelog for the new plan'; team");
-    assert_eq!(project.sh("repo", "git show team/plan:Changelog | xargs"), "1 2");
+    assert_eq!(project.sh("repo", "git show team/queue:color"), "Use blue");
 }

@@ -10,6 +10,7 @@ mod checkbox;
 mod dependencies;
 mod description;
 mod headings;
+mod lines;
 mod names;
 mod order;
 mod outline;
@@ -23,10 +24,11 @@ mod status;
 mod title;
 mod waves;
 
-use self::blocks::Block;
 pub(crate) use self::blocks::TooDeep;
+use self::blocks::{Block, Blocks};
 use self::checkbox::Mark;
 pub(crate) use self::checkbox::tick_checkbox;
+pub(crate) use self::lines::{Line, read_lines};
 use self::outline::Outline;
 use self::selection::Selection;
 use crate::item::{Checkbox, Item, ItemState};
@@ -61,6 +63,7 @@ pub(crate) fn parse_document(text: &str, phases: Phases) -> Result<Document, Too
     let outline = Outline::new(&text, &parsed, &selection.tasks);
 
     let mut items = build_items(&text, &parsed.blocks, &selection);
+    assign_lines(&mut items, &text, &parsed, &selection);
     items.resize(outline.nodes.len(), Item::group(Vec::new()));
 
     let unticked = status::apply_stated_states(&mut items, &outline);
@@ -102,6 +105,20 @@ fn build_items(text: &str, blocks: &[Block], selection: &Selection) -> Vec<Item>
         });
     }
     items
+}
+
+/// Gives each line to the innermost task that contains it.
+fn assign_lines(items: &mut [Item], text: &str, parsed: &Blocks, selection: &Selection) {
+    let mut owners = vec![None; parsed.line_breaks.len() + 1];
+    for (item, &block) in selection.tasks.iter().enumerate() {
+        owners[lines::find_span(text, &parsed.line_breaks, &parsed.blocks[block])].fill(Some(item));
+    }
+
+    for (line, owner) in owners.into_iter().enumerate() {
+        if let Some(item) = owner {
+            items[item].lines.push(line);
+        }
+    }
 }
 
 fn item_state(block: &Block, is_kiro: bool) -> ItemState {

@@ -5,13 +5,15 @@ mod view;
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::IfUnknown;
-use agentcoord_plan::{Import, JsonLines, TaskIds};
+use agentcoord_plan::{Import, JsonLines, Phases, Plan, PlanFile, TaskIds};
 
 use self::view::View;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::runs::list_tracked_parts;
 use crate::operations::tasks::import::{ImportReporter, read_import};
 use crate::output::Format;
+use crate::output::text::count;
 
 /// Explains the formats and their fields.
 const HELP: &str = "\
@@ -75,7 +77,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let reporter = ImportReporter(context);
 
     let diff = match read_import(context, &args.file, args.no_phases)? {
-        Import::Plan(plan) => plan.diff(&context.store().await?, &reporter).await?,
+        Import::Plan(mut plan) => {
+            leave_out_runs_items(context, &args.file, &mut plan).await?;
+            plan.diff(&context.store().await?, &reporter).await?
+        }
         Import::Issues(issues) => issues.diff(&context.store().await?, &reporter).await?,
         Import::JsonLines(lines) => return import_lines(context, lines, &args).await,
     };
@@ -86,6 +91,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let actor = identify_caller(context).await?;
     let report = diff.apply(context.connection().await?, &actor).await?;
     Ok(report.into())
+}
+
+/// A team's tasks have IDs of their own, so an import wouldn't recognize them.
+async fn leave_out_runs_items(context: &Context, file: &str, plan: &mut Plan) -> Result<(), CliError> {
+    let path = context.plan_path(file);
+    let Some(tracked) = list_tracked_parts(context).await?.remove(&path) else {
+        return Ok(());
+    };
+
+    let content = PlanFile::read(&context.settings().cwd, file, &path, Phases::InOrder)?;
+    let skipped = content.leave_alone(plan, &tracked);
+    if skipped > 0 {
+        let items = count(skipped as u64, "open item");
+        context.note(&format!(
+            "ignoring {items} that `agentcoord team` has already queued or finished"
+        ));
+    }
+    Ok(())
 }
 
 #[boxed(?Send)]

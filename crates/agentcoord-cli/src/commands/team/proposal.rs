@@ -1,0 +1,168 @@
+//! What `team` is about to do.
+
+use agentcoord_land::{Delivery, LandContext};
+use agentcoord_plan::{Preview, TaskLabel};
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::{Agent, LeftOutItem, Outlook, PlannedTask, Team};
+use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::summarize;
+use serde::Serialize;
+
+use crate::output::Page;
+use crate::output::text::count;
+
+/// How many headings are named for the text that no task has.
+const MAX_HEADINGS: usize = 20;
+
+/// A run that hasn't started.
+#[derive(Debug, Serialize)]
+pub(crate) struct Proposal {
+    target: String,
+    /// The remote that the target is pushed to.
+    remote: Option<String>,
+    check: String,
+    task_count: usize,
+    agents: Vec<ProposedAgent>,
+    #[serde(flatten)]
+    outlook: Outlook,
+}
+
+#[derive(Debug, Serialize)]
+struct ProposedAgent {
+    name: String,
+    count: u16,
+    command: Vec<String>,
+    permissions: &'static str,
+    /// Whether there's a cost cap that can't see what it spends.
+    escapes_cap: bool,
+}
+
+impl Proposal {
+    /// `import` has the tasks of a plan that's imported.
+    pub(super) fn new(team: &Team, land: LandContext<'_>, mut outlook: Outlook, import: Option<Preview>) -> Self {
+        let mut task_count = outlook.tasks.len();
+        if let Some(Preview { report, changes }) = import {
+            task_count = report.created + report.updated + report.duplicates;
+            let tasks = changes.into_iter().map(|change| PlannedTask {
+                title: change.title,
+                after: change.dependencies,
+            });
+            outlook.tasks = tasks.collect();
+        }
+
+        let describe_agent = |agent: &Agent| ProposedAgent {
+            name: agent.product.map_or(agent.program(), |product| product.name).to_owned(),
+            count: agent.seats,
+            command: [
+                vec![agent.program().to_owned()],
+                agent.list_arguments(None, &team.allowed_commands()),
+            ]
+            .concat(),
+            permissions: agent
+                .product
+                .map_or("do anything that you can", |product| product.permissions),
+            escapes_cap: team.options.limits.cost.is_some() && !agent.product.is_some_and(|one| one.reports_cost()),
+        };
+
+        Self {
+            target: team.target.clone(),
+            remote: match land.delivery(false) {
+                Delivery::Local => None,
+                Delivery::Push(remote) | Delivery::PullRequest(remote) => Some(remote),
+            },
+            check: team.recipe.check.clone(),
+            task_count,
+            agents: team.options.agents.iter().map(describe_agent).collect(),
+            outlook,
+        }
+    }
+
+    /// Says what a person agrees to by starting the run.
+    pub(super) fn describe(&self) -> Vec<String> {
+        let seats: u64 = self.agents.iter().map(|agent| u64::from(agent.count)).sum();
+        let tasks = if self.outlook.is_provisional {
+            "A plan that an agent will split into tasks".to_owned()
+        } else {
+            count(self.task_count as u64, "task")
+        };
+        let base = self.outlook.base.as_ref().map(|base| match &self.remote {
+            Some(remote) => format!("starting from {remote}/{base}, "),
+            None => format!("starting from {base}, "),
+        });
+        let mut lines = vec![format!(
+            "{tasks}, {}, {}landing on {}. Check: {}",
+            count(seats, "agent"),
+            base.unwrap_or_default(),
+            self.target,
+            self.check
+        )];
+
+        for agent in &self.agents {
+            let unseen = if agent.escapes_cap {
+                " The cost cap can't see what it spends."
+            } else {
+                ""
+            };
+            lines.push(format!(
+                "  {} × {} may {}.{unseen}",
+                agent.count, agent.name, agent.permissions
+            ));
+        }
+        lines
+            .push("  This isn't a sandbox: the code that agents write runs in the check, with your rights.".to_owned());
+        if let Some(remote) = &self.remote {
+            lines.push(format!("  Each landing is pushed to {remote}, before you've seen it."));
+        }
+        lines.extend(self.outlook.notes.iter().map(|note| format!("note: {note}")));
+        lines.iter().map(|line| escape_line(line)).collect()
+    }
+
+    pub(super) fn render(&self, page: &mut Page) {
+        self.describe().into_iter().for_each(|line| page.line(line));
+
+        page.gap();
+        if self.outlook.is_provisional {
+            page.line("These tasks are provisional. To have an agent split the plan now, add --split agent.");
+        }
+        describe_split(&self.outlook)
+            .into_iter()
+            .for_each(|line| page.line(line));
+        page.gap();
+        for agent in &self.agents {
+            let words = Vec::from_iter(agent.command.iter().map(|word| shell_quote(word)));
+            page.line(escape_line(&format!("$ {}", words.join(" "))));
+        }
+        page.gap();
+        page.text(&self.outlook.prompt, 2);
+    }
+}
+
+/// Lists the tasks with their order, and then what they leave out.
+pub(super) fn describe_split(outlook: &Outlook) -> Vec<String> {
+    let mut lines = Vec::new();
+    for PlannedTask { title, after } in &outlook.tasks {
+        let after: Vec<&str> = after.iter().map(|other| abbreviate(other)).collect();
+        lines.push(match &after[..] {
+            [] => format!("- {title}"),
+            _ => format!("- {title} (after {})", after.join(", ")),
+        });
+    }
+
+    lines.extend(outlook.left_out.iter().map(describe_left_out));
+    if !outlook.unassigned.is_empty() {
+        let headings = summarize(&outlook.unassigned, MAX_HEADINGS);
+        lines.push(format!("No task has the text under: {headings}"));
+    }
+    lines.iter().map(|line| escape_line(line)).collect()
+}
+
+/// Returns the label of a title such as `T2: Add search`, or else the whole title.
+fn abbreviate(title: &str) -> &str {
+    let label = title.split_once(": ").map(|(label, _)| label);
+    label.filter(|label| TaskLabel::parse(label).is_some()).unwrap_or(title)
+}
+
+pub(super) fn describe_left_out(item: &LeftOutItem) -> String {
+    let what = if item.is_required { "Left for you" } else { "Left out" };
+    format!("{what}: {} ({})", item.title, item.reason)
+}

@@ -1,0 +1,105 @@
+//! Several clones work on one plan.
+
+use agentcoord_testkit::redis_server::RedisServer;
+
+use super::fixture::{SPLITTER, TEAM, project, run, states};
+use crate::land::fixture::{Project, expect_exit};
+use crate::readme::code_blocks;
+
+/// Neither of the first two tasks finishes before both have started, so each clone gets one.
+const MEETING: &str = "until [ -e $TOP/turns-T1 -a -e $TOP/turns-T2 ]; do sleep 0.01; done";
+
+/// Creates a second clone in `other`, and returns the guide's recipe for sharing a run.
+fn share(project: &Project, redis: &RedisServer) -> String {
+    project.sh("repo", "add_origin; git clone --quiet ../server ../other");
+    let blocks = code_blocks("docs/guides/team.md", "sh");
+    let recipe = blocks
+        .iter()
+        .find(|block| block.contains("AGENTCOORD_REDIS_URL"))
+        .unwrap();
+    format!(
+        "{TEAM}{}\n",
+        recipe.replace("redis://:PASSWORD@HOST:6379", &redis.url())
+    )
+}
+
+#[test]
+fn clones_share_one_split_and_each_ends_with_all_the_work() {
+    let redis = RedisServer::start();
+    let project = project(&["T1", "T2", "T3"], &format!("{SPLITTER}{MEETING}; touch $task"));
+    let recipe = share(&project, &redis);
+    run(&project, 5, &format!("{recipe}unset AGENTCOORD_LAND_REMOTE; team")).assert_mentions(&["git remote"]);
+
+    let script = format!("{recipe}team --split agent --json");
+    for runner in ["repo", "other"].map(|clone| project.start(clone, &script)) {
+        assert_eq!(states(&expect_exit(runner, 0)), "landed landed landed");
+    }
+
+    assert_eq!(project.count_lines("turns-"), 1);
+    for clone in ["repo", "other", "server"] {
+        let changed = project.sh(clone, "git diff --name-only main team/plan | xargs");
+        assert_eq!(changed, "PLAN.md T1 T2 T3", "{clone}");
+    }
+}
+
+#[test]
+fn next_run_reaches_a_clone_that_still_has_the_last_ones_branch() {
+    let redis = RedisServer::start();
+    let project = project(&["A"], "echo $turn >> $task");
+    let recipe = share(&project, &redis);
+    project.sh("other", &format!("{recipe}team"));
+
+    let merge = "git fetch -q; git merge -q --squash origin/team/plan; echo '- [ ] B' >> PLAN.md; save squash";
+    run(&project, 0, &format!("{recipe}{merge}; git push -q origin main; team")).assert_mentions(&["1 landed"]);
+
+    project
+        .expect("other", 5, &format!("{recipe}team"))
+        .assert_mentions(&["git pull"]);
+    project.sh("other", &format!("{recipe}git pull -q; team"));
+    assert_eq!(project.sh("other", "git show team/plan:A team/plan:B | xargs"), "1 1");
+}
+
+#[test]
+fn task_lands_once_even_from_a_clone_with_a_queue_of_its_own() {
+    // Both clones have their own work in the check at the same time.
+    let check = "ls work-* || exit 0; touch $TOP/checking-$(ls work-*)
+        until [ $(ls $TOP/checking-* | wc -l) = 2 ]; do sleep 0.01; done";
+    let project = project(&["A"], "touch work-$$").with_check(check);
+    project.sh("repo", "add_origin; git clone --quiet ../server ../other");
+    project.sh("repo", "settings '[machine]' 'build = 0'");
+
+    let script = format!("{TEAM} export AGENTCOORD_LAND_REMOTE=origin; team --json");
+    for runner in ["repo", "other"].map(|clone| project.start(clone, &script)) {
+        assert_eq!(states(&expect_exit(runner, 0)), "landed");
+    }
+
+    assert_eq!(
+        project.sh("server", "git ls-tree --name-only team/plan | grep -c work"),
+        "1"
+    );
+}
+
+/// This takes as long as the dead machine's claim lasts.
+#[test]
+fn survivor_takes_over_a_task_from_a_dead_machines_merge_queue() {
+    let redis = RedisServer::start();
+    let check = "[ ! -e work ] || ! mkdir $TOP/killed || kill -9 $(cat $TOP/runner)";
+    let project = project(&["A"], "echo $PPID > $TOP/runner; echo $turn > work").with_check(check);
+    let recipe = share(&project, &redis);
+    project.expect("other", 137, &format!("{recipe}team || exit $?"));
+
+    run(&project, 0, &format!("{recipe}team --deadline 2m"));
+
+    // The machine comes back with its submission.
+    assert_eq!(
+        states(&project.expect("other", 0, &format!("{recipe}team --json"))),
+        "landed"
+    );
+    assert_eq!(
+        project.sh(
+            "server",
+            "git show team/plan:work; git log --oneline team/plan -- work | wc -l | xargs"
+        ),
+        "2\n1"
+    );
+}

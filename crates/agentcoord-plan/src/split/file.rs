@@ -1,0 +1,248 @@
+//! One version of a plan, in which parts can be found and ticked.
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
+use std::path::Path;
+
+use agentcoord_util::digest::short_digest;
+
+use super::part::{Part, Passage};
+use crate::diff::describe_excerpt;
+use crate::error::PlanError;
+use crate::formats::markdown::{Line, read_lines};
+use crate::import::Import;
+use crate::order::Phases;
+use crate::source::Source;
+use crate::source::text::{decode_utf16, is_utf16, normalize_text};
+use crate::tick::tick_lines;
+
+/// The content of a plan.
+#[derive(Debug)]
+pub struct PlanFile {
+    /// Stands for the whole text, without checkbox states or spacing.
+    pub digest: String,
+    pub(super) path: String,
+    pub(super) text: Vec<String>,
+    pub(super) lines: Vec<Line>,
+    /// What the importer makes of it. That's nothing if it can't read the file.
+    pub(super) items: Vec<Part>,
+    item_by_key: HashMap<String, usize>,
+    /// The words of all lines, and the offset at which each line's begin, followed by their total length.
+    words: String,
+    offsets: Vec<usize>,
+    bytes: Vec<u8>,
+}
+
+impl PlanFile {
+    /// Reads `file`, which may be relative to `cwd`. Tasks refer to it by `path`.
+    pub fn read(cwd: &Path, file: &str, path: &str, phases: Phases) -> Result<Self, PlanError> {
+        Self::parse(Source::open(cwd, file)?.read_all()?, path, phases)
+    }
+
+    /// Takes any text, in any encoding that an import accepts.
+    pub fn parse(bytes: Vec<u8>, path: &str, phases: Phases) -> Result<Self, PlanError> {
+        let text = if is_utf16(&bytes) {
+            Some(decode_utf16(&bytes))
+        } else {
+            String::from_utf8(bytes.clone()).ok()
+        };
+        let Some(text) = text.filter(|text| !text.contains('\0')) else {
+            let file = path.to_owned();
+            let format = "a binary file, or text in an encoding other than UTF-8";
+            return Err(PlanError::UnsupportedFormat { file, format });
+        };
+
+        let text = normalize_text(&text);
+        let lines = read_lines(&text);
+        let mut words = String::new();
+        let mut offsets = vec![0];
+        for line in &lines {
+            words.push_str(&line.words);
+            offsets.push(words.len());
+        }
+
+        let mut file = Self {
+            digest: short_digest([&words]),
+            path: path.to_owned(),
+            text: text.lines().map(str::to_owned).collect(),
+            items: Vec::new(),
+            item_by_key: HashMap::new(),
+            lines,
+            words,
+            offsets,
+            bytes,
+        };
+        let source = Source::from_reader(path, &file.bytes[..])?;
+        if let Ok(Import::Plan(plan)) = Import::read(source, Some(path), phases, &()) {
+            file.items = file.list_items(&plan);
+            file.item_by_key = file.items.iter().map(|item| item.key.clone()).zip(0..).collect();
+        }
+        Ok(file)
+    }
+
+    /// Lists the importer's items, whatever their state.
+    #[must_use]
+    pub fn items(&self) -> &[Part] {
+        &self.items
+    }
+
+    /// Finds the importer's item that has this key.
+    #[must_use]
+    pub fn find_item(&self, key: &str) -> Option<&Part> {
+        self.item_by_key.get(key).map(|&index| &self.items[index])
+    }
+
+    /// Finds a part of an earlier version, if all its text is still there.
+    #[must_use]
+    pub fn find(&self, known: &Part) -> Option<Part> {
+        if !known.is_from_agent() {
+            return self.find_item(&known.key).cloned();
+        }
+
+        let find = |passage: &Passage| self.search(&passage.digest, passage.bytes).nth(passage.twins);
+        let ranges: Option<Vec<_>> = known.passages.iter().map(find).collect();
+        Some(self.fill_in(known.clone(), &ranges?))
+    }
+
+    /// Ticks the open checkboxes of the parts that are here. Returns the new content, unless that would be the same.
+    #[must_use]
+    pub fn tick<'a>(&self, parts: impl IntoIterator<Item = &'a Part>) -> Option<Vec<u8>> {
+        let found = parts.into_iter().filter_map(|part| self.find(part));
+        let numbers: BTreeSet<usize> = found.flat_map(|part| self.list_open_boxes(&part)).collect();
+        let numbers: Vec<usize> = numbers.into_iter().collect();
+        tick_lines(&self.bytes, &numbers).filter(|_| !numbers.is_empty())
+    }
+
+    /// Clears the ticks that `before` doesn't have. Returns the new content, unless that would be the same.
+    #[must_use]
+    pub fn untick_since(&self, before: &Self) -> Option<Vec<u8>> {
+        let ticked = before.lines.iter().filter(|line| line.is_ticked);
+        let known: BTreeSet<_> = ticked.map(|line| (&line.context, &line.words)).collect();
+        let original = str::from_utf8(&self.bytes).ok()?;
+
+        let mut text = String::new();
+        for (index, raw) in original.split_inclusive('\n').enumerate() {
+            let line = self.lines.get(index).filter(|line| line.is_ticked);
+            match (line, raw.split_once('['), raw.split_once(']')) {
+                (Some(line), Some((start, _)), Some((mark, end)))
+                    if !known.contains(&(&line.context, &line.words)) && mark.ends_with(['x', 'X']) =>
+                {
+                    text.extend([start, "[ ]", end]);
+                }
+                _ => text.push_str(raw),
+            }
+        }
+        (text != original).then(|| text.into_bytes())
+    }
+
+    /// Returns a digest of each line that belongs to none of the parts.
+    #[must_use]
+    pub fn digest_rest(&self, parts: &[Part]) -> BTreeSet<String> {
+        self.list_rest(parts).map(|index| self.digest_line(index)).collect()
+    }
+
+    /// Returns the text that belongs to none of the parts, without ticked items.
+    #[must_use]
+    pub fn quote_rest(&self, parts: &[Part]) -> String {
+        let rest = self.list_rest(parts).filter(|index| !self.lines[*index].is_ticked);
+        rest.flat_map(|index| [&self.text[index], "\n"]).collect()
+    }
+
+    /// Lists the headings above the text that belongs to none of the parts, and isn't ticked.
+    #[must_use]
+    pub fn list_unused_headings(&self, parts: &[Part]) -> Vec<String> {
+        let find_heading = |index: usize| self.lines[..index].iter().rfind(|line| line.is_heading)?.title.clone();
+        let is_text = |index: &usize| {
+            let Line {
+                words,
+                is_heading,
+                is_ticked,
+                ..
+            } = &self.lines[*index];
+            !is_heading && !is_ticked && !words.starts_with("```") && words.contains(char::is_alphanumeric)
+        };
+
+        let mut headings: Vec<String> = self.list_rest(parts).filter(is_text).filter_map(find_heading).collect();
+        headings.dedup();
+        headings
+    }
+
+    /// Returns the numbers of the lines with a part's open checkboxes, counted from 1.
+    pub(crate) fn list_open_boxes(&self, part: &Part) -> Vec<usize> {
+        let open = part.lines.iter().filter(|index| self.lines[**index].is_open);
+        open.map(|index| index + 1).collect()
+    }
+
+    /// Lists the lines that belong to none of the parts, and aren't blank.
+    pub(super) fn list_rest(&self, parts: &[Part]) -> impl Iterator<Item = usize> {
+        let taken: BTreeSet<usize> = parts.iter().flat_map(|part| part.lines.iter().copied()).collect();
+        (0..self.lines.len()).filter(move |index| !taken.contains(index) && !self.words_of(*index).is_empty())
+    }
+
+    pub(super) fn digest_line(&self, index: usize) -> String {
+        self.digest_lines(index..index + 1)[..12].to_owned()
+    }
+
+    /// Groups ascending lines into passages. Blank lines neither count nor divide.
+    pub(super) fn group_lines(&self, lines: impl IntoIterator<Item = usize>) -> Vec<Range<usize>> {
+        let mut ranges: Vec<Range<usize>> = Vec::new();
+        for index in lines.into_iter().filter(|index| !self.words_of(*index).is_empty()) {
+            match ranges.last_mut() {
+                Some(last) if self.offsets[last.end] == self.offsets[index] => last.end = index + 1,
+                _ => ranges.push(index..index + 1),
+            }
+        }
+        ranges
+    }
+
+    pub(super) fn digest_lines(&self, range: Range<usize>) -> String {
+        let context: String = self.lines[range.start].context.split_whitespace().collect();
+        short_digest([
+            &context,
+            &self.words[self.offsets[range.start]..self.offsets[range.end]],
+        ])
+    }
+
+    pub(super) fn to_passage(&self, range: &Range<usize>) -> Passage {
+        let digest = self.digest_lines(range.clone());
+        let bytes = self.offsets[range.end] - self.offsets[range.start];
+        let twins = self.search(&digest, bytes).take_while(|twin| twin != range).count();
+        Passage { digest, bytes, twins }
+    }
+
+    /// Cuts the text of an agent's part from the plan.
+    pub(super) fn fill_in(&self, mut part: Part, ranges: &[Range<usize>]) -> Part {
+        part.lines = ranges.iter().cloned().flatten().collect();
+        let has_tick = part.lines.iter().any(|index| self.lines[*index].is_ticked);
+        part.is_ticked = has_tick && self.list_open_boxes(&part).is_empty();
+
+        let passages: Vec<String> = ranges.iter().map(|range| self.text[range.clone()].join("\n")).collect();
+        let longest = ranges
+            .iter()
+            .rev()
+            .max_by_key(|range| self.offsets[range.end] - self.offsets[range.start]);
+        part.start = longest.map_or(0, |range| range.start);
+        let context = &self.lines[part.start].context;
+        part.task = Some(describe_excerpt(
+            &part.title,
+            passages.join("\n\n"),
+            context,
+            &self.path,
+        ));
+        part
+    }
+
+    /// Lists the places where whole lines have these words, however they're wrapped.
+    fn search(&self, digest: &str, bytes: usize) -> impl Iterator<Item = Range<usize>> {
+        let starts = (0..self.lines.len()).filter(|index| !self.words_of(*index).is_empty());
+        starts.filter_map(move |start| {
+            let wanted = self.offsets[start].checked_add(bytes)?;
+            let end = self.offsets.partition_point(|offset| *offset < wanted).max(start);
+            (self.offsets.get(end) == Some(&wanted) && self.digest_lines(start..end) == digest).then_some(start..end)
+        })
+    }
+
+    fn words_of(&self, index: usize) -> &str {
+        &self.lines[index].words
+    }
+}

@@ -1,0 +1,147 @@
+//! Takes the importer's items as a plan's parts.
+
+use std::collections::HashMap;
+
+use agentcoord_util::digest::short_digest;
+
+use super::file::PlanFile;
+use super::part::{LeftOut, Part, TrackedPart, derive_key};
+use crate::diff::{Plan, desired_task};
+use crate::error::PlanError;
+use crate::invalid_entries::MAX_LISTED_PROBLEMS;
+use crate::item::{Item, ItemState};
+use crate::validation::seal_and_validate;
+
+impl PlanFile {
+    /// Returns the tasks among `kept` that an agent has chosen, and the importer's items for the rest of the plan.
+    pub fn split_literally(&self, mut kept: Vec<Part>) -> Result<Vec<Part>, PlanError> {
+        kept.retain(|part| part.is_from_agent() && part.left_out.is_none());
+        let find_owner = |item: &Part| kept.iter().find(|part| part.covers(item));
+
+        let mut parts = kept.clone();
+        for item in self.items.iter().filter(|item| find_owner(item).is_none()) {
+            let mut item = item.clone();
+            for key in &mut item.after {
+                if let Some(owner) = self.find_item(key).and_then(find_owner) {
+                    key.clone_from(&owner.key);
+                }
+            }
+            parts.push(item);
+        }
+
+        let open = parts.iter().filter(|part| !part.is_ticked && part.left_out.is_none());
+        let find_problem = |part: &Part| {
+            Some(format!(
+                "`{}`: {}",
+                part.title,
+                seal_and_validate(part.task.clone()?).err()?
+            ))
+        };
+        let mut reasons: Vec<String> = open.filter_map(find_problem).collect();
+        if reasons.is_empty() {
+            return Ok(parts);
+        }
+
+        let count = reasons.len();
+        reasons.truncate(MAX_LISTED_PROBLEMS);
+        let file = self.path.clone();
+        Err(PlanError::InvalidItems { file, count, reasons })
+    }
+
+    /// Keeps an import of this same file from queuing the items that a run has queued. Returns how many those are.
+    pub fn leave_alone(&self, plan: &mut Plan, tracked: &[TrackedPart]) -> usize {
+        let queued = tracked.iter().filter(|one| one.is_in_queue);
+        let found: Vec<(Part, bool)> = queued
+            .filter_map(|one| Some((self.find(&one.part)?, one.is_done)))
+            .collect();
+        let mut count = 0;
+
+        let items = plan.items_mut().iter_mut().filter(|item| !item.is_group());
+        for (item, own) in items.zip(&self.items).filter(|(item, _)| item.is_open()) {
+            if let Some((_, is_done)) = found.iter().find(|(part, _)| part.covers(own)) {
+                item.state = if *is_done { ItemState::Done } else { ItemState::Unknown };
+                count += 1;
+            }
+        }
+        count
+    }
+
+    pub(super) fn list_items(&self, plan: &Plan) -> Vec<Part> {
+        let items = plan.items();
+        let mut twins: HashMap<Vec<String>, usize> = HashMap::new();
+        let mut keys = Vec::new();
+        for item in items {
+            let digests = self.digest_item(item);
+            let count = twins.entry(digests.clone()).or_default();
+            keys.push(derive_key(&digests, *count));
+            *count += 1;
+        }
+
+        let mut parts = Vec::new();
+        for (index, order) in plan.find_order().into_iter().enumerate() {
+            let item = &items[index];
+            if item.is_group() {
+                continue;
+            }
+
+            let left_out = match &order {
+                Err(obstacle) => Some(LeftOut {
+                    reason: format!(
+                        "it waits for {} ({})",
+                        items[*obstacle].title,
+                        items[*obstacle].state.name()
+                    ),
+                    is_required: true,
+                }),
+                Ok(_) => self.explain_state(item),
+            };
+            parts.push(Part {
+                after: order
+                    .unwrap_or_default()
+                    .into_iter()
+                    .map(|other| keys[other].clone())
+                    .collect(),
+                task: Some(desired_task(item)),
+                is_ticked: item.state == ItemState::Done,
+                lines: self
+                    .group_lines(item.lines.iter().copied())
+                    .into_iter()
+                    .flatten()
+                    .collect(),
+                start: item.lines.first().copied().unwrap_or_default(),
+                left_out,
+                ..Part::named(&keys[index], &item.title)
+            });
+        }
+        parts
+    }
+
+    fn digest_item(&self, item: &Item) -> Vec<String> {
+        let ranges = self.group_lines(item.lines.iter().copied());
+        if !ranges.is_empty() {
+            return ranges.into_iter().map(|range| self.digest_lines(range)).collect();
+        }
+
+        // It comes from JSON or YAML. Its description ends with its ID and its context.
+        let texts = [item.title.as_str(), item.description.as_deref().unwrap_or_default()];
+        vec![short_digest(
+            texts.map(|text| text.split_whitespace().collect::<String>()),
+        )]
+    }
+
+    fn explain_state(&self, item: &Item) -> Option<LeftOut> {
+        let has_open_box = item
+            .checkbox
+            .is_some_and(|checkbox| self.lines[checkbox.line - 1].is_open);
+        let (reason, is_required) = match item.state {
+            ItemState::Cancelled | ItemState::Deferred => (item.state.name(), false),
+            ItemState::Blocked => (item.state.name(), has_open_box),
+            ItemState::Unknown if has_open_box => ("it's part of a cycle of dependencies", true),
+            ItemState::Unknown => (item.state.name(), false),
+            ItemState::Open | ItemState::Started | ItemState::Done | ItemState::Group => return None,
+        };
+
+        let reason = reason.to_owned();
+        Some(LeftOut { reason, is_required })
+    }
+}

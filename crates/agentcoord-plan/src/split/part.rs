@@ -1,0 +1,95 @@
+//! A part of a plan: one task, or something that's left out.
+
+use agentcoord::core::task::NewTask;
+use agentcoord_util::digest::short_digest;
+use serde::{Deserialize, Serialize};
+
+/// A part of a plan. What's stored is enough to find it again with [`PlanFile::find`](super::PlanFile::find), which
+/// fills in the rest.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Part {
+    /// A digest of its text and the headings above it, without checkbox states or spacing.
+    pub key: String,
+    /// What it's called.
+    pub title: String,
+    /// The keys of the parts that it waits for.
+    pub after: Vec<String>,
+    /// Why it isn't a task.
+    pub left_out: Option<LeftOut>,
+    /// The text that an agent has chosen. It's empty for an item that the importer finds by itself.
+    pub(super) passages: Vec<Passage>,
+
+    /// The task that does it, without dependencies.
+    #[serde(skip)]
+    pub task: Option<NewTask>,
+    /// Whether the plan marks it as done.
+    #[serde(skip)]
+    pub is_ticked: bool,
+    /// The indices of its lines.
+    #[serde(skip)]
+    pub(super) lines: Vec<usize>,
+    /// The index of the line where its longest passage begins. The others are usually remarks from elsewhere.
+    #[serde(skip)]
+    pub(super) start: usize,
+}
+
+/// Why a part of a plan isn't a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeftOut {
+    /// The reason, which may come from an agent.
+    pub reason: String,
+    /// Whether the plan is unfinished without it.
+    pub is_required: bool,
+}
+
+/// A part that a team's run has a task for.
+#[derive(Clone, Debug)]
+pub struct TrackedPart {
+    /// The short ID of the task.
+    pub id: String,
+    /// Which part it is.
+    pub part: Part,
+    /// Whether the task has landed or needed no change.
+    pub is_done: bool,
+    /// Whether the queue still has the task.
+    pub is_in_queue: bool,
+}
+
+/// Stands for consecutive lines.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Passage {
+    pub(super) digest: String,
+    /// The length of their words.
+    pub(super) bytes: usize,
+    /// How many identical passages come before it.
+    pub(super) twins: usize,
+}
+
+impl Part {
+    /// Creates a part that isn't in any file.
+    #[must_use]
+    pub fn named(key: &str, title: &str) -> Self {
+        Self {
+            key: key.to_owned(),
+            title: title.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether it has all the text of one of the importer's items.
+    pub(super) fn covers(&self, item: &Self) -> bool {
+        self.key == item.key || !item.lines.is_empty() && item.lines.iter().all(|line| self.lines.contains(line))
+    }
+
+    /// Returns whether an agent has chosen its text.
+    #[must_use]
+    pub fn is_from_agent(&self) -> bool {
+        !self.passages.is_empty()
+    }
+}
+
+/// Keys are stored, so this must never change.
+pub(super) fn derive_key<'a>(digests: impl IntoIterator<Item = &'a String>, twins: usize) -> String {
+    format!("{}-{twins}", short_digest(digests))
+}

@@ -1,0 +1,79 @@
+//! Decides which run a command belongs to, and what its branch is called.
+
+use std::collections::BTreeSet;
+
+use agentcoord::core::op::sha256;
+use agentcoord::core::task::Task;
+use agentcoord_land::target_of;
+
+use crate::record::RunRecord;
+
+const MAX_NAME_BYTES: usize = 50;
+
+/// Returns the name of a plan's run. `PLAN.md` is `plan`, and `specs/a/tasks.md` is `specs-a-tasks`.
+///
+/// A different plan with the same path is another run if it's on another `branch`, which then ends its name.
+pub(crate) fn name_plan(records: &[RunRecord], path: &str, digest: &str, branch: &str, onto: Option<&str>) -> String {
+    let stem = path.strip_suffix(".md").unwrap_or(path);
+    let has_same_path = |record: &&RunRecord| record.plan.as_deref() == Some(path);
+    let rank = |record: &RunRecord| {
+        let is_on_branch = record.target == branch || record.base.as_deref() == Some(branch);
+        [
+            Some(record.target.as_str()) == onto,
+            is_on_branch,
+            record.digest == digest,
+        ]
+    };
+
+    let best = records.iter().filter(has_same_path).max_by_key(|record| rank(record));
+    if let Some(record) = best.filter(|record| rank(record).contains(&true)) {
+        return record.name.clone();
+    }
+
+    let mut names = (1..).map(|number| match number {
+        1 => to_name(stem),
+        2 => to_name(&format!("{stem}-{branch}")),
+        _ => to_name(&format!("{stem}-{branch}-{number}")),
+    });
+    let is_free = |name: &String| {
+        !records
+            .iter()
+            .any(|record| record.name == *name && record.plan.is_some())
+    };
+    names.find(is_free).unwrap_or_default()
+}
+
+/// Returns the name and the target of a run without a plan.
+pub(crate) fn name_queue(onto: Option<&str>, queued: &[Task]) -> (String, String) {
+    // The queue may have nothing but the tasks of a plan that another run has imported.
+    let targets: BTreeSet<Option<&str>> = queued.iter().map(target_of).collect();
+    let shared = targets.first().copied().flatten().filter(|_| targets.len() == 1);
+    let target = onto.or(shared).unwrap_or("team/queue");
+    (to_name(target.trim_start_matches("team/")), target.to_owned())
+}
+
+fn to_name(text: &str) -> String {
+    let text = text.to_lowercase();
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
+    let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+
+    if text.is_ascii() && (1..=MAX_NAME_BYTES).contains(&name.len()) {
+        return name;
+    }
+    let end = &name[name.len().saturating_sub(MAX_NAME_BYTES)..];
+    format!("{end}-{}", &sha256(text.as_bytes())[..6])
+        .trim_start_matches('-')
+        .to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_short_and_safe_and_differ_where_paths_do() {
+        assert_eq!(to_name("specs/001 Login/$(tasks)"), "specs-001-login-tasks");
+        assert_ne!(to_name("план"), to_name("計画"));
+        assert!(to_name(&"a/".repeat(99)).len() < 60);
+    }
+}

@@ -1,0 +1,138 @@
+//! What's recorded in git about a run: its base, its target, and each task with its outcome.
+//!
+//! The record outlives the task queue, which can be rebuilt from it, and it reaches other machines through the remote.
+
+mod outcomes;
+mod store;
+mod upgrade;
+
+use std::collections::BTreeSet;
+
+use agentcoord::core::ids::Id;
+use agentcoord_git::CommitId;
+use agentcoord_land::target_tag;
+use agentcoord_plan::Part;
+use serde::{Deserialize, Serialize};
+
+pub use self::outcomes::{list_tracked_parts, save_outcomes};
+pub(crate) use self::store::Records;
+
+/// The key of the task that merges the base into the target, if git can't. It's also that task's tag.
+pub(crate) const CATCH_UP: &str = "catch-up";
+
+/// The latest run of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RunRecord {
+    /// Tells it from other runs in the names of refs, tags, branches and directories.
+    #[serde(skip)]
+    pub(crate) name: String,
+    /// The commit that it was read from.
+    #[serde(skip)]
+    pub(crate) version: Option<CommitId>,
+
+    /// The path of the plan, and a digest of its text.
+    pub(crate) plan: Option<String>,
+    pub(crate) digest: String,
+    /// A digest of each line of the plan that's known to need no task.
+    pub(crate) rest: BTreeSet<String>,
+    /// The branch that the work is meant for. A target that existed before the run has none.
+    pub(crate) base: Option<String>,
+    pub(crate) target: String,
+    /// Where the target was last seen.
+    pub(crate) tip: Option<CommitId>,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) left_out: Vec<Part>,
+    /// The latest entries that have been removed from the plan, or started over.
+    pub(crate) retired: Vec<Entry>,
+}
+
+/// One task of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Entry {
+    pub(crate) part: Part,
+    /// Names the work in its task's tag, its branch and its trailer. It's random, so doing the same text again is
+    /// other work.
+    pub(crate) mark: String,
+    /// The short ID of its latest task.
+    pub(crate) id: String,
+    pub(crate) outcome: Option<Outcome>,
+    /// Each question that has been answered, with the answer.
+    pub(crate) answers: Vec<(String, String)>,
+    /// Whether it was finished before this run began.
+    pub(crate) is_earlier: bool,
+    /// What the person had checked out when it was added, and when their copy of the plan was seen to have its tick.
+    pub(crate) added_at: Option<CommitId>,
+    pub(crate) ticked_at: Option<CommitId>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Outcome {
+    Landed { commit: CommitId, summary: Option<String> },
+    Unchanged { reason: String },
+    Failed { reason: String },
+    Cancelled,
+}
+
+impl RunRecord {
+    /// Lists the tags that the run's tasks have. They're claimed by the first.
+    pub(crate) fn tags(&self) -> Vec<String> {
+        let plan = self.plan.as_ref().map(|_| format!("plan:{}", self.name));
+        plan.into_iter().chain([target_tag(&self.target)]).collect()
+    }
+
+    /// Lists the parts of the plan that are accounted for, as tasks or otherwise.
+    pub(crate) fn list_parts(&self) -> Vec<Part> {
+        let tasks = self.entries.iter().map(|entry| &entry.part);
+        tasks.chain(&self.left_out).cloned().collect()
+    }
+
+    /// Finds the task that has to merge the base before any other can start.
+    pub(crate) fn find_catch_up(&self) -> Option<&Entry> {
+        self.entries
+            .iter()
+            .find(|entry| entry.part.key == CATCH_UP && !entry.is_finished())
+    }
+
+    /// Lists the entries that have landed in this run, with their commits.
+    pub(crate) fn list_landed(&self) -> impl Iterator<Item = (&Entry, &CommitId)> {
+        let own = self.entries.iter().filter(|entry| !entry.is_earlier);
+        own.filter_map(|entry| Some((entry, entry.commit()?)))
+    }
+}
+
+impl Entry {
+    pub(crate) fn new(part: Part, added_at: Option<CommitId>) -> Self {
+        let mark = Id::random().as_str()[..8].to_owned();
+        Self {
+            id: mark.clone(),
+            part,
+            mark,
+            added_at,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn commit(&self) -> Option<&CommitId> {
+        match &self.outcome {
+            Some(Outcome::Landed { commit, .. }) => Some(commit),
+            _ => None,
+        }
+    }
+
+    /// Returns whether it has landed or needed no change.
+    pub(crate) fn is_done(&self) -> bool {
+        matches!(self.outcome, Some(Outcome::Landed { .. } | Outcome::Unchanged { .. }))
+    }
+
+    /// Returns whether it's done or cancelled.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.is_done() || self.outcome == Some(Outcome::Cancelled)
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.outcome, Some(Outcome::Failed { .. }))
+    }
+}

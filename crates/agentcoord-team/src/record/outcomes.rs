@@ -1,0 +1,194 @@
+//! Copies what has become of a run's tasks into its record, before the queue forgets it.
+
+use std::collections::{BTreeMap, HashMap};
+
+use agentcoord::Store;
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::limits;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord_git::{CommitId, Git};
+use agentcoord_land::LandContext;
+use agentcoord_plan::{Phases, PlanFile, TrackedPart};
+use serde_json::Value;
+
+use super::{CATCH_UP, Entry, Outcome, Records, RunRecord};
+use crate::error::{Result, TeamError};
+use crate::marks::{Trailers, mark_of};
+use crate::questions::Threads;
+use crate::refs::{MAX_RACES, Refs};
+use crate::tasks::{list_tasks, to_note};
+
+impl RunRecord {
+    /// Brings the entries up to date with the queue and with the trailers on `target`. Returns the run's tasks by mark.
+    pub(crate) async fn copy_outcomes(
+        &mut self,
+        store: &Store,
+        git: &Git,
+        target: Option<&CommitId>,
+    ) -> Result<HashMap<String, Task>> {
+        let tasks = list_tasks(store, &self.tags()[..1], &[]).await?;
+        let tasks: HashMap<String, Task> = tasks
+            .into_iter()
+            .map(|task| (mark_of(&task).to_owned(), task))
+            .collect();
+        let threads = Threads::list(store).await?;
+        let trailers = target.map(|target| Trailers::scan(git, target)).transpose()?;
+
+        for entry in &mut self.entries {
+            if let Some(task) = tasks.get(&entry.mark) {
+                entry.copy_outcome(store, task).await?;
+            }
+            if let Some(commit) = trailers.as_ref().and_then(|trailers| trailers.find(&entry.mark)) {
+                let summary = entry.summary().map(str::to_owned);
+                let commit = commit.clone();
+                entry.outcome = Some(Outcome::Landed { commit, summary });
+            }
+            if !entry.is_done() {
+                entry.add_answers(threads.read_questions(store, &entry.mark).await?);
+            }
+        }
+        Ok(tasks)
+    }
+}
+
+impl Entry {
+    pub(crate) async fn copy_outcome(&mut self, store: &Store, task: &Task) -> Result<()> {
+        self.id.clone_from(&task.key);
+        if self.is_done() {
+            return Ok(());
+        }
+
+        self.outcome = match task.status {
+            TaskStatus::Completed => Some(read_result(store, task).await?),
+            TaskStatus::Cancelled => Some(Outcome::Cancelled),
+            // It only died because its runners did.
+            TaskStatus::Dead if task.crashes >= limits::MAX_CRASHES => None,
+            TaskStatus::Failed | TaskStatus::Dead => {
+                let reason = task.error.clone().unwrap_or_default();
+                Some(Outcome::Failed { reason })
+            }
+            _ => None,
+        };
+        Ok(())
+    }
+
+    /// Returns what its agent said when it was done.
+    pub(crate) fn summary(&self) -> Option<&str> {
+        match &self.outcome {
+            Some(Outcome::Landed { summary, .. }) => summary.as_deref(),
+            Some(Outcome::Unchanged { reason }) => Some(reason),
+            _ => None,
+        }
+    }
+}
+
+async fn read_result(store: &Store, task: &Task) -> Result<Outcome> {
+    let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
+    let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
+    let summary = result["summary"].as_str().map(to_note);
+
+    Ok(match result["commit"].as_str().map(CommitId::parse) {
+        Some(Ok(commit)) => Outcome::Landed { commit, summary },
+        _ => {
+            let reason = summary.unwrap_or_else(|| "it was marked as done".to_owned());
+            Outcome::Unchanged { reason }
+        }
+    })
+}
+
+impl Records<'_> {
+    /// Changes the latest version of a record, and stores it if that makes a difference.
+    pub(crate) async fn update(
+        self,
+        name: &str,
+        mut change: impl AsyncFnMut(&mut RunRecord) -> Result<()>,
+    ) -> Result<RunRecord> {
+        for _ in 0..MAX_RACES {
+            self.fetch()?;
+            let stored = self
+                .read(name)?
+                .ok_or_else(|| TeamError::DamagedRecord(name.to_owned()))?;
+            let mut record = stored.clone();
+            change(&mut record).await?;
+
+            match if record == stored {
+                Ok(())
+            } else {
+                self.write(&mut record)
+            } {
+                Err(TeamError::Overtaken) => {}
+                result => return result.map(|()| record),
+            }
+        }
+        Err(TeamError::Overtaken)
+    }
+}
+
+/// Records what people have done to tasks and plans while no runner may be watching: cancellations, completions and
+/// ticks.
+pub async fn save_outcomes(context: LandContext<'_>) -> Result<()> {
+    let refs = Refs::new(context);
+    let root = &context.invocation.settings().root;
+    let head = refs.git().find_head()?;
+
+    for known in Records(&refs).list()? {
+        let store = context.invocation.store().await?;
+        // A plan that's gone has no ticks.
+        let copy = known
+            .plan
+            .as_ref()
+            .and_then(|path| PlanFile::read(root, path, path, Phases::InOrder).ok());
+        let is_ticked = |entry: &&mut Entry| {
+            copy.as_ref()
+                .and_then(|copy| copy.find(&entry.part))
+                .is_some_and(|part| part.is_ticked)
+        };
+
+        let change = async |record: &mut RunRecord| {
+            record.copy_outcomes(&store, refs.git(), None).await?;
+            for entry in record
+                .entries
+                .iter_mut()
+                .filter(|entry| entry.is_done())
+                .filter(is_ticked)
+            {
+                entry.ticked_at = entry.ticked_at.take().or(head.clone());
+            }
+            Ok(())
+        };
+
+        // Most runs are long over, and those needn't reach the remote.
+        let mut changed = known.clone();
+        change(&mut changed).await?;
+        if changed != known {
+            Records(&refs).update(&known.name, change).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Lists the path of each plan that has been run, with the tasks of that run.
+///
+/// If several runs have had the same path, the one that's based on the current branch counts.
+pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<String, Vec<TrackedPart>>> {
+    let refs = Refs::new(context);
+    let branch = refs.git().current_branch()?;
+    let mut records = Records(&refs).list()?;
+    records.sort_by_key(|record| record.base == branch || Some(&record.target) == branch.as_ref());
+
+    let mut plans = BTreeMap::new();
+    for mut record in records {
+        let store = context.invocation.store().await?;
+        let tasks = record.copy_outcomes(&store, refs.git(), None).await?;
+        let entries = record.entries.into_iter().filter(|entry| entry.part.key != CATCH_UP);
+        let parts = entries.map(|entry| TrackedPart {
+            is_done: entry.is_done(),
+            is_in_queue: tasks.contains_key(&entry.mark),
+            id: entry.id,
+            part: entry.part,
+        });
+        plans.extend(record.plan.map(|path| (path, parts.collect())));
+    }
+    Ok(plans)
+}

@@ -1,0 +1,117 @@
+//! Keeps each run's record in a chain of commits under a ref of its own.
+
+use agentcoord_git::{CommitId, RepoPath};
+
+use super::RunRecord;
+use crate::error::{Result, TeamError};
+use crate::refs::Refs;
+
+const PREFIX: &str = "refs/agentcoord/runs/";
+const FILE: &str = "run.json";
+
+/// The records of all runs. If there's a remote, it has the originals.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Records<'a>(pub(crate) &'a Refs);
+
+impl Records<'_> {
+    pub(crate) fn fetch(self) -> Result<()> {
+        if let Some(remote) = &self.0.remote {
+            let options = [
+                "fetch",
+                "--quiet",
+                "--no-tags",
+                "--no-prune",
+                "--no-recurse-submodules",
+                "--no-write-fetch-head",
+            ];
+            let fetch = self
+                .0
+                .git()
+                .command(options)
+                .args(["--", remote, &format!("+{PREFIX}*:{PREFIX}*")]);
+            fetch.until(&self.0.limit).run()?;
+        }
+        Ok(())
+    }
+
+    /// Lists the records, as of the last fetch.
+    pub(crate) fn list(self) -> Result<Vec<RunRecord>> {
+        let refs = self.0.git().list_refs(PREFIX)?;
+        let read = |name: &String| self.read(name.trim_start_matches(PREFIX)).transpose();
+        refs.iter().filter_map(read).collect()
+    }
+
+    pub(crate) fn read(self, name: &str) -> Result<Option<RunRecord>> {
+        let git = self.0.git();
+        let full_name = format!("{PREFIX}{name}");
+        let Some(version) = git.find_commit(&full_name)? else {
+            return Ok(None);
+        };
+
+        // Marks end up in the names of files, and the record may come from another machine.
+        let is_valid = |record: &RunRecord| {
+            let mut marks = record.entries.iter().chain(&record.retired).map(|entry| &entry.mark);
+            marks.all(|mark| mark.len() >= 8 && mark.bytes().all(|digit| digit.is_ascii_hexdigit()))
+        };
+        let json = git.read_file(&version, &RepoPath::new(FILE))?.unwrap_or_default();
+        let record = serde_json::from_slice(&json).ok().filter(is_valid);
+
+        Ok(Some(RunRecord {
+            name: name.to_owned(),
+            version: Some(version),
+            ..record.ok_or(TeamError::DamagedRecord(full_name))?
+        }))
+    }
+
+    /// Stores a record, unless someone else has changed it since it was read.
+    pub(crate) fn write(self, record: &mut RunRecord) -> Result<()> {
+        let git = self.0.git().without_hooks();
+        let name = format!("{PREFIX}{}", record.name);
+        let json = serde_json::to_vec_pretty(record).map_err(|_| TeamError::DamagedRecord(name.clone()))?;
+
+        let listing = format!("100644 blob {}\t{FILE}\n", git.write_blob(&json)?);
+        let tree = git.command(["mktree"]).stdin(listing).text()?;
+        let commit = git.command([
+            "commit-tree",
+            "--no-gpg-sign",
+            "-m",
+            "Record a run of agentcoord team",
+            &tree,
+        ]);
+        let parents = record.version.iter().flat_map(|version| ["-p", version.as_str()]);
+        let commit = CommitId::parse(commit.args(parents).run()?)?;
+
+        // A push only succeeds if it's a fast-forward.
+        let expected = record.version.as_ref().map_or("", CommitId::as_str);
+        let written = match &self.0.remote {
+            Some(remote) => {
+                let push = git.command([
+                    "push",
+                    "--quiet",
+                    "--no-follow-tags",
+                    "--recurse-submodules=no",
+                    "--",
+                    remote,
+                ]);
+                let pushed = push.arg(format!("{commit}:{name}")).until(&self.0.limit).run();
+                pushed.and_then(|_| git.update_refs([(name.clone(), Some(&commit))]))
+            }
+            None => git
+                .command(["update-ref", &name, commit.as_str(), expected])
+                .run()
+                .map(drop),
+        };
+
+        if let Err(error) = written {
+            self.fetch()?;
+            let has_changed = git.find_commit(&name)? != record.version;
+            return Err(if has_changed {
+                TeamError::Overtaken
+            } else {
+                error.into()
+            });
+        }
+        record.version = Some(commit);
+        Ok(())
+    }
+}

@@ -1,0 +1,198 @@
+//! Reads and moves a run's branches outside the merge queue, here and on the remote.
+
+use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
+use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
+use agentcoord_land::{Delivery, LandContext, LandError, Target, follow, push_branch, record_merge};
+
+use crate::error::{Result, TeamError};
+
+/// How often a change is tried while other machines keep getting there first.
+pub(crate) const MAX_RACES: usize = 10;
+/// How many commits of the base are tried as the one that has merged a branch.
+const MAX_MERGE_CANDIDATES: usize = 20;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Refs {
+    pub(crate) checkout: Checkout,
+    pub(crate) remote: Option<String>,
+    pub(crate) limit: Interrupt,
+}
+
+/// Where a branch was at one moment. Moving it fails if that's no longer true.
+#[derive(Clone, Debug)]
+pub(crate) struct Position {
+    pub(crate) branch: String,
+    pub(crate) local: Option<CommitId>,
+    pub(crate) remote: Option<CommitId>,
+    /// The remote's commit, unless there are local ones that have yet to be pushed.
+    pub(crate) tip: Option<CommitId>,
+}
+
+impl Refs {
+    pub(crate) fn new(context: LandContext<'_>) -> Self {
+        let settings = context.invocation.settings();
+        Self {
+            checkout: context.checkout.clone(),
+            remote: settings.value(LAND_REMOTE).map(str::to_owned),
+            limit: Interrupt::after(settings.duration(LAND_TIMEOUT)),
+        }
+    }
+
+    pub(crate) fn git(&self) -> &Git {
+        &self.checkout.git
+    }
+
+    /// Returns the commit of a branch on the remote, or of the local one if there's no remote.
+    pub(crate) fn fetch_branch(&self, branch: &str) -> Result<Option<CommitId>> {
+        let git = self.git();
+        let Some(remote) = &self.remote else {
+            return Ok(git.find_commit(&branch_ref(branch))?);
+        };
+        let listing = git.command(["ls-remote", "--", remote, &branch_ref(branch)]);
+        if listing.until(&self.limit).text()?.is_empty() {
+            return Ok(None);
+        }
+
+        let target = to_target(branch, remote);
+        target.fetch(git, &self.limit)?;
+        Ok(git.find_commit(&target.tracking_ref(remote))?)
+    }
+
+    pub(crate) fn locate(&self, branch: &str) -> Result<Position> {
+        let git = self.git();
+        let local = git.find_commit(&branch_ref(branch))?;
+        let mut position = Position {
+            branch: branch.to_owned(),
+            tip: local.clone(),
+            remote: None,
+            local,
+        };
+        let Some(name) = &self.remote else {
+            return Ok(position);
+        };
+
+        position.remote = self.fetch_branch(branch)?;
+        let (Some(local), Some(remote)) = (&position.local, &position.remote) else {
+            position.tip = position.tip.or(position.remote.clone());
+            return Ok(position);
+        };
+
+        // Another machine may have started the next run, and moved the branch away from what it once had.
+        let tracking = to_target(branch, name).tracking_ref(name);
+        let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
+        let was_pushed = fork_point.run_optional()?.map(CommitId::parse).transpose()?.as_ref() == Some(local);
+
+        if was_pushed || self.is_merged(local, remote)? {
+            position.tip = Some(remote.clone());
+        } else if !git.is_ancestor(remote, local)? {
+            let branch = branch.to_owned();
+            return Err(LandError::Diverged {
+                branch,
+                remote: name.clone(),
+            }
+            .into());
+        }
+        Ok(position)
+    }
+
+    /// Moves a branch on the remote, and then here.
+    pub(crate) fn move_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
+        let (git, branch) = (self.git(), &from.branch);
+        if let Some(remote) = self.remote.as_ref().filter(|_| from.remote.as_ref() != Some(to))
+            && let Err(error) = push_branch(git, remote, branch, from.remote.as_ref(), to, &self.limit)
+        {
+            let has_moved = self.fetch_branch(branch)? != from.remote;
+            return Err(if has_moved { TeamError::Overtaken } else { error.into() });
+        }
+        self.move_local_branch(from, to)
+    }
+
+    pub(crate) fn move_local_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
+        let branch = from.branch.clone();
+        let Some(local) = &from.local else {
+            self.git()
+                .command(["update-ref", &branch_ref(&branch), to.as_str(), ""])
+                .run()?;
+            return Ok(());
+        };
+
+        self.note_if_merged(local, to)?;
+        match follow(&self.checkout, &branch, [local, to])? {
+            Some(reason) => Err(TeamError::TargetStuck { branch, reason }),
+            None => Ok(()),
+        }
+    }
+
+    /// Keeps unfinished work that's on top of `old` from landing its commits again, if `new` has them in another form.
+    pub(crate) fn note_if_merged(&self, old: &CommitId, new: &CommitId) -> Result<()> {
+        if !self.git().is_ancestor(old, new)? && self.is_merged(old, new)? {
+            record_merge(self.git(), old, new)?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Git::is_ancestor`], for a commit that may have been garbage-collected or never fetched.
+    pub(crate) fn contains(&self, tip: &CommitId, commit: &CommitId) -> Result<bool> {
+        Ok(self.git().find_commit(commit.as_str())?.is_some() && self.git().is_ancestor(commit, tip)?)
+    }
+
+    /// Returns whether `base` has, or once had, all the changes of `tip`, however they were merged.
+    pub(crate) fn is_merged(&self, tip: &CommitId, base: &CommitId) -> Result<bool> {
+        let git = self.git();
+        if git.is_ancestor(tip, base)? {
+            return Ok(true);
+        }
+        if git.merge_base(tip, base)?.is_none() {
+            return Ok(false);
+        }
+
+        // Later edits may hide a squash or a rebase. Its last commit changes the same files as the branch's last one.
+        let last_paths = git.changed_paths(git.parent_of(tip)?, tip)?;
+        let touching = git.command(["rev-list", "--reverse", &format!("{tip}..{base}")]);
+        let touching = touching.paths(last_paths.first()).text()?;
+
+        let attributes = Attributes::load(&self.checkout, base)?;
+        for candidate in [base.as_str()]
+            .into_iter()
+            .chain(touching.lines().take(MAX_MERGE_CANDIDATES))
+        {
+            let candidate = CommitId::parse(candidate)?;
+            let merged = attributes.merge(&candidate, tip)?;
+            if merged.conflicts.is_empty()
+                && !merged.has_structural_conflict
+                && merged.tree == git.tree_of(&candidate)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Creates a commit as the person would, but without hooks.
+    pub(crate) fn commit(&self, tree: &TreeId, parents: &[&CommitId], message: &str) -> Result<CommitId> {
+        let git = self.git();
+        let commit = git.command(["commit-tree", tree.as_str(), "-m", message]);
+        let commit = commit.args(parents.iter().flat_map(|parent| ["-p", parent.as_str()]));
+        let signing = git.is_enabled("commit.gpgSign")?.then_some("--gpg-sign");
+        Ok(CommitId::parse(commit.args(signing).until(&self.limit).run()?)?)
+    }
+
+    pub(crate) fn find_file(&self, commit: &CommitId, path: &RepoPath) -> Result<Option<TreeEntry>> {
+        let files = self.git().list_files(commit, std::slice::from_ref(path))?;
+        Ok(files.into_iter().find(|file| file.path == *path && file.mode.is_file()))
+    }
+
+    /// Creates a commit on top of `parent` that replaces one file.
+    pub(crate) fn commit_file(&self, parent: &CommitId, file: TreeEntry, message: &str) -> Result<CommitId> {
+        let attributes = Attributes::load(&self.checkout, parent)?;
+        let tree = attributes.replace_in_tree(&self.git().tree_of(parent)?, &[file])?;
+        self.commit(&tree, &[parent], message)
+    }
+}
+
+fn to_target(branch: &str, remote: &str) -> Target {
+    Target {
+        branch: branch.to_owned(),
+        delivery: Delivery::Push(remote.to_owned()),
+    }
+}

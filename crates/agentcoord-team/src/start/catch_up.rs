@@ -1,0 +1,166 @@
+//! Brings the base into the target, and makes sure that the agents start from something that passes the check.
+
+use agentcoord::core::task::NewTask;
+use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
+use agentcoord_git::{Attributes, CommitId, branch_ref};
+use agentcoord_land::find_free_name;
+use agentcoord_plan::Part;
+
+use super::survey::{Base, Merge, Survey};
+use crate::error::{Result, TeamError};
+use crate::record::{CATCH_UP, Entry, RunRecord};
+use crate::team::Team;
+
+/// Where the target has to go.
+#[derive(Debug)]
+pub(super) struct CatchUp {
+    commit: CommitId,
+    /// Whether the base still has to be merged after that, which takes an agent.
+    needs_agent: bool,
+}
+
+impl Team {
+    /// Creates any commits that it takes, and runs the check, but moves no branch.
+    pub(super) async fn plan_catch_up(&mut self, survey: &Survey) -> Result<CatchUp> {
+        let continues = survey.merge == Merge::Unmerged && !self.options.starts_over;
+        let (branch, commit) = match (&survey.base, &survey.target.tip) {
+            (Some(base), Some(tip)) if continues && !self.refs.git().is_ancestor(&base.commit, tip)? => {
+                return self.plan_merge(base, tip).await;
+            }
+            (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
+            (Some(base), _) => (&base.branch, &base.commit),
+            (None, tip) => (&survey.target.branch, tip.as_ref().ok_or(TeamError::NoBase)?),
+        };
+
+        self.require_pass_on(branch, commit).await?;
+        Ok(CatchUp {
+            commit: commit.clone(),
+            needs_agent: false,
+        })
+    }
+
+    async fn plan_merge(&mut self, base: &Base, tip: &CommitId) -> Result<CatchUp> {
+        let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
+        let mut merged = attributes.merge(tip, &base.commit)?;
+        let mut tip = tip.clone();
+
+        // Our ticks conflict with edits beside them. They're made again when the run stops.
+        if let Some(plan) = self.tracked_plan()
+            && merged.conflicts.iter().any(|file| file.path == plan.path)
+            && let Some(fork) = self.refs.git().merge_base(&tip, &base.commit)?
+            && let Some(file) = self
+                .refs
+                .find_file(&base.commit, &plan.path)?
+                .or(self.refs.find_file(&fork, &plan.path)?)
+        {
+            let message = format!("Take {} from {}", plan.path, base.branch);
+            tip = self.refs.commit_file(&tip, file, &message)?;
+            merged = attributes.merge(&tip, &base.commit)?;
+        }
+
+        if merged.conflicts.is_empty() && !merged.has_structural_conflict {
+            let message = format!("Merge branch '{}' into {}", base.branch, self.target);
+            let commit = self.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
+            if matches!(self.check(&commit).await?, Verdict::Passed) {
+                let needs_agent = false;
+                return Ok(CatchUp { commit, needs_agent });
+            }
+        }
+
+        self.require_pass_on(&base.branch, &base.commit).await?;
+        Ok(CatchUp {
+            commit: tip,
+            needs_agent: true,
+        })
+    }
+
+    /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.
+    pub(super) fn apply_catch_up(
+        &self,
+        survey: &Survey,
+        catch_up: CatchUp,
+        record: &mut RunRecord,
+    ) -> Result<Vec<String>> {
+        let (git, target) = (self.refs.git(), &self.target);
+        let mut notes = Vec::new();
+
+        if let Some(tip) = survey.target.tip.as_ref().filter(|_| survey.merge != Merge::Complete)
+            && !git.is_ancestor(tip, &catch_up.commit)?
+        {
+            let name = find_free_name(git, &format!("{target}-earlier"))?;
+            git.update_refs([(branch_ref(&name), Some(tip))])?;
+            notes.push(format!("{target} starts anew, and what it had is now on {name}"));
+        }
+        if let Some(tip) = &record.tip
+            && survey.target.local.is_none()
+            && git.find_commit(tip.as_str())?.is_some()
+        {
+            self.refs.note_if_merged(tip, &catch_up.commit)?;
+        }
+        self.move_target(&survey.target, &catch_up.commit)?;
+        record.tip = Some(catch_up.commit);
+
+        let earlier = survey.record.find_catch_up().filter(|_| !self.options.starts_over);
+        if let Some(base) = survey.base.as_ref().filter(|_| catch_up.needs_agent) {
+            let title = format!("Merge {} into {target}", base.branch);
+            let mut entry = earlier
+                .cloned()
+                .unwrap_or_else(|| Entry::new(Part::named(CATCH_UP, &title), None));
+            entry.outcome.take_if(|_| self.options.retries);
+            entry.part.task = Some(NewTask {
+                tags: vec![CATCH_UP.to_owned()],
+                description: Some("Keep what both branches intended, and make the check pass.".to_owned()),
+                ..NewTask::titled(title)
+            });
+
+            record.retired.retain(|retired| retired.mark != entry.mark);
+            record.entries.insert(0, entry);
+            notes.push(format!(
+                "{} and {target} don't merge cleanly, so an agent merges them first",
+                base.branch
+            ));
+        }
+        Ok(notes)
+    }
+
+    async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {
+        let verdict = self.check(commit).await?;
+        self.require_pass(verdict, branch, self.log_dir().join("check.log"))
+    }
+
+    async fn check(&mut self, commit: &CommitId) -> Result<Verdict> {
+        let tree = self.refs.git().tree_of(commit)?;
+        if self.passed.contains(&tree) {
+            return Ok(Verdict::Passed);
+        }
+
+        let mut worktree = self.open_scratch_worktree(commit)?;
+        let shell = find_shell(self.settings.environment());
+        let log = self.log_dir().join("check.log");
+        let runner = self.check_runner(&shell, &log);
+        let verdict = runner.run(&mut worktree, &self.recipe, std::future::pending()).await?;
+        worktree.release();
+
+        if matches!(verdict, Verdict::Passed) {
+            self.passed.insert(tree);
+        }
+        Ok(verdict)
+    }
+
+    pub(super) fn open_scratch_worktree(&self, commit: &CommitId) -> Result<PreparedWorktree> {
+        let contents = Contents {
+            head: commit.as_str(),
+            tree: &self.refs.git().tree_of(commit)?,
+            setup: self.recipe.setup.as_ref(),
+        };
+        let purpose = Purpose::Landing(commit.clone());
+        let scratch = ScratchSettings::from_settings(&self.settings);
+        Ok(PreparedWorktree::new(
+            &self.refs.checkout,
+            &purpose,
+            contents,
+            &scratch,
+            &self.refs.limit,
+        )?)
+    }
+}

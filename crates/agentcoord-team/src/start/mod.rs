@@ -1,0 +1,109 @@
+//! Gets a run ready to start, whether it's new or continues.
+//!
+//! Every start takes the same steps. A [`survey`] finds out from the record, the queue and git how far the last run got.
+//! The [`catch_up`] brings the base into the target, and checks the result. The plan is [`split`], and compared with the
+//! record in a [`revision`]. Only then is anything written: the target, the record, and last the [`queue`].
+
+mod catch_up;
+mod outlook;
+mod queue;
+mod revision;
+mod split;
+mod survey;
+
+use std::fs::File;
+use std::time::Duration;
+
+use agentcoord::CoordinationClient;
+use agentcoord_land::LandContext;
+use agentcoord_system::locks::{self, LockFile};
+
+pub use self::outlook::{Outlook, PlannedTask};
+use crate::error::{Result, TeamError};
+use crate::event::Event;
+use crate::record::Records;
+use crate::refs::MAX_RACES;
+use crate::team::Team;
+
+/// Another machine may be running the check and splitting the plan.
+const MAX_START_WAIT: Duration = Duration::from_secs(24 * 3_600);
+
+impl Team {
+    /// Becomes the plan's only runner in this clone.
+    pub fn lock_run(&mut self) -> Result<()> {
+        self.create_dirs()?;
+        let path = self.dir().join("runner.lock");
+        let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
+        locks::try_lock(&lock).map_err(|_| TeamError::AlreadyRunning)?;
+        self.lock = Some(lock);
+        self.prune_logs();
+        Ok(())
+    }
+
+    /// Makes sure that what the agents would start from passes the check, before anything is spent or written.
+    pub async fn check_start(&mut self, context: LandContext<'_>) -> Result<()> {
+        let survey = self.survey(context).await?;
+        self.plan_catch_up(&survey).await.map(drop)
+    }
+
+    /// Splits the plan, updates the target and the record, and queues the tasks. Returns what's about to be done.
+    pub async fn start(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
+        if self.refs.remote.is_none() {
+            return self.start_alone(context, report).await;
+        }
+
+        // Machines take turns, so that the later ones find the split in the record.
+        let connection = context.invocation.long_lived_connection().await?.clone();
+        let session = CoordinationClient::session("team")
+            .role("command")
+            .dir(&self.settings.cwd);
+        let client = session.on(connection).await?;
+        let request = client
+            .lock_file(format!("@team/{}", self.name))
+            .intent("starting a run");
+        let lock = request.wait(MAX_START_WAIT).await?;
+
+        let started = self.start_alone(context, report).await;
+        // The lock ends with the session, and the session with this process.
+        drop(lock.release().await);
+        drop(client.close().await);
+        started
+    }
+
+    async fn start_alone(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
+        for _ in 0..MAX_RACES {
+            Records(&self.refs).fetch()?;
+            self.split(context, report).await?;
+            match self.try_start(context, report).await {
+                Err(TeamError::Overtaken) => {}
+                started => return started,
+            }
+        }
+        Err(TeamError::Overtaken)
+    }
+
+    async fn try_start(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
+        let store = context.invocation.store().await?;
+        let survey = self.survey(context).await?;
+        let mut revision = self.revise(&store, &survey).await?;
+        if revision.is_provisional {
+            return Err(TeamError::Overtaken);
+        }
+        self.ensure_runnable(&revision)?;
+
+        let outlook = self.describe(&survey, &revision)?;
+        if !revision.is_over {
+            let catch_up = self.plan_catch_up(&survey).await?;
+            for text in self.apply_catch_up(&survey, catch_up, &mut revision.record)? {
+                report(Event::Note { text });
+            }
+        }
+        Records(&self.refs).write(&mut revision.record)?;
+        self.forget_split()?;
+
+        self.is_over = revision.is_over;
+        self.unqueued = self.queue_tasks(context, &mut revision).await?;
+        self.record = revision.record;
+        Ok(outlook)
+    }
+}

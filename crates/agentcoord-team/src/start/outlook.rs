@@ -1,0 +1,178 @@
+//! Describes a run that's about to start.
+
+use std::collections::HashMap;
+
+use agentcoord_git::branch_ref;
+use agentcoord_land::LandContext;
+use agentcoord_plan::Part;
+use agentcoord_util::text::summarize_paths;
+use serde::Serialize;
+
+use super::revision::Revision;
+use super::survey::{Merge, Survey};
+use crate::error::{Result, TeamError};
+use crate::prompt::{Briefing, News, write_prompt};
+use crate::summary::{LeftOutItem, list_left_out};
+use crate::team::Team;
+
+/// What a run would do.
+#[derive(Debug, Serialize)]
+pub struct Outlook {
+    /// The branch that it starts from.
+    pub base: Option<String>,
+    /// The tasks that are left to do.
+    pub tasks: Vec<PlannedTask>,
+    /// Whether those are only the importer's, because an agent has yet to split the plan.
+    #[serde(rename = "provisional")]
+    pub is_provisional: bool,
+    /// The parts of the plan that get no task.
+    pub left_out: Vec<LeftOutItem>,
+    /// The headings of the text that no task has.
+    pub unassigned: Vec<String>,
+    /// Anything else that the person should know.
+    pub notes: Vec<String>,
+    /// The prompt for the first task.
+    pub prompt: String,
+    /// The titles of the tasks that have failed.
+    #[serde(skip)]
+    pub failed: Vec<String>,
+    /// Whether the last run has ended, and there's nothing new to do.
+    #[serde(skip)]
+    pub is_over: bool,
+}
+
+/// A task that's left to do.
+#[derive(Debug, Serialize)]
+pub struct PlannedTask {
+    /// What it's called.
+    pub title: String,
+    /// The titles of the tasks that it waits for.
+    pub after: Vec<String>,
+}
+
+impl Team {
+    /// Works out what a run would do. This changes nothing, and starts no agent.
+    pub async fn look_ahead(&self, context: LandContext<'_>) -> Result<Outlook> {
+        let survey = self.survey(context).await?;
+        self.ensure_plan_is_current(&survey)?;
+        let revision = self.revise(&context.invocation.store().await?, &survey).await?;
+        self.ensure_runnable(&revision)?;
+        self.describe(&survey, &revision)
+    }
+
+    pub(super) fn describe(&self, survey: &Survey, revision: &Revision) -> Result<Outlook> {
+        let record = &revision.record;
+        let open: Vec<&Part> = record
+            .entries
+            .iter()
+            .filter(|entry| entry.outcome.is_none())
+            .map(|entry| &entry.part)
+            .collect();
+        let titles: HashMap<_, _> = open.iter().map(|part| (&part.key, &part.title)).collect();
+        let describe = |part: &&Part| PlannedTask {
+            title: part.title.clone(),
+            after: part
+                .after
+                .iter()
+                .filter_map(|key| titles.get(key).copied().cloned())
+                .collect(),
+        };
+
+        let first = open.first();
+        let briefing = Briefing {
+            title: first.map_or("(the task)", |part| &part.title).to_owned(),
+            description: first.and_then(|part| part.task.as_ref()?.description.clone()),
+            ..Briefing::default()
+        };
+        let file = self
+            .work
+            .file()
+            .filter(|_| self.splits_with_agent() && !revision.is_provisional);
+        let failed = record
+            .entries
+            .iter()
+            .filter(|entry| entry.has_failed())
+            .chain(survey.record.find_catch_up().filter(|entry| entry.has_failed()));
+
+        Ok(Outlook {
+            base: record.base.clone(),
+            tasks: open.iter().map(describe).collect(),
+            is_provisional: revision.is_provisional && self.splits_with_agent(),
+            left_out: list_left_out(record),
+            unassigned: file
+                .map(|file| file.list_unused_headings(&record.list_parts()))
+                .unwrap_or_default(),
+            notes: if revision.is_over {
+                Vec::new()
+            } else {
+                self.list_notes(survey, revision)?
+            },
+            prompt: write_prompt(self, record, &briefing, &News::default()),
+            failed: failed.map(|entry| entry.part.title.clone()).collect(),
+            is_over: revision.is_over,
+        })
+    }
+
+    fn list_notes(&self, survey: &Survey, revision: &Revision) -> Result<Vec<String>> {
+        let (git, target) = (self.refs.git(), &self.target);
+        let mut notes = Vec::new();
+
+        let mut uncommitted = git.uncommitted_files(&[])?;
+        uncommitted.retain(|path| {
+            self.options
+                .plan
+                .as_ref()
+                .is_none_or(|plan| path.as_bytes() != plan.as_bytes())
+        });
+        if !uncommitted.is_empty() {
+            notes.push(format!(
+                "agents won't see your uncommitted changes to {}",
+                summarize_paths(&uncommitted)
+            ));
+        }
+        let Some(base) = &survey.base else {
+            return Ok(notes);
+        };
+
+        let branch = &base.branch;
+        if git.current_branch()?.is_none() {
+            notes.push(format!("HEAD is detached, so the run starts from {branch}"));
+        }
+        if let (Some(remote), Some(local)) = (&self.refs.remote, git.find_commit(&branch_ref(branch))?)
+            && !git.is_ancestor(&local, &base.commit)?
+        {
+            notes.push(format!(
+                "agents won't see the commits on {branch} that you haven't pushed to {remote}"
+            ));
+        }
+
+        let own = revision.record.list_landed().count();
+        let has_other_work = own == 0 || own < survey.record.list_landed().count();
+        if survey.merge == Merge::Unmerged && has_other_work && !self.options.starts_over {
+            notes.push(format!(
+                "{target} has earlier work that isn't merged into {branch}, and this run builds on it"
+            ));
+        }
+        Ok(notes)
+    }
+
+    /// An outdated copy of the plan would take away the tasks that someone else has added.
+    fn ensure_plan_is_current(&self, survey: &Survey) -> Result<()> {
+        let git = self.refs.git();
+        let (Some(plan), Some(base)) = (self.tracked_plan(), &survey.base) else {
+            return Ok(());
+        };
+        let read = |commit| Ok::<_, TeamError>(plan.read(commit)?.map(|version| version.digest));
+
+        if self.refs.remote.is_some()
+            && let Some(fork) = git.merge_base(&git.resolve_head()?, &base.commit)?
+            && let Some(latest) = read(&base.commit)?
+            && latest != self.digest
+            && Some(latest) != read(&fork)?
+        {
+            let (plan, branch) = (plan.path.to_string(), base.branch.clone());
+            return Err(TeamError::PlanOutdated { plan, branch });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,204 @@
+//! Makes the task queue match a run's record.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+use agentcoord::core::board::{ThreadStatus, UpdateThread};
+use agentcoord::core::ids::Id;
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{
+    CancelTask, CreateTasks, DependencyState, EditTask, NewTask, RedriveTask, SettleTask, Task,
+};
+use agentcoord::{Connection, Store};
+use agentcoord_caller::IfUnknown;
+use agentcoord_land::{LandContext, is_target_tag};
+
+use super::revision::Revision;
+use crate::error::Result;
+use crate::marks::{is_mark_tag, mark_tag};
+use crate::questions::Threads;
+use crate::record::Entry;
+use crate::team::Team;
+
+struct Writer<'a> {
+    connection: &'a Connection,
+    store: Store,
+    actor: Actor,
+    /// The tags of the run.
+    tags: Vec<String>,
+    /// The tasks to create, each after those that it waits for.
+    new: VecDeque<NewTask>,
+}
+
+impl Team {
+    /// Returns the marks of the entries that get no task, because they wait for one that has failed or was cancelled and
+    /// is gone from the queue.
+    pub(super) async fn queue_tasks(
+        &self,
+        context: LandContext<'_>,
+        revision: &mut Revision,
+    ) -> Result<BTreeSet<String>> {
+        let Revision { record, tasks, .. } = revision;
+        let mut writer = Writer {
+            connection: context.invocation.connection().await?,
+            store: context.invocation.store().await?,
+            actor: context.invocation.principal(IfUnknown::Register).await?.actor,
+            tags: record.tags(),
+            new: VecDeque::new(),
+        };
+
+        let threads = Threads::list(&writer.store).await?;
+        for entry in &record.retired {
+            if let Some(task) = tasks.get(&entry.mark).filter(|_| !entry.is_done()) {
+                writer.remove(task, "it's no longer part of the plan").await?;
+            }
+        }
+        for entry in record
+            .retired
+            .iter()
+            .chain(record.entries.iter().filter(|entry| entry.is_finished()))
+        {
+            for thread in threads.list_open(&entry.mark) {
+                writer
+                    .connection
+                    .run(&Actor::System, UpdateThread::to(thread, ThreadStatus::Resolved))
+                    .await?;
+            }
+        }
+
+        // For each entry that others have to wait for, the ID of its task if it has one.
+        let mut awaited: HashMap<&String, Option<String>> = HashMap::new();
+        let mut open = Vec::new();
+        for entry in &record.entries {
+            let task = tasks.get(&entry.mark);
+            if let Some(task) = task {
+                writer.update(entry, task).await?;
+            }
+            match entry.outcome {
+                None => open.push(entry),
+                Some(_) if entry.is_done() => {}
+                Some(_) => drop(awaited.insert(&entry.part.key, task.map(|task| task.key.clone()))),
+            }
+        }
+
+        let mut unplaced: BTreeSet<&String> = open.iter().map(|entry| &entry.part.key).collect();
+        let mut unqueued = BTreeSet::new();
+        loop {
+            let count = unplaced.len();
+            for entry in &open {
+                let after = &entry.part.after;
+                if after.iter().any(|key| unplaced.contains(key)) || !unplaced.remove(&entry.part.key) {
+                    continue;
+                }
+
+                let depends_on = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
+                let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
+                if id.is_none() && entry.part.task.is_some() {
+                    unqueued.insert(entry.mark.clone());
+                }
+                awaited.insert(&entry.part.key, id);
+            }
+            if unplaced.len() == count {
+                break;
+            }
+        }
+
+        while !writer.new.is_empty() {
+            let count = CreateTasks::chunk(writer.new.iter());
+            let request = CreateTasks::new(writer.new.drain(..count).collect());
+            writer.connection.run(&writer.actor, request).await?;
+        }
+        Ok(unqueued)
+    }
+}
+
+impl Writer<'_> {
+    /// Gives a task the run's tags, and the outcome that its entry has.
+    async fn update(&self, entry: &Entry, task: &Task) -> Result<()> {
+        let kept = task.tags.iter().filter(|tag| !is_target_tag(tag) && !is_mark_tag(tag));
+        let tags: BTreeSet<String> = kept.cloned().chain(self.list_tags(entry)).collect();
+        if !tags.iter().eq(&task.tags) {
+            let request = EditTask::new(task.id.clone()).tags(tags.into_iter().collect());
+            self.connection.run(&self.actor, request).await?;
+        }
+
+        let key = task.key.clone();
+        if entry.outcome.is_none() && task.status.is_final() {
+            self.connection.run(&self.actor, RedriveTask { key }).await?;
+        } else if entry.is_done() && !task.status.is_final() && task.session.is_none() {
+            let note = Some("the run's record has it as done".to_owned());
+            self.connection.run(&self.actor, SettleTask { key, note }).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes sure that an entry's task waits for exactly these others, and returns its ID. Without those, it gets none.
+    async fn place(
+        &mut self,
+        entry: &Entry,
+        task: Option<&Task>,
+        depends_on: Option<BTreeSet<String>>,
+    ) -> Result<Option<String>> {
+        let Some(new) = &entry.part.task else {
+            return Ok(task.map(|task| task.key.clone()));
+        };
+
+        // A task's dependencies are fixed, so it takes another task to change them. The work goes with the mark.
+        if let Some(task) = task {
+            if task.session.is_some() || Some(self.list_dependencies(task).await?) == depends_on {
+                return Ok(Some(task.key.clone()));
+            }
+            self.remove(task, "what it waits for has changed, so another task replaces it")
+                .await?;
+        }
+        let Some(depends_on) = depends_on else {
+            return Ok(None);
+        };
+
+        let random = Id::random();
+        let id = match task {
+            Some(_) => random,
+            None => format!("{}{}", &entry.mark[..8], &random.as_str()[8..])
+                .parse()
+                .unwrap_or(random),
+        };
+        self.new.push_back(NewTask {
+            id: id.clone(),
+            tags: [new.tags.clone(), self.list_tags(entry)].concat(),
+            depends_on: depends_on.into_iter().collect(),
+            ..new.clone()
+        });
+        Ok(Some(id.to_string()))
+    }
+
+    async fn list_dependencies(&self, task: &Task) -> Result<BTreeSet<String>> {
+        if task.waits_for.is_none() {
+            return Ok(BTreeSet::new());
+        }
+        let mut dependencies = self.store.dependencies(&task.key).await?;
+        dependencies.retain(|other| other.state != DependencyState::Done);
+        Ok(dependencies.into_iter().map(|other| other.key).collect())
+    }
+
+    /// The tags go first, or a crash would leave what looks like a person's cancellation.
+    async fn remove(&self, task: &Task, reason: &str) -> Result<()> {
+        let kept = task
+            .tags
+            .iter()
+            .filter(|tag| !self.tags.contains(tag) && !is_mark_tag(tag));
+        let request = EditTask::new(task.id.clone()).tags(kept.cloned().collect());
+        self.connection.run(&self.actor, request).await?;
+
+        if !task.status.is_final() {
+            let request = CancelTask {
+                key: task.key.clone(),
+                reason: Some(reason.to_owned()),
+            };
+            self.connection.run(&self.actor, request).await?;
+        }
+        Ok(())
+    }
+
+    fn list_tags(&self, entry: &Entry) -> Vec<String> {
+        [&self.tags[..], &[mark_tag(&entry.mark)]].concat()
+    }
+}

@@ -1,0 +1,179 @@
+//! Has an agent split the plan, once, and remembers its answer until that's in the record.
+
+use std::process::Stdio;
+use std::time::Instant;
+
+use agentcoord_caller::variables::TEAM;
+use agentcoord_land::LandContext;
+use agentcoord_plan::{MAX_SPLIT_BYTES, Part, PlanFile};
+use agentcoord_system::programs::startable;
+use agentcoord_system::supervisor::Supervisor;
+use agentcoord_util::digest::short_digest;
+use agentcoord_util::duration::{millis, now_millis};
+use agentcoord_util::state_file::{self, DurableFile};
+use tokio::process::Command;
+use tokio::sync::Notify;
+
+use super::survey::Survey;
+use crate::agent::{Agent, Ending, Finished, Log, Outage, Process, Transcript};
+use crate::error::{Result, TeamError};
+use crate::event::Event;
+use crate::record::RunRecord;
+use crate::tasks::to_note;
+use crate::team::Team;
+
+/// How much of the end of an answer is read.
+const MAX_ANSWER_BYTES: usize = 1 << 20;
+
+impl Team {
+    /// Asks an agent to split whatever is new in the plan, unless there's an answer already.
+    pub async fn split(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<()> {
+        let Some(file) = self.work.file().filter(|_| self.splits_with_agent()) else {
+            return Ok(());
+        };
+        let survey = self.survey(context).await?;
+        if !self.divide(file, &survey.record)?.1 {
+            return Ok(());
+        }
+
+        self.create_dirs()?;
+        let kept = self.list_kept(file, &survey.record);
+        let prompt = self.write_split_prompt(file, &kept)?;
+        let mut answer = self.ask_any(&survey, &prompt, report).await?;
+
+        if let Err(mistakes) = file.read_split(kept.clone(), &answer) {
+            let text = format!("sending the split back, because {}", mistakes.join("; "));
+            report(Event::Note { text });
+            let correction = format!(
+                "{prompt}\nAn earlier answer was:\n\n{answer}\n\nIt has these mistakes, so reply with all of the JSON \
+                 again:\n- {}\n",
+                mistakes.join("\n- ")
+            );
+            answer = self.ask_any(&survey, &correction, report).await?;
+            file.read_split(kept, &answer)
+                .map_err(|problems| self.split_failure(problems))?;
+        }
+        Ok(self.split_file().write(&(short_digest([prompt]), answer))?)
+    }
+
+    /// Discards the answer that an earlier dry run has left.
+    pub fn forget_split(&self) -> Result<()> {
+        Ok(state_file::remove(self.split_file().path())?)
+    }
+
+    /// Returns the parts of the plan, and whether some are only the importer's until an agent has been asked.
+    pub(super) fn divide(&self, file: &PlanFile, old: &RunRecord) -> Result<(Vec<Part>, bool)> {
+        let kept = self.list_kept(file, old);
+        if !self.splits_with_agent() {
+            return Ok((file.split_literally(kept).map_err(TeamError::Plan)?, false));
+        }
+        let nothing = Default::default();
+        if !file.has_new_text(&kept, if self.options.starts_over { &nothing } else { &old.rest }) {
+            return Ok((kept, false));
+        }
+
+        let digest = short_digest([self.write_split_prompt(file, &kept)?]);
+        let answer = self.split_file().read()?.filter(|(asked, _)| *asked == digest);
+        Ok(match answer.map(|(_, answer)| file.read_split(kept.clone(), &answer)) {
+            Some(Ok(parts)) => (parts, false),
+            // The agent may make sense of what the importer can't.
+            _ => (file.split_literally(kept.clone()).unwrap_or(kept), true),
+        })
+    }
+
+    fn list_kept(&self, file: &PlanFile, old: &RunRecord) -> Vec<Part> {
+        let left_out = old.left_out.iter().filter(|part| part.is_from_agent());
+        let known = old.entries.iter().map(|entry| &entry.part).chain(left_out);
+        known
+            .filter(|_| !self.options.starts_over)
+            .filter_map(|part| file.find(part))
+            .collect()
+    }
+
+    fn write_split_prompt(&self, file: &PlanFile, kept: &[Part]) -> Result<String> {
+        file.write_split_prompt(kept).ok_or_else(|| TeamError::PlanTooLong {
+            plan: self.options.plan.clone().unwrap_or_default(),
+            max_kilobytes: MAX_SPLIT_BYTES / 1_000,
+        })
+    }
+
+    /// Returns the answer of the first agent that can give one, and waits out their usage limits if none can.
+    async fn ask_any(&self, survey: &Survey, prompt: &str, report: &mut dyn FnMut(Event)) -> Result<String> {
+        let (limits, started) = (&self.options.limits, Instant::now());
+        loop {
+            let mut problems = Vec::new();
+            let mut limited = None;
+            for agent in &self.options.agents {
+                let text = format!("{} is splitting the plan into tasks", agent.name());
+                report(Event::Note { text });
+
+                let Finished { ending, transcript } = self.ask(agent, survey, prompt).await?;
+                if let Some(cost) = transcript.cost() {
+                    *self.cost.lock().get_or_insert(0.0) += cost;
+                }
+                let how = match ending {
+                    Ending::Succeeded => return Ok(transcript.message),
+                    Ending::Failed(how) => how,
+                    Ending::Outage(Outage::Login) => "it isn't logged in".to_owned(),
+                    Ending::Outage(Outage::Limit) | Ending::Stopped => {
+                        limited = Some(agent.name().to_owned());
+                        "it has hit a usage limit".to_owned()
+                    }
+                };
+                problems.push(format!("{}: {how}: {}", agent.name(), to_note(transcript.last_words())));
+            }
+
+            let has_time = limits
+                .run
+                .is_none_or(|deadline| started.elapsed() + limits.pause < deadline);
+            let agent = limited
+                .filter(|_| has_time)
+                .ok_or_else(|| self.split_failure(problems))?;
+            let until = now_millis() + millis(limits.pause);
+            report(Event::Paused { agent, until });
+            tokio::time::sleep(limits.pause).await;
+        }
+    }
+
+    async fn ask(&self, agent: &Agent, survey: &Survey, prompt: &str) -> Result<Finished> {
+        let base = survey.base.as_ref().map(|base| &base.commit);
+        let worktree = self.open_scratch_worktree(base.or(survey.target.tip.as_ref()).ok_or(TeamError::NoBase)?)?;
+        let program = startable(agent.program(), &self.settings.environment().search_path());
+
+        let mut command = Command::from(worktree.command(&program));
+        command.args(agent.list_arguments(None, &self.allowed_commands()));
+        command.env(TEAM, &self.name).env("PWD", worktree.git().toplevel()?);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let supervisor = Supervisor::for_commands(1);
+        let supervised = supervisor
+            .spawn(command)
+            .map_err(|error| self.split_failure(vec![error.to_string()]))?;
+
+        let log = self.log_dir().join("split.log");
+        let process = Process {
+            log: Log::open(log.clone()).map_err(TeamError::io("open", &log))?,
+            transcript: Transcript::new(agent.product, 0.0).keeping(MAX_ANSWER_BYTES),
+            max_silence: self.options.limits.silence,
+            max_time: self.options.limits.turn,
+            progress: &Notify::new(),
+        };
+        let finished = process
+            .follow(supervised, prompt.to_owned(), std::future::pending())
+            .await;
+        worktree.release();
+        finished.map_err(TeamError::io("write", &log))
+    }
+
+    fn split_failure(&self, problems: Vec<String>) -> TeamError {
+        let log = self.log_dir().join("split.log");
+        TeamError::SplitFailed { problems, log }
+    }
+
+    /// Returns the file with the digest of a prompt, and the answer to it.
+    fn split_file(&self) -> DurableFile<(String, String)> {
+        DurableFile::new(self.dir().join("split.json"))
+    }
+}

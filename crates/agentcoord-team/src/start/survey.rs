@@ -1,0 +1,198 @@
+//! Finds out how far the last run got, and whether it has been merged. This changes nothing.
+
+use std::collections::{BTreeSet, HashMap};
+
+use agentcoord::core::task::Task;
+use agentcoord_git::CommitId;
+use agentcoord_land::LandContext;
+
+use crate::error::{Result, TeamError};
+use crate::marks::Trailers;
+use crate::record::{Entry, Records, RunRecord};
+use crate::refs::Position;
+use crate::team::Team;
+
+#[derive(Debug)]
+pub(super) struct Survey {
+    /// With the latest outcomes.
+    pub(super) record: RunRecord,
+    /// Its tasks in the queue, by mark.
+    pub(super) tasks: HashMap<String, Task>,
+    pub(super) base: Option<Base>,
+    pub(super) target: Position,
+    pub(super) merge: Merge,
+    /// The marks of the landed entries that the target lacks, and which of those aren't known to be merged either.
+    pub(super) absent: BTreeSet<String>,
+    pub(super) missing: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Base {
+    pub(super) branch: String,
+    pub(super) commit: CommitId,
+}
+
+/// Whether the base has the target's work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Merge {
+    Unmerged,
+    /// It has the run's trailers or its ticks, but the changes differ, as after a review.
+    Edited,
+    /// It has every change, or there's no target.
+    Complete,
+}
+
+impl Team {
+    pub(super) async fn survey(&self, context: LandContext<'_>) -> Result<Survey> {
+        let store = context.invocation.store().await?;
+        let target = self.refs.locate(&self.target)?;
+        let mut record = match Records(&self.refs).read(&self.name)? {
+            Some(record) => record,
+            None => self.begin_record(context, &target).await?,
+        };
+        let base = self.find_base(context, &record, &target)?;
+        let tasks = record
+            .copy_outcomes(&store, self.refs.git(), target.tip.as_ref())
+            .await?;
+
+        let mut survey = Survey {
+            merge: self.find_merge(&record, base.as_ref(), &target)?,
+            absent: BTreeSet::new(),
+            missing: BTreeSet::new(),
+            record,
+            tasks,
+            base,
+            target,
+        };
+        self.find_missing(&mut survey)?;
+        Ok(survey)
+    }
+
+    async fn begin_record(&self, context: LandContext<'_>, target: &Position) -> Result<RunRecord> {
+        let mut record = RunRecord {
+            name: self.name.clone(),
+            plan: self.options.plan.clone(),
+            target: self.target.clone(),
+            ..RunRecord::default()
+        };
+        let Some(file) = self.work.file() else {
+            return Ok(record);
+        };
+
+        // A run without a record has started from the usual target, if there is one.
+        let usual = context.target(false).ok().filter(|_| self.options.onto.is_none());
+        let usual = usual.map(|usual| usual.branch);
+        let base = usual
+            .as_ref()
+            .map(|branch| self.refs.fetch_branch(branch))
+            .transpose()?
+            .flatten();
+        let store = context.invocation.store().await?;
+        let tips = [base.as_ref(), target.tip.as_ref()];
+        if record
+            .upgrade(&store, self.refs.git(), &self.job_dir(), file, tips)
+            .await?
+        {
+            record.base = usual;
+        }
+        Ok(record)
+    }
+
+    fn find_base(&self, context: LandContext<'_>, record: &RunRecord, target: &Position) -> Result<Option<Base>> {
+        let continues = record.target == self.target && !self.options.starts_over;
+        if let Some(branch) = record.base.clone().filter(|_| continues)
+            && let Some(commit) = self.refs.fetch_branch(&branch)?
+        {
+            return Ok(Some(Base { branch, commit }));
+        }
+        if self.options.onto.is_some() && target.tip.is_some() {
+            return Ok(None);
+        }
+
+        let branch = match self.refs.git().current_branch()? {
+            Some(branch) => branch,
+            None => context.target(false).map_err(|_| TeamError::NoBase)?.branch,
+        };
+        match self.refs.fetch_branch(&branch)? {
+            Some(commit) => Ok(Some(Base { branch, commit })),
+            None => {
+                let remote = self.refs.remote.clone().unwrap_or_default();
+                Err(TeamError::BaseNotPushed { branch, remote })
+            }
+        }
+    }
+
+    fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position) -> Result<Merge> {
+        let git = self.refs.git();
+        let (base, tip) = match (base, &target.tip) {
+            (Some(base), Some(tip)) if !self.refs.is_merged(tip, &base.commit)? => (&base.commit, tip),
+            (Some(_), _) => return Ok(Merge::Complete),
+            (None, _) => return Ok(Merge::Unmerged),
+        };
+        let landed: Vec<&Entry> = record.list_landed().map(|(entry, _)| entry).collect();
+        if landed.is_empty() {
+            return Ok(Merge::Unmerged);
+        }
+
+        let trailers = Trailers::scan(git, base)?;
+        let has_new_copy = |entry: &&Entry| {
+            trailers
+                .find(&entry.mark)
+                .is_some_and(|copy| Some(copy) != entry.commit())
+        };
+        if landed.iter().all(has_new_copy) {
+            return Ok(Merge::Edited);
+        }
+        let (Some(plan), Some(fork)) = (self.tracked_plan(), git.merge_base(base, tip)?) else {
+            return Ok(Merge::Unmerged);
+        };
+
+        // A person may tick the plan without merging anything. Then the base lacks some file that the run has changed.
+        let changed = git.changed_paths(&fork, base)?;
+        let has_all_files = git.changed_paths(&fork, tip)?.iter().all(|path| changed.contains(path));
+        let has_ticks = has_all_files && plan.find_ticked(landed.iter().copied(), base)?.len() == landed.len();
+        Ok(if has_ticks { Merge::Edited } else { Merge::Unmerged })
+    }
+
+    fn find_missing(&self, survey: &mut Survey) -> Result<()> {
+        let (refs, git) = (&self.refs, self.refs.git());
+        let mut absent: Vec<(&Entry, &CommitId)> = survey.record.list_landed().collect();
+        if let Some(tip) = &survey.target.tip {
+            absent = self.list_absent(absent, tip)?;
+        }
+        survey.absent = absent.iter().map(|(entry, _)| entry.mark.clone()).collect();
+
+        let base = survey.base.as_ref().map(|base| &base.commit);
+        let Some(home) = base.or(survey.target.tip.as_ref()).filter(|_| !absent.is_empty()) else {
+            return Ok(());
+        };
+        let merged_tip = match &survey.record.tip {
+            Some(tip) if git.find_commit(tip.as_str())?.is_some() && refs.is_merged(tip, home)? => Some(tip),
+            _ => None,
+        };
+
+        for (entry, commit) in self.list_absent(absent, home)? {
+            if !merged_tip.map_or(Ok(false), |tip| refs.contains(tip, commit))? {
+                survey.missing.insert(entry.mark.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies.
+    pub(crate) fn list_absent<'a>(
+        &self,
+        landed: Vec<(&'a Entry, &'a CommitId)>,
+        tip: &CommitId,
+    ) -> Result<Vec<(&'a Entry, &'a CommitId)>> {
+        let trailers = Trailers::scan(self.refs.git(), tip)?;
+        let mut absent = Vec::new();
+        for (entry, commit) in landed {
+            // An agent that was started by hand adds no trailer.
+            if trailers.find(&entry.mark).is_none() && !self.refs.contains(tip, commit)? {
+                absent.push((entry, commit));
+            }
+        }
+        Ok(absent)
+    }
+}

@@ -1,0 +1,44 @@
+//! Reads tasks from the queue, and fits text into their fields.
+
+use agentcoord::Store;
+use agentcoord::core::redact;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
+use agentcoord_util::escape::escape_line;
+
+use crate::error::Result;
+
+/// Lists the tasks that have one of these tags and one of these statuses. An empty list matches anything.
+pub(crate) async fn list_tasks(store: &Store, tags: &[String], statuses: &[TaskStatus]) -> Result<Vec<Task>> {
+    let mut filter = TaskFilter {
+        statuses: statuses.to_vec(),
+        tags: tags.to_vec(),
+        ..TaskFilter::default()
+    };
+
+    let mut tasks = Vec::new();
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        tasks.extend(page.items);
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() {
+            return Ok(tasks);
+        }
+    }
+}
+
+/// Lists all the tasks that aren't finished, in the order in which they were created.
+pub async fn list_open_tasks(store: &Store) -> Result<Vec<Task>> {
+    let open: Vec<TaskStatus> = TaskStatus::ALL
+        .into_iter()
+        .filter(|status| !status.is_final())
+        .collect();
+    let mut tasks = list_tasks(store, &[], &open).await?;
+    tasks.sort_by_key(|task| task.seq);
+    Ok(tasks)
+}
+
+/// Makes any text fit into a task's one-line fields.
+pub(crate) fn to_note(text: &str) -> String {
+    escape_line(&redact::message(text))
+}
