@@ -65,10 +65,16 @@ def next_step(scripts, first, calls):
     return []
 
 
+def final_text(body):
+    """Returns what the model says at the end. Asked to split a plan, it makes two tasks of the first two lines."""
+    tasks = [{"id": n, "title": "Change a file", "lines": [[n, n]], "after": list(range(1, n))} for n in (1, 2)]
+    return json.dumps({"tasks": tasks}) if "Divide the plan into tasks" in json.dumps(body) else "done"
+
+
 def anthropic(calls, body):
     """Yields the events of an answer of the Messages API."""
     blocks = [{"type": "tool_use", "id": new_id("toolu"), "name": c["tool"], "input": c["input"]} for c in calls]
-    blocks = blocks or [{"type": "text", "text": "APPROVE" if "+approve me" in json.dumps(body) else "done"}]
+    blocks = blocks or [{"type": "text", "text": "APPROVE" if "+approve me" in json.dumps(body) else final_text(body)}]
     stop = "tool_use" if calls else "end_turn"
     usage = {"input_tokens": 9, "output_tokens": 9, "cache_creation_input_tokens": 0, "cache_read_input_tokens": 0}
     message = {"id": new_id("msg"), "type": "message", "role": "assistant", "model": body.get("model"), "usage": usage}
@@ -101,7 +107,7 @@ def openai(calls, body):
         else:
             item |= {"namespace": call["namespace"]} if "namespace" in call else {}
             items.append(item | {"type": "function_call", "id": new_id("fc"), "arguments": json.dumps(call["input"])})
-    text = [{"type": "output_text", "text": "done", "annotations": []}]
+    text = [{"type": "output_text", "text": final_text(body), "annotations": []}]
     end = {"type": "message", "id": new_id("msg"), "role": "assistant", "status": "completed", "content": text}
     items = items or [end]
     details = {"input_tokens_details": {"cached_tokens": 0}, "output_tokens_details": {"reasoning_tokens": 0}}
@@ -121,7 +127,7 @@ def chat(calls, body):
     """Yields the chunks of an answer of the Chat Completions API."""
     functions = [{"name": c["tool"], "arguments": json.dumps(c["input"])} for c in calls]
     tools = [{"index": i, "id": new_id("call"), "type": "function", "function": f} for i, f in enumerate(functions)]
-    message = {"role": "assistant", "content": None, "tool_calls": tools} if tools else {"role": "assistant", "content": "done"}
+    message = {"role": "assistant", "content": None, "tool_calls": tools} if tools else {"role": "assistant", "content": final_text(body)}
     reason = "tool_calls" if tools else "stop"
     usage = {"prompt_tokens": 9, "completion_tokens": 9, "total_tokens": 18}
     head = {"id": new_id("chatcmpl"), "created": 0, "model": body.get("model")}
@@ -137,7 +143,7 @@ def gemini(calls, body):
     """Returns an answer of the Gemini API. A side request wants a value that fits its schema."""
     config = body.get("generationConfig") or {}
     schema = config.get("responseJsonSchema") or config.get("responseSchema")
-    parts = [{"functionCall": {"name": c["tool"], "args": c["input"]}} for c in calls] or [{"text": "done"}]
+    parts = [{"functionCall": {"name": c["tool"], "args": c["input"]}} for c in calls] or [{"text": final_text(body)}]
     parts = [{"text": json.dumps(fitting(schema))}] if schema else parts
     usage = {"promptTokenCount": 9, "candidatesTokenCount": 9, "totalTokenCount": 18}
     candidate = {"index": 0, "content": {"role": "model", "parts": parts}, "finishReason": "STOP"}

@@ -1,6 +1,7 @@
 """Has each installed coding agent finish a small plan through `agentcoord team`, against the scripted model.
 
-The model first refuses with a usage limit. Then the first task fails the check, and is fixed in the same session.
+The model first refuses with a usage limit. Then the first task fails the check, and is fixed in the same session. With
+hooks, the agent also splits the plan.
 """
 
 import json
@@ -82,6 +83,7 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
 
     words = [HOSTS[kind], ARGUMENTS.get(kind, ""), TRUST_HOOKS.get(kind, "") if has_hooks else ""]
     options = ["--yes", "--output=jsonl", "--limit-pause=1s", "--deadline=3m"]
+    options += [] if has_hooks else ["--split=literal"]
     command = ["agentcoord", "team", "PLAN.md", "--with", " ".join(words), *options]
     events = []
     with subprocess.Popen(
@@ -98,6 +100,7 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     check("paused" in kinds and kinds.count("sent_back") == 1 and "failed" not in kinds, f"{events}\n{logs}")
     check(run(scene, "git show team/plan:a.rs team/plan:b.rs").count("fixed()") == 2, f"{events}")
     check("Continue with your task" in run(scene, "cat .git/agentcoord/team/plan/logs/*"), "no session was resumed")
+    check(("Change a file" in str(events)) == has_hooks, f"the wrong split was used: {events}")
     check(read(scene.file("a.rs")) == BEFORE, "the person's checkout was changed")
 
     # With hooks, an agent still only appears as its seat.

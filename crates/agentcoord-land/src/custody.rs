@@ -133,7 +133,7 @@ impl Custody<'_> {
 
         let outcome = client.wait_task(&claim.key).await;
         if !outcome.is_ok_and(|outcome| matches!(outcome.kind, OutcomeKind::Cancelled { .. })) {
-            std::future::pending().await
+            std::future::pending::<()>().await;
         }
     }
 

@@ -30,6 +30,9 @@ pub enum TeamError {
     #[error("another `agentcoord team` is already working on this plan in this clone")]
     AlreadyRunning,
 
+    #[error("another machine is running this plan, with tasks that this start would remove or start over")]
+    RunningElsewhere,
+
     #[error("{branch} is checked out in {}, where each landing would change the files", root.display())]
     TargetCheckedOut { branch: String, root: PathBuf },
 
@@ -74,7 +77,14 @@ pub enum TeamError {
         branch: String,
         titles: Vec<String>,
         commit: Option<CommitId>,
+        has_branch: bool,
     },
+
+    #[error("task {0} can't be done again while the queue has it as completed")]
+    StillCompleted(String),
+
+    #[error("{branch} has no history in common with {base}")]
+    UnrelatedBase { branch: String, base: String },
 
     #[error("could not update {branch}, because {reason}")]
     TargetStuck { branch: String, reason: String },

@@ -1,39 +1,35 @@
 //! What a run does when it stops: it records the outcomes, ticks the plan, and sums up.
 
-use std::collections::HashMap;
-
-use agentcoord::core::task::Task;
 use agentcoord_git::CommitId;
+use agentcoord_plan::Part;
 
 use crate::error::Result;
 use crate::event::Event;
-use crate::record::{Records, RunRecord};
+use crate::record::{Entry, Records, RunRecord};
 use crate::run::Run;
 use crate::summary::Summary;
+use crate::ticks::Ticked;
 
 impl Run {
     pub(crate) async fn finish(&self) -> Result<Summary> {
         let team = &self.team;
         let store = self.connection.store().await?;
 
-        let (record, tasks) = match self.publish().await {
-            Ok(published) => published,
-            // The work is safe, and the next start does this again.
-            Err(error) => {
-                let text = format!("the run's branch and its record may not be up to date: {error}");
-                self.report(Event::Note { text });
-                let mut record = team.record.clone();
-                record.tip = self.find_target().ok();
-                let tasks = record
-                    .copy_outcomes(&store, team.refs.git(), record.tip.clone().as_ref())
-                    .await?;
-                (record, tasks)
-            }
-        };
+        let mut record = team.record.clone();
+        record.tip = self.find_target().ok().filter(|_| !team.is_over).or(record.tip);
+
+        // The work is safe in any case, and the next start does this again.
+        if let Err(error) = self.publish(&mut record).await {
+            let text = format!("the run's branch and its record may not be up to date: {error}");
+            self.report(Event::Note { text });
+        }
+        if let Some((_, session)) = &team.presence {
+            drop(session.close().await);
+        }
 
         Ok(Summary {
             stopped: self.stop.borrow().clone().flatten(),
-            ..team.summarize(&store, &self.pool, record, tasks).await?
+            ..team.summarize(&store, &self.pool, record).await?
         })
     }
 
@@ -44,47 +40,50 @@ impl Run {
         }
     }
 
-    async fn publish(&self) -> Result<(RunRecord, HashMap<String, Task>)> {
+    /// Ticks the plan on the target, and replaces `record` with the latest version.
+    async fn publish(&self, record: &mut RunRecord) -> Result<()> {
         let team = &self.team;
         if team.is_over {
-            return self.update_record(None).await;
-        }
-        let (record, _) = self.update_record(team.refs.locate(&team.target)?.tip.as_ref()).await?;
-
-        // Ticks would only conflict with the base that's still to be merged.
-        let is_own_branch = team.options.onto.is_none() && record.find_catch_up().is_none();
-        let is_ticked = match team.tracked_plan() {
-            Some(plan) if is_own_branch => plan.tick(&record)?,
-            _ => true,
-        };
-        if let Some(plan) = team.options.plan.as_ref().filter(|_| !is_ticked) {
-            let text = format!(
-                "{plan} has changes that {} lacks, so tick it with `agentcoord tasks tick`",
-                team.target
-            );
-            self.report(Event::Note { text });
+            return Ok(());
         }
 
         // Other machines may have landed since our own last landing.
         let position = team.refs.locate(&team.target)?;
-        if let Some(tip) = position.tip.as_ref().filter(|_| position.tip == position.remote) {
-            team.move_target(&position, tip)?;
+        *record = self.update_record(position.tip.as_ref()).await?;
+        team.refs.pull(&position)?;
+
+        // Ticks would only conflict with the base that's still to be merged.
+        let is_own_branch = team.options.onto.is_none() && record.find_catch_up().is_none();
+        let (Some(plan), Some(tip), true) = (team.tracked_plan(), &position.tip, is_own_branch) else {
+            return Ok(());
+        };
+        let absent = team.list_absent(record.list_landed().collect(), tip)?;
+        let is_done = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
+        let done: Vec<&Part> = record.entries.iter().filter(is_done).map(|entry| &entry.part).collect();
+
+        match plan.tick(&team.target, &done)? {
+            Ticked::At(commit) => *record = self.update_record(Some(&commit)).await?,
+            Ticked::Nothing => {}
+            Ticked::OtherVersion => {
+                let text = format!(
+                    "{} isn't the same on {}, so tick it with `agentcoord tasks tick`",
+                    plan.path, team.target
+                );
+                self.report(Event::Note { text });
+            }
         }
-        self.update_record(position.tip.as_ref()).await
+        Ok(())
     }
 
-    async fn update_record(&self, tip: Option<&CommitId>) -> Result<(RunRecord, HashMap<String, Task>)> {
+    async fn update_record(&self, tip: Option<&CommitId>) -> Result<RunRecord> {
         let refs = &self.team.refs;
         let store = self.connection.store().await?;
-        let mut tasks = HashMap::new();
 
         let _guard = self.recording.lock().await;
         let change = async |record: &mut RunRecord| {
-            tasks = record.copy_outcomes(&store, refs.git(), tip).await?;
             record.tip = tip.cloned().or(record.tip.take());
-            Ok(())
+            record.copy_outcomes(&store, refs.git(), tip).await.map(drop)
         };
-        let record = Records(refs).update(&self.team.name, change).await?;
-        Ok((record, tasks))
+        Records(refs).update(&self.team.name, change).await
     }
 }

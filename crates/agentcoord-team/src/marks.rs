@@ -9,6 +9,8 @@ use crate::error::Result;
 
 /// The trailer that the last of a task's commits has.
 const TRAILER: &str = "AgentCoord-Task: ";
+/// How `git revert` names a commit.
+const REVERT: &str = "This reverts commit ";
 const TAG_PREFIX: &str = "item:";
 
 pub(crate) fn mark_tag(mark: &str) -> String {
@@ -40,6 +42,8 @@ pub(crate) fn mark_of(task: &Task) -> &str {
 pub(crate) struct Trailers {
     scanned: Option<CommitId>,
     commits: BTreeMap<String, CommitId>,
+    /// For each commit that has been reverted, the one that did so.
+    reverts: BTreeMap<String, CommitId>,
 }
 
 impl Trailers {
@@ -67,7 +71,7 @@ impl Trailers {
                 "--format=%H%n%B",
                 tip.as_str(),
             ])
-            .arg(format!("--grep={TRAILER}"))
+            .args([format!("--grep={TRAILER}"), format!("--grep={REVERT}")])
             .args(self.scanned.iter().map(|scanned| format!("^{scanned}")));
 
         for entry in log.text()?.split('\0') {
@@ -77,6 +81,11 @@ impl Trailers {
             let commit = CommitId::parse(commit.as_bytes())?;
             let marks = message.lines().filter_map(|line| line.trim().strip_prefix(TRAILER));
             self.commits.extend(marks.map(|mark| (mark.to_owned(), commit.clone())));
+
+            let reverted = message
+                .lines()
+                .filter_map(|line| line.strip_prefix(REVERT)?.split(['.', ',']).next());
+            self.reverts.extend(reverted.map(|id| (id.to_owned(), commit.clone())));
         }
         self.scanned = Some(tip.clone());
         Ok(self)
@@ -85,6 +94,12 @@ impl Trailers {
     /// Finds the commit with which a task has landed.
     pub(crate) fn find(&self, mark: &str) -> Option<&CommitId> {
         self.commits.get(mark)
+    }
+
+    /// A revert can itself be reverted.
+    pub(crate) fn is_reverted(&self, commit: &CommitId) -> bool {
+        let reverts = std::iter::successors(Some(commit), |commit| self.reverts.get(commit.as_str()));
+        reverts.count() % 2 == 0
     }
 
     pub(crate) fn marks(&self) -> impl Iterator<Item = &str> {

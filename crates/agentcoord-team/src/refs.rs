@@ -2,7 +2,8 @@
 
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
-use agentcoord_land::{Delivery, LandContext, LandError, Target, follow, push_branch, record_merge};
+use agentcoord_land::{Delivery, LandContext, Target, find_free_name, follow, push_branch, record_merge};
+use agentcoord_util::digest::short_digest;
 
 use crate::error::{Result, TeamError};
 
@@ -24,7 +25,7 @@ pub(crate) struct Position {
     pub(crate) branch: String,
     pub(crate) local: Option<CommitId>,
     pub(crate) remote: Option<CommitId>,
-    /// The remote's commit, unless there are local ones that have yet to be pushed.
+    /// The commit that counts. If there's a remote, that's its own, unless local ones on top have yet to be pushed.
     pub(crate) tip: Option<CommitId>,
 }
 
@@ -40,6 +41,13 @@ impl Refs {
 
     pub(crate) fn git(&self) -> &Git {
         &self.checkout.git
+    }
+
+    /// Returns what tells the files in this checkout from those on other machines, worktrees and branches.
+    pub(crate) fn name_copy(&self) -> Result<String> {
+        let branch = self.git().current_branch()?.unwrap_or_default();
+        let root = self.checkout.root.to_string_lossy();
+        Ok(short_digest([&agentcoord::machine_name(), &*root, &branch]))
     }
 
     /// Returns the commit of a branch on the remote, or of the local one if there's no remote.
@@ -63,34 +71,22 @@ impl Refs {
         let local = git.find_commit(&branch_ref(branch))?;
         let mut position = Position {
             branch: branch.to_owned(),
-            tip: local.clone(),
+            tip: self.fetch_branch(branch)?,
             remote: None,
             local,
         };
         let Some(name) = &self.remote else {
             return Ok(position);
         };
+        position.remote.clone_from(&position.tip);
 
-        position.remote = self.fetch_branch(branch)?;
-        let (Some(local), Some(remote)) = (&position.local, &position.remote) else {
-            position.tip = position.tip.or(position.remote.clone());
-            return Ok(position);
-        };
-
-        // Another machine may have started the next run, and moved the branch away from what it once had.
-        let tracking = to_target(branch, name).tracking_ref(name);
-        let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
-        let was_pushed = fork_point.run_optional()?.map(CommitId::parse).transpose()?.as_ref() == Some(local);
-
-        if was_pushed || self.is_merged(local, remote)? {
-            position.tip = Some(remote.clone());
-        } else if !git.is_ancestor(remote, local)? {
-            let branch = branch.to_owned();
-            return Err(LandError::Diverged {
-                branch,
-                remote: name.clone(),
+        // The local branch also looks ahead after another machine has started over.
+        if let (Some(local), Some(remote)) = (&position.local, &position.remote) {
+            let tracking = to_target(branch, name).tracking_ref(name);
+            let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
+            if fork_point.run_optional()?.map(CommitId::parse).transpose()?.as_ref() == Some(remote) {
+                position.tip = Some(local.clone());
             }
-            .into());
         }
         Ok(position)
     }
@@ -107,7 +103,16 @@ impl Refs {
         self.move_local_branch(from, to)
     }
 
-    pub(crate) fn move_local_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
+    /// Brings the local branch up to the remote one, if that's a fast-forward.
+    pub(crate) fn pull(&self, from: &Position) -> Result<()> {
+        match (&from.local, &from.remote) {
+            (Some(local), Some(remote)) if !self.git().is_ancestor(local, remote)? => Ok(()),
+            (_, Some(remote)) => self.move_local_branch(from, remote),
+            (_, None) => Ok(()),
+        }
+    }
+
+    fn move_local_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
         let branch = from.branch.clone();
         let Some(local) = &from.local else {
             self.git()
@@ -116,19 +121,28 @@ impl Refs {
             return Ok(());
         };
 
-        self.note_if_merged(local, to)?;
         match follow(&self.checkout, &branch, [local, to])? {
             Some(reason) => Err(TeamError::TargetStuck { branch, reason }),
             None => Ok(()),
         }
     }
 
-    /// Keeps unfinished work that's on top of `old` from landing its commits again, if `new` has them in another form.
-    pub(crate) fn note_if_merged(&self, old: &CommitId, new: &CommitId) -> Result<()> {
-        if !self.git().is_ancestor(old, new)? && self.is_merged(old, new)? {
-            record_merge(self.git(), old, new)?;
+    /// Prepares for a branch to move from `old` to `new`. Returns the name of a branch that keeps `old`, if anything
+    /// would be lost otherwise.
+    pub(crate) fn leave_behind(&self, branch: &str, old: &CommitId, new: &CommitId) -> Result<Option<String>> {
+        let git = self.git();
+        if git.is_ancestor(old, new)? {
+            return Ok(None);
         }
-        Ok(())
+        // Unfinished work on top of `old` mustn't land those commits again.
+        if self.is_merged(old, new)? {
+            record_merge(git, old, new)?;
+            return Ok(None);
+        }
+
+        let name = find_free_name(git, &format!("{branch}-earlier"))?;
+        git.update_refs([(branch_ref(&name), Some(old))])?;
+        Ok(Some(name))
     }
 
     /// Like [`Git::is_ancestor`], for a commit that may have been garbage-collected or never fetched.
@@ -139,10 +153,10 @@ impl Refs {
     /// Returns whether `base` has, or once had, all the changes of `tip`, however they were merged.
     pub(crate) fn is_merged(&self, tip: &CommitId, base: &CommitId) -> Result<bool> {
         let git = self.git();
-        if git.is_ancestor(tip, base)? {
+        if self.contains(base, tip)? {
             return Ok(true);
         }
-        if git.merge_base(tip, base)?.is_none() {
+        if git.find_commit(tip.as_str())?.is_none() || git.merge_base(tip, base)?.is_none() {
             return Ok(false);
         }
 

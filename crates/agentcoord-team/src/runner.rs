@@ -142,7 +142,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
             .rfind(|one| one.branch == branch && one.root == job.worktree.root);
         match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
             Some(submission) if is_wanted || submission.state.is_landed() => {
-                landings.push((job, submission.id.clone()))
+                landings.push((job, submission.id.clone()));
             }
             Some(outdated) => {
                 job.land_context().withdraw(&outdated.id, Withdrawal::Cancelled).await?;

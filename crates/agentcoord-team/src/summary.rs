@@ -1,6 +1,6 @@
 //! What has become of a run's tasks, according to its record, the queue and git.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 
 use agentcoord::Store;
@@ -110,18 +110,19 @@ pub(crate) fn list_left_out(record: &RunRecord) -> Vec<LeftOutItem> {
 }
 
 impl Team {
-    /// Accounts for the entries of an up-to-date record. `tasks` has the run's tasks by mark.
-    pub(crate) async fn summarize(
-        &self,
-        store: &Store,
-        pool: &Pool,
-        mut record: RunRecord,
-        tasks: HashMap<String, Task>,
-    ) -> Result<Summary> {
+    /// Accounts for the entries of a record, and for any other task that was part of the run.
+    pub(crate) async fn summarize(&self, store: &Store, pool: &Pool, mut record: RunRecord) -> Result<Summary> {
+        // A clone that hasn't joined the workspace may have run another version of the plan in the meantime.
+        let marks: BTreeSet<String> = record.entries.iter().map(|entry| entry.mark.clone()).collect();
+        let removed = self.record.entries.iter().filter(|entry| !marks.contains(&entry.mark));
+        record.entries.extend(removed.cloned());
+
+        let tip = record.tip.clone().filter(|_| !self.is_over);
+        let tasks = record.copy_outcomes(store, self.refs.git(), tip.as_ref()).await?;
         let branches = self.refs.git().list_refs(&branch_ref("team/"))?;
         let threads = Threads::list(store).await?;
         self.add_loose_tasks(store, &mut record, &tasks).await?;
-        let absent = match record.tip.as_ref().filter(|_| !self.is_over) {
+        let absent = match &tip {
             Some(tip) => self.list_absent(record.list_landed().collect(), tip)?,
             None => Vec::new(),
         };

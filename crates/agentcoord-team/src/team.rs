@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use agentcoord::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
+use agentcoord::{BackendChoice, CoordinationClient, FileLock};
 use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
-use agentcoord_git::{CommitId, TreeId, branch_ref};
+use agentcoord_git::{TreeId, branch_ref};
 use agentcoord_land::{LandContext, LandError, Queue, target_of};
 use agentcoord_plan::PlanFile;
 use agentcoord_system::files;
@@ -25,7 +25,7 @@ use crate::error::{Result, TeamError};
 use crate::job_record::JobRecord;
 use crate::naming::{name_plan, name_queue};
 use crate::record::{Records, RunRecord};
-use crate::refs::{Position, Refs};
+use crate::refs::Refs;
 
 /// Where each run has a directory, inside the shared git directory.
 const RUNS_DIR: &str = "agentcoord/team";
@@ -73,7 +73,8 @@ pub enum Split {
 }
 
 impl Work {
-    pub(crate) fn file(&self) -> Option<&PlanFile> {
+    /// Returns the plan, unless the tasks exist already.
+    pub fn file(&self) -> Option<&PlanFile> {
         match self {
             Self::Plan { file, .. } => Some(file),
             Self::Tasks(_) => None,
@@ -127,7 +128,11 @@ pub struct Team {
     pub(crate) unqueued: BTreeSet<String>,
     /// Whether the last run has ended, and there's nothing new to do.
     pub(crate) is_over: bool,
+    /// Whether another machine is running the plan already.
+    pub(crate) is_joining: bool,
     pub(crate) lock: Option<LockFile>,
+    /// The shared lock that shows other machines that this one is running the plan, and its session.
+    pub(crate) presence: Option<(FileLock, CoordinationClient)>,
 }
 
 impl Team {
@@ -198,7 +203,9 @@ impl Team {
             record: RunRecord::default(),
             unqueued: BTreeSet::new(),
             is_over: false,
+            is_joining: false,
             lock: None,
+            presence: None,
             options,
             work,
             target,
@@ -228,20 +235,6 @@ impl Team {
     pub(crate) fn create_dirs(&self) -> Result<()> {
         for dir in [self.log_dir(), self.job_dir()] {
             files::create_private_directories(&dir).map_err(TeamError::io("create", &dir))?;
-        }
-        Ok(())
-    }
-
-    /// Moves the target, here and on the remote.
-    pub(crate) fn move_target(&self, from: &Position, to: &CommitId) -> Result<()> {
-        let stays = self.options.onto.is_some() && from.tip.as_ref() == Some(to);
-        let (true, Some(local), Some(remote)) = (stays, &from.local, &from.remote) else {
-            return self.refs.move_branch(from, to);
-        };
-
-        // The person's own branch is only fast-forwarded. If that's not possible, the merge queue says why.
-        if self.refs.git().is_ancestor(local, remote)? {
-            drop(self.refs.move_local_branch(from, remote));
         }
         Ok(())
     }

@@ -1,10 +1,10 @@
-//! The checkboxes of a plan that's in git: which have been ticked, ticking those that are done, and undoing an agent's.
+//! The checkboxes of a plan that's in git: which have been ticked, ticking those that are done, and undoing an agent's edits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path};
 
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeEntry};
-use agentcoord_plan::{Phases, PlanFile};
+use agentcoord_plan::{Part, Phases, PlanFile};
 
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, RunRecord};
@@ -22,6 +22,15 @@ pub(crate) struct TrackedPlan<'a> {
     pub(crate) path: RepoPath,
     /// The person's copy.
     copy: &'a PlanFile,
+}
+
+/// What has come of ticking the plan on the target.
+#[derive(Debug)]
+pub(crate) enum Ticked {
+    At(CommitId),
+    Nothing,
+    /// The person's copy isn't the version that the target has, so ticks there would only get in the way of a merge.
+    OtherVersion,
 }
 
 impl Team {
@@ -79,54 +88,71 @@ impl TrackedPlan<'_> {
         Ok(ticked)
     }
 
-    /// Ticks what's done, in one commit on the target. Returns false if the person's copy needs ticks, but isn't the
-    /// version that the target has. Ticking that would only get in the way of a merge.
-    pub(crate) fn tick(&self, record: &RunRecord) -> Result<bool> {
-        let done = record
-            .entries
-            .iter()
-            .filter(|entry| entry.is_done())
-            .map(|entry| &entry.part);
+    /// Ticks these parts, in one commit on the target.
+    pub(crate) fn tick(&self, target: &str, done: &[&Part]) -> Result<Ticked> {
+        let git = self.refs.git();
 
         for _ in 0..MAX_RACES {
-            let position = self.refs.locate(&record.target)?;
+            let position = self.refs.locate(target)?;
             let Some(tip) = &position.tip else { break };
-            let version = self.read(tip)?.filter(|version| version.digest == self.copy.digest);
+
+            // An agent may have edited the plan too, in ways that leave its tasks as they are.
+            let fork = git.merge_base(tip, &git.resolve_head()?)?;
+            let original = fork.map(|fork| self.read(&fork)).transpose()?.flatten();
+            let is_copy = |version: &PlanFile| version.digest == self.copy.digest;
+            let version = self
+                .read(tip)?
+                .filter(|version| is_copy(version) || original.as_ref().is_some_and(is_copy));
             let (Some(version), Some(file)) = (version, self.refs.find_file(tip, &self.path)?) else {
                 break;
             };
-            let Some(ticked) = version.tick(done.clone()) else {
-                return Ok(true);
+            let Some(ticked) = version.tick(done.iter().copied()) else {
+                return Ok(Ticked::Nothing);
             };
 
-            let id = self.refs.git().write_blob(&ticked)?;
+            let id = git.write_blob(&ticked)?;
             let message = format!("Tick the finished items in {}", self.name);
             let commit = self.refs.commit_file(tip, TreeEntry { id, ..file }, &message)?;
             match self.refs.move_branch(&position, &commit) {
                 Err(TeamError::Overtaken) => {}
-                moved => return moved.map(|()| true),
+                moved => return moved.map(|()| Ticked::At(commit)),
             }
         }
-        Ok(self.copy.tick(done).is_none())
+        Ok(self
+            .copy
+            .tick(done.iter().copied())
+            .map_or(Ticked::Nothing, |_| Ticked::OtherVersion))
     }
 
-    /// Clears the boxes that an agent has ticked in a worktree that started from `fork`. Its other edits stay.
-    pub(crate) fn undo_ticks(&self, worktree: &Checkout, fork: &CommitId) -> Result<()> {
-        let path = self.path.under(&worktree.root);
+    /// Restores the plan in a worktree that started from `fork`, if its agent has ticked anything or changed the text of
+    /// a task, which would then count as new work. Returns whether it did.
+    pub(crate) fn undo_edits(&self, worktree: &Checkout, fork: &CommitId, record: &RunRecord) -> Result<bool> {
         // The agent may have moved the plan.
-        let bytes = std::fs::read(&path).ok().filter(|_| !path.is_symlink());
+        let edited = std::fs::read(self.path.under(&worktree.root)).ok();
         let original = self.refs.git().read_file(fork, &self.path)?;
-        if bytes == original {
-            return Ok(());
+        let Some((edited, original)) = edited.zip(original).filter(|(edited, original)| edited != original) else {
+            return Ok(false);
+        };
+
+        let describe = |bytes| {
+            let version = self.parse(bytes)?;
+            let is_there: Vec<bool> = record
+                .entries
+                .iter()
+                .map(|entry| version.find(&entry.part).is_some())
+                .collect();
+            Some((version.count_ticks(), is_there))
+        };
+        if describe(edited) == describe(original) {
+            return Ok(false);
         }
 
-        let versions = bytes
-            .and_then(|bytes| self.parse(bytes))
-            .zip(original.and_then(|bytes| self.parse(bytes)));
-        match versions.and_then(|(edited, original)| edited.untick_since(&original)) {
-            Some(unticked) => std::fs::write(&path, unticked).map_err(TeamError::io("write", &path)),
-            None => Ok(()),
-        }
+        let restore = worktree
+            .git
+            .without_hooks()
+            .command(["checkout", "--quiet", fork.as_str()]);
+        restore.paths([&self.path]).run()?;
+        Ok(true)
     }
 
     /// A version that isn't text has no checkboxes.

@@ -64,8 +64,15 @@ impl Turn<'_, '_> {
             .record
             .find_catch_up()
             .is_some_and(|entry| entry.mark == job.mark);
-        if let Some(plan) = run.team.tracked_plan().filter(|_| !is_catch_up) {
-            plan.undo_ticks(&job.worktree, &job.branch(&run.find_target()?).fork()?)?;
+        if let Some(plan) = run.team.tracked_plan().filter(|_| !is_catch_up)
+            && plan.undo_edits(
+                &job.worktree,
+                &job.branch(&run.find_target()?).fork()?,
+                &run.team.record,
+            )?
+        {
+            let text = format!("the agent on {} has edited {}, which is undone", task.id, plan.path);
+            run.report(Event::Note { text });
         }
 
         let said = transcript.last_words();

@@ -22,6 +22,11 @@ impl From<TeamError> for CliError {
             TeamError::AlreadyRunning => {
                 Self::new(Exit::Held, "LOCK_HELD", message).next("see how it's going", "agentcoord status")
             }
+            TeamError::RunningElsewhere => Self::new(Exit::Held, "LOCK_HELD", message)
+                .notes(vec![
+                    "use the same plan, or stop that run; one that was killed counts for 30 more seconds".to_owned(),
+                ])
+                .next("see where it's running", "agentcoord locks"),
             TeamError::TargetCheckedOut { branch, .. } => refused
                 .next("leave that branch there", "git switch -")
                 .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch))),
@@ -47,16 +52,31 @@ impl From<TeamError> for CliError {
                     format!("less {}", shell_quote(&log.to_string_lossy())),
                 )
                 .next("or take each checkbox as a task, by adding", "--split literal"),
-            TeamError::WorkMissing { branch, commit, .. } => {
+            TeamError::WorkMissing {
+                branch,
+                commit,
+                has_branch,
+                ..
+            } => {
                 let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
+                let branch = shell_quote(&branch);
+                let restore = if has_branch {
+                    format!("git switch {branch} && git merge {commit} && git switch -")
+                } else {
+                    format!("git branch {branch} {commit}")
+                };
                 refused
-                    .next(
-                        "restore the branch",
-                        format!("git branch --force {} {commit}", shell_quote(&branch)),
-                    )
-                    .next("or, if the work has been merged, check it off", "agentcoord tasks tick")
+                    .notes(vec![
+                        "to have them done again, reword them, or run without --yes on a terminal".to_owned(),
+                    ])
+                    .next("if the work was dropped by mistake, bring it back", restore)
+                    .next("if it has been merged, check it off", "agentcoord tasks tick")
                     .next("or start over, by adding", "--fresh")
             }
+            TeamError::StillCompleted(_) => {
+                refused.next("delete the finished tasks", "agentcoord store prune --older-than 0s")
+            }
+            TeamError::UnrelatedBase { .. } => refused.next("start over, by adding", "--fresh"),
             TeamError::DamagedRecord(name) => refused.next(
                 "upgrade AgentCoord, or else forget that run",
                 format!("git update-ref -d {}", shell_quote(&name)),

@@ -113,26 +113,10 @@ impl PlanFile {
         tick_lines(&self.bytes, &numbers).filter(|_| !numbers.is_empty())
     }
 
-    /// Clears the ticks that `before` doesn't have. Returns the new content, unless that would be the same.
+    /// Counts the ticked checkboxes.
     #[must_use]
-    pub fn untick_since(&self, before: &Self) -> Option<Vec<u8>> {
-        let ticked = before.lines.iter().filter(|line| line.is_ticked);
-        let known: BTreeSet<_> = ticked.map(|line| (&line.context, &line.words)).collect();
-        let original = str::from_utf8(&self.bytes).ok()?;
-
-        let mut text = String::new();
-        for (index, raw) in original.split_inclusive('\n').enumerate() {
-            let line = self.lines.get(index).filter(|line| line.is_ticked);
-            match (line, raw.split_once('['), raw.split_once(']')) {
-                (Some(line), Some((start, _)), Some((mark, end)))
-                    if !known.contains(&(&line.context, &line.words)) && mark.ends_with(['x', 'X']) =>
-                {
-                    text.extend([start, "[ ]", end]);
-                }
-                _ => text.push_str(raw),
-            }
-        }
-        (text != original).then(|| text.into_bytes())
+    pub fn count_ticks(&self) -> usize {
+        self.lines.iter().filter(|line| line.is_ticked).count()
     }
 
     /// Returns a digest of each line that belongs to none of the parts.

@@ -59,7 +59,13 @@ impl PlanFile {
             };
             let ranges = self.group_lines(part.lines.iter().copied());
             let ranges: Vec<_> = ranges.iter().map(|range| [range.start + 1, range.end]).collect();
-            _ = writeln!(prompt, "- {name}, lines {ranges:?}: {}", part.title);
+            let has_lost_one = part.after.iter().any(|key| kept.iter().all(|other| other.key != *key));
+            let remark = if has_lost_one {
+                " (it waited for a task that's finished or has changed)"
+            } else {
+                ""
+            };
+            _ = writeln!(prompt, "- {name}, lines {ranges:?}: {}{remark}", part.title);
         }
 
         _ = writeln!(prompt, "\nThe plan, from {}:", self.path);

@@ -39,6 +39,8 @@ pub(crate) struct RunRecord {
     /// The branch that the work is meant for. A target that existed before the run has none.
     pub(crate) base: Option<String>,
     pub(crate) target: String,
+    /// Whether the target is on a remote.
+    pub(crate) is_pushed: bool,
     /// Where the target was last seen.
     pub(crate) tip: Option<CommitId>,
     pub(crate) entries: Vec<Entry>,
@@ -62,9 +64,10 @@ pub(crate) struct Entry {
     pub(crate) answers: Vec<(String, String)>,
     /// Whether it was finished before this run began.
     pub(crate) is_earlier: bool,
-    /// What the person had checked out when it was added, and when their copy of the plan was seen to have its tick.
+    /// What the person had checked out when it was added.
     pub(crate) added_at: Option<CommitId>,
-    pub(crate) ticked_at: Option<CommitId>,
+    /// The copy of the plan that was seen to have its tick, from [`Refs::name_copy`](crate::refs::Refs::name_copy).
+    pub(crate) ticked_in: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

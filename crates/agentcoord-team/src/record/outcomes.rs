@@ -130,7 +130,7 @@ impl Records<'_> {
 pub async fn save_outcomes(context: LandContext<'_>) -> Result<()> {
     let refs = Refs::new(context);
     let root = &context.invocation.settings().root;
-    let head = refs.git().find_head()?;
+    let copy_name = refs.name_copy()?;
 
     for known in Records(&refs).list()? {
         let store = context.invocation.store().await?;
@@ -153,7 +153,7 @@ pub async fn save_outcomes(context: LandContext<'_>) -> Result<()> {
                 .filter(|entry| entry.is_done())
                 .filter(is_ticked)
             {
-                entry.ticked_at = entry.ticked_at.take().or(head.clone());
+                entry.ticked_in.get_or_insert_with(|| copy_name.clone());
             }
             Ok(())
         };

@@ -7,6 +7,8 @@ use crate::error::{Result, TeamError};
 use crate::refs::Refs;
 
 const PREFIX: &str = "refs/agentcoord/runs/";
+/// Where the remote's records are fetched to.
+const FETCHED: &str = "refs/agentcoord/fetched-runs/";
 const FILE: &str = "run.json";
 
 /// The records of all runs. If there's a remote, it has the originals.
@@ -14,22 +16,24 @@ const FILE: &str = "run.json";
 pub(crate) struct Records<'a>(pub(crate) &'a Refs);
 
 impl Records<'_> {
+    /// Takes the remote's version of each record, unless ours continues it, as after a run without the remote.
     pub(crate) fn fetch(self) -> Result<()> {
-        if let Some(remote) = &self.0.remote {
-            let options = [
-                "fetch",
-                "--quiet",
-                "--no-tags",
-                "--no-prune",
-                "--no-recurse-submodules",
-                "--no-write-fetch-head",
-            ];
-            let fetch = self
-                .0
-                .git()
-                .command(options)
-                .args(["--", remote, &format!("+{PREFIX}*:{PREFIX}*")]);
-            fetch.until(&self.0.limit).run()?;
+        let (git, Some(remote)) = (self.0.git(), &self.0.remote) else {
+            return Ok(());
+        };
+        let fetch = git.command(["fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
+        let fetch = fetch.args(["--no-write-fetch-head", "--", remote, &format!("+{PREFIX}*:{FETCHED}*")]);
+        fetch.until(&self.0.limit).run()?;
+
+        for fetched in git.list_refs(FETCHED)? {
+            let name = fetched.replacen(FETCHED, PREFIX, 1);
+            let theirs = git.resolve(&fetched)?;
+            if !git
+                .find_commit(&name)?
+                .map_or(Ok(false), |ours| git.is_ancestor(&theirs, &ours))?
+            {
+                git.update_refs([(name, Some(&theirs))])?;
+            }
         }
         Ok(())
     }

@@ -2,13 +2,13 @@
 
 use agentcoord::core::task::NewTask;
 use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
-use agentcoord_git::{Attributes, CommitId, branch_ref};
-use agentcoord_land::find_free_name;
+use agentcoord_git::{Attributes, CommitId};
 use agentcoord_plan::Part;
 
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
 use crate::record::{CATCH_UP, Entry, RunRecord};
+use crate::refs::Position;
 use crate::team::Team;
 
 /// Where the target has to go.
@@ -40,6 +40,12 @@ impl Team {
     }
 
     async fn plan_merge(&mut self, base: &Base, tip: &CommitId) -> Result<CatchUp> {
+        let Some(fork) = self.refs.git().merge_base(tip, &base.commit)? else {
+            return Err(TeamError::UnrelatedBase {
+                branch: self.target.clone(),
+                base: base.branch.clone(),
+            });
+        };
         let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
         let mut merged = attributes.merge(tip, &base.commit)?;
         let mut tip = tip.clone();
@@ -47,7 +53,6 @@ impl Team {
         // Our ticks conflict with edits beside them. They're made again when the run stops.
         if let Some(plan) = self.tracked_plan()
             && merged.conflicts.iter().any(|file| file.path == plan.path)
-            && let Some(fork) = self.refs.git().merge_base(&tip, &base.commit)?
             && let Some(file) = self
                 .refs
                 .find_file(&base.commit, &plan.path)?
@@ -81,23 +86,19 @@ impl Team {
         catch_up: CatchUp,
         record: &mut RunRecord,
     ) -> Result<Vec<String>> {
-        let (git, target) = (self.refs.git(), &self.target);
+        let (position, target) = (&survey.target, &self.target);
         let mut notes = Vec::new();
 
-        if let Some(tip) = survey.target.tip.as_ref().filter(|_| survey.merge != Merge::Complete)
-            && !git.is_ancestor(tip, &catch_up.commit)?
-        {
-            let name = find_free_name(git, &format!("{target}-earlier"))?;
-            git.update_refs([(branch_ref(&name), Some(tip))])?;
-            notes.push(format!("{target} starts anew, and what it had is now on {name}"));
+        if self.options.onto.is_some() && position.remote.is_some() && position.tip.as_ref() == Some(&catch_up.commit) {
+            // The person's own branch is never forced. If it can't follow the remote, the merge queue says why.
+            drop(self.refs.pull(position));
+        } else {
+            for old in self.list_old_tips(survey, &catch_up.commit)? {
+                let kept = self.refs.leave_behind(target, old, &catch_up.commit)?;
+                notes.extend(kept.map(|name| format!("{target} starts anew, and what it had is now on {name}")));
+            }
+            self.refs.move_branch(position, &catch_up.commit)?;
         }
-        if let Some(tip) = &record.tip
-            && survey.target.local.is_none()
-            && git.find_commit(tip.as_str())?.is_some()
-        {
-            self.refs.note_if_merged(tip, &catch_up.commit)?;
-        }
-        self.move_target(&survey.target, &catch_up.commit)?;
         record.tip = Some(catch_up.commit);
 
         let earlier = survey.record.find_catch_up().filter(|_| !self.options.starts_over);
@@ -121,6 +122,24 @@ impl Team {
             ));
         }
         Ok(notes)
+    }
+
+    /// Lists where the target has been, here and on the remote, or before it was merged and deleted.
+    fn list_old_tips<'a>(&self, survey: &'a Survey, new: &CommitId) -> Result<Vec<&'a CommitId>> {
+        let Position { tip, local, .. } = &survey.target;
+        let mut tips: Vec<&CommitId> = tip.iter().collect();
+
+        if let Some(local) = local
+            && !tip.as_ref().map_or(Ok(false), |tip| self.refs.contains(tip, local))?
+        {
+            tips.push(local);
+        }
+        if let Some(last) = survey.record.tip.as_ref().filter(|_| tips.is_empty())
+            && self.refs.is_merged(last, new)?
+        {
+            tips.push(last);
+        }
+        Ok(tips)
     }
 
     async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {

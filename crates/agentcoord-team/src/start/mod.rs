@@ -14,14 +14,15 @@ mod survey;
 use std::fs::File;
 use std::time::Duration;
 
-use agentcoord::CoordinationClient;
+use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_land::LandContext;
 use agentcoord_system::locks::{self, LockFile};
 
 pub use self::outlook::{Outlook, PlannedTask};
+use self::survey::Survey;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
-use crate::record::Records;
+use crate::record::{CATCH_UP, Entry, Records, RunRecord};
 use crate::refs::MAX_RACES;
 use crate::team::Team;
 
@@ -58,16 +59,43 @@ impl Team {
             .role("command")
             .dir(&self.settings.cwd);
         let client = session.on(connection).await?;
-        let request = client
-            .lock_file(format!("@team/{}", self.name))
-            .intent("starting a run");
-        let lock = request.wait(MAX_START_WAIT).await?;
 
-        let started = self.start_alone(context, report).await;
-        // The lock ends with the session, and the session with this process.
-        drop(lock.release().await);
-        drop(client.close().await);
-        started
+        match self.start_in_turn(context, &client, report).await {
+            Ok((outlook, presence)) => {
+                self.presence = Some((presence, client));
+                Ok(outlook)
+            }
+            Err(error) => {
+                // The session ends with this process in any case.
+                drop(client.close().await);
+                Err(error)
+            }
+        }
+    }
+
+    async fn start_in_turn(
+        &mut self,
+        context: LandContext<'_>,
+        client: &CoordinationClient,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<(Outlook, FileLock)> {
+        let turn = client
+            .lock_file(format!("@team-start/{}", self.name))
+            .intent("starting a run");
+        let turn = turn.wait(MAX_START_WAIT).await?;
+
+        let presence = client
+            .lock_file(format!("@team/{}", self.name))
+            .intent("running the plan");
+        self.is_joining = match presence.clone().wait(Duration::ZERO).await {
+            Err(agentcoord::Error::Held { .. }) => true,
+            lock => lock?.release().await.map(|()| false)?,
+        };
+
+        let outlook = self.start_alone(context, report).await?;
+        let presence = presence.shared().wait(MAX_START_WAIT).await?;
+        turn.release().await?;
+        Ok((outlook, presence))
     }
 
     async fn start_alone(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
@@ -92,7 +120,9 @@ impl Team {
         self.ensure_runnable(&revision)?;
 
         let outlook = self.describe(&survey, &revision)?;
-        if !revision.is_over {
+        if self.is_joining && survey.target.tip.is_some() {
+            self.join(&survey, &mut revision.record)?;
+        } else if !revision.is_over {
             let catch_up = self.plan_catch_up(&survey).await?;
             for text in self.apply_catch_up(&survey, catch_up, &mut revision.record)? {
                 report(Event::Note { text });
@@ -105,5 +135,24 @@ impl Team {
         self.unqueued = self.queue_tasks(context, &mut revision).await?;
         self.record = revision.record;
         Ok(outlook)
+    }
+
+    /// Leaves the target and the tasks as the machines that are running have them. New tasks may be added.
+    fn join(&self, survey: &Survey, record: &mut RunRecord) -> Result<()> {
+        let (catch_up, tasks): (Vec<&Entry>, Vec<&Entry>) = survey
+            .record
+            .entries
+            .iter()
+            .partition(|entry| entry.part.key == CATCH_UP);
+        if tasks
+            .iter()
+            .any(|old| !old.is_earlier && record.entries.iter().all(|new| new.mark != old.mark))
+        {
+            return Err(TeamError::RunningElsewhere);
+        }
+
+        record.retired.clone_from(&survey.record.retired);
+        record.entries.splice(..0, catch_up.into_iter().cloned());
+        self.refs.pull(&survey.target)
     }
 }

@@ -5,15 +5,19 @@ use std::collections::HashMap;
 use agentcoord_git::branch_ref;
 use agentcoord_land::LandContext;
 use agentcoord_plan::Part;
-use agentcoord_util::text::summarize_paths;
+use agentcoord_util::text::{summarize, summarize_paths};
 use serde::Serialize;
 
 use super::revision::Revision;
 use super::survey::{Merge, Survey};
 use crate::error::{Result, TeamError};
 use crate::prompt::{Briefing, News, write_prompt};
+use crate::record::Entry;
 use crate::summary::{LeftOutItem, list_left_out};
 use crate::team::Team;
+
+/// How many tasks a note names.
+const MAX_TITLES: usize = 10;
 
 /// What a run would do.
 #[derive(Debug, Serialize)]
@@ -130,6 +134,27 @@ impl Team {
                 summarize_paths(&uncommitted)
             ));
         }
+        let was_done = |entry: &&Entry| {
+            survey
+                .record
+                .entries
+                .iter()
+                .any(|old| old.is_done() && old.part.key == entry.part.key)
+        };
+        let repeated = revision
+            .record
+            .entries
+            .iter()
+            .filter(|entry| entry.outcome.is_none())
+            .filter(was_done);
+        let titles: Vec<&String> = repeated.map(|entry| &entry.part.title).collect();
+        if !titles.is_empty() {
+            notes.push(format!(
+                "these were done before, and run again unless you tick or remove them: {}",
+                summarize(titles, MAX_TITLES)
+            ));
+        }
+
         let Some(base) = &survey.base else {
             return Ok(notes);
         };
@@ -156,22 +181,22 @@ impl Team {
         Ok(notes)
     }
 
-    /// An outdated copy of the plan would take away the tasks that someone else has added.
+    /// An outdated copy of the plan would take away the tasks that someone else has added, and repeat ticked ones.
     fn ensure_plan_is_current(&self, survey: &Survey) -> Result<()> {
         let git = self.refs.git();
-        let (Some(plan), Some(base)) = (self.tracked_plan(), &survey.base) else {
-            return Ok(());
+        let (branch, latest) = match &survey.base {
+            Some(base) => (&base.branch, Some(&base.commit)),
+            None => (&self.target, survey.target.remote.as_ref()),
         };
-        let read = |commit| Ok::<_, TeamError>(plan.read(commit)?.map(|version| version.digest));
 
-        if self.refs.remote.is_some()
-            && let Some(fork) = git.merge_base(&git.resolve_head()?, &base.commit)?
-            && let Some(latest) = read(&base.commit)?
-            && latest != self.digest
-            && Some(latest) != read(&fork)?
+        if let (Some(plan), Some(latest), Some(_)) = (self.tracked_plan(), latest, &self.refs.remote)
+            && let Some(fork) = git.merge_base(&git.resolve_head()?, latest)?
+            && git.find_object(&fork, &plan.path)? != git.find_object(latest, &plan.path)?
         {
-            let (plan, branch) = (plan.path.to_string(), base.branch.clone());
-            return Err(TeamError::PlanOutdated { plan, branch });
+            return Err(TeamError::PlanOutdated {
+                plan: plan.path.to_string(),
+                branch: branch.clone(),
+            });
         }
         Ok(())
     }

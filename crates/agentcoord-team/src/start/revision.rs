@@ -6,6 +6,7 @@ use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord_git::branch_ref;
 use agentcoord_plan::Part;
 use agentcoord_util::digest::short_digest;
 
@@ -41,6 +42,7 @@ impl Team {
                 plan: self.options.plan.clone().or(old.plan.clone()),
                 base: survey.base.as_ref().map(|base| base.branch.clone()),
                 target: self.target.clone(),
+                is_pushed: self.refs.remote.is_some(),
                 entries: Vec::new(),
                 ..old.clone()
             },
@@ -101,6 +103,7 @@ impl Team {
                 branch: self.target.clone(),
                 titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
                 commit: record.tip.clone().or(revision.missing[0].commit().cloned()),
+                has_branch: self.refs.git().find_commit(&branch_ref(&self.target))?.is_some(),
             });
         }
 
@@ -149,9 +152,15 @@ impl Team {
 
     /// An issue or a JSON line is the same each time it's imported. Any other task exists only once.
     fn derive_key(&self, task: &Task) -> String {
+        let id = task.id.as_str();
+        let line_key = task
+            .record
+            .key
+            .as_deref()
+            .filter(|key| task.issue.is_none() && !key.contains(id));
         match self.options.plan {
-            Some(_) => short_digest([task.record.key.as_deref().unwrap_or(task.id.as_str()), &task.title]),
-            None => short_digest([task.id.as_str(), &task.created_at.to_string()]),
+            Some(_) => short_digest([line_key.unwrap_or(id), &task.title]),
+            None => short_digest([id, &task.created_at.to_string()]),
         }
     }
 
@@ -163,7 +172,8 @@ impl Team {
         missing: &[Entry],
     ) -> Result<Vec<Entry>> {
         let head = self.refs.git().find_head()?;
-        let unticked = self.find_unticked(old, &parts)?;
+        let copy = self.refs.name_copy()?;
+        let unticked = self.find_unticked(old, &parts, &copy)?;
         let known: HashMap<&String, &Entry> = old.entries.iter().map(|entry| (&entry.part.key, entry)).collect();
 
         // Unfinished work may be on top of what's missing, and would bring that back.
@@ -186,14 +196,14 @@ impl Team {
             } else if entry.has_failed() && (self.options.retries || is_new_plan) {
                 entry.outcome = None;
             }
-            entry.ticked_at = entry.ticked_at.or(head.clone().filter(|_| part.is_ticked));
+            entry.ticked_in = entry.ticked_in.or(part.is_ticked.then(|| copy.clone()));
             entries.push(Entry { part, ..entry });
         }
         Ok(entries)
     }
 
     /// Lists the keys of the open parts that were finished, and then ticked in the person's own copy.
-    fn find_unticked(&self, old: &RunRecord, parts: &[Part]) -> Result<BTreeSet<String>> {
+    fn find_unticked(&self, old: &RunRecord, parts: &[Part], copy: &str) -> Result<BTreeSet<String>> {
         let head = self.refs.git().resolve_head()?;
         let open: BTreeSet<&String> = parts
             .iter()
@@ -208,11 +218,8 @@ impl Team {
 
         let in_history = self.tracked_plan().map(|plan| plan.find_ticked(entries.clone(), &head));
         let mut unticked = in_history.transpose()?.unwrap_or_default();
-        for (entry, commit) in entries.filter_map(|entry| Some((entry, entry.ticked_at.as_ref()?))) {
-            if self.refs.contains(&head, commit)? {
-                unticked.insert(entry.part.key.clone());
-            }
-        }
+        let in_place = entries.filter(|entry| entry.ticked_in.as_deref() == Some(copy));
+        unticked.extend(in_place.map(|entry| entry.part.key.clone()));
         Ok(unticked)
     }
 
@@ -235,7 +242,12 @@ impl Team {
             if !is_part_of_run(&task) && self.job_file(&task.key).path().exists() {
                 entry.mark.clone_from(&task.key);
             }
-            entry.is_earlier |= entry.outcome.is_none() && task.status == TaskStatus::Completed;
+            if entry.outcome.is_none() && task.status == TaskStatus::Completed {
+                if self.options.starts_over || self.options.repeats_missing {
+                    return Err(TeamError::StillCompleted(task.key));
+                }
+                entry.is_earlier = true;
+            }
             entry.copy_outcome(store, &task).await?;
             tasks.remove(mark_of(&task));
             tasks.insert(entry.mark.clone(), task);

@@ -3,9 +3,9 @@
 use std::process::Stdio;
 use std::time::Instant;
 
-use agentcoord_caller::variables::TEAM;
+use agentcoord_caller::variables::{AGENT, TEAM};
 use agentcoord_land::LandContext;
-use agentcoord_plan::{MAX_SPLIT_BYTES, Part, PlanFile};
+use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PlanFile};
 use agentcoord_system::programs::startable;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::digest::short_digest;
@@ -65,7 +65,17 @@ impl Team {
     pub(super) fn divide(&self, file: &PlanFile, old: &RunRecord) -> Result<(Vec<Part>, bool)> {
         let kept = self.list_kept(file, old);
         if !self.splits_with_agent() {
-            return Ok((file.split_literally(kept).map_err(TeamError::Plan)?, false));
+            let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
+            // In a plan that needed an agent, the importer's silence doesn't show that there's no work.
+            if kept.iter().any(Part::is_from_agent) && file.has_new_text(&[&parts[..], &kept].concat(), &old.rest) {
+                let mut part = Part::named("", "new text without checkboxes");
+                part.left_out = Some(LeftOut {
+                    reason: "it takes --split agent".to_owned(),
+                    is_required: true,
+                });
+                parts.push(part);
+            }
+            return Ok((parts, false));
         }
         let nothing = Default::default();
         if !file.has_new_text(&kept, if self.options.starts_over { &nothing } else { &old.rest }) {
@@ -142,7 +152,10 @@ impl Team {
 
         let mut command = Command::from(worktree.command(&program));
         command.args(agent.list_arguments(None, &self.allowed_commands()));
-        command.env(TEAM, &self.name).env("PWD", worktree.git().toplevel()?);
+        command
+            .env(AGENT, "team-split")
+            .env(TEAM, &self.name)
+            .env("PWD", worktree.git().toplevel()?);
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -45,8 +45,17 @@ pub(super) enum Merge {
 impl Team {
     pub(super) async fn survey(&self, context: LandContext<'_>) -> Result<Survey> {
         let store = context.invocation.store().await?;
-        let target = self.refs.locate(&self.target)?;
-        let mut record = match Records(&self.refs).read(&self.name)? {
+        let stored = Records(&self.refs).read(&self.name)?;
+        let mut target = self.refs.locate(&self.target)?;
+
+        // Once the target has been pushed, it's deleted by deleting it there.
+        if !stored
+            .as_ref()
+            .is_some_and(|record| record.is_pushed && record.target == self.target)
+        {
+            target.tip = target.tip.or(target.local.clone());
+        }
+        let mut record = match stored {
             Some(record) => record,
             None => self.begin_record(context, &target).await?,
         };
@@ -125,6 +134,7 @@ impl Team {
     fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position) -> Result<Merge> {
         let git = self.refs.git();
         let (base, tip) = match (base, &target.tip) {
+            (_, Some(_)) if self.is_joining => return Ok(Merge::Unmerged),
             (Some(base), Some(tip)) if !self.refs.is_merged(tip, &base.commit)? => (&base.commit, tip),
             (Some(_), _) => return Ok(Merge::Complete),
             (None, _) => return Ok(Merge::Unmerged),
@@ -155,7 +165,7 @@ impl Team {
     }
 
     fn find_missing(&self, survey: &mut Survey) -> Result<()> {
-        let (refs, git) = (&self.refs, self.refs.git());
+        let refs = &self.refs;
         let mut absent: Vec<(&Entry, &CommitId)> = survey.record.list_landed().collect();
         if let Some(tip) = &survey.target.tip {
             absent = self.list_absent(absent, tip)?;
@@ -166,20 +176,27 @@ impl Team {
         let Some(home) = base.or(survey.target.tip.as_ref()).filter(|_| !absent.is_empty()) else {
             return Ok(());
         };
-        let merged_tip = match &survey.record.tip {
-            Some(tip) if git.find_commit(tip.as_str())?.is_some() && refs.is_merged(tip, home)? => Some(tip),
-            _ => None,
-        };
 
-        for (entry, commit) in self.list_absent(absent, home)? {
-            if !merged_tip.map_or(Ok(false), |tip| refs.contains(tip, commit))? {
+        // The target may have been squashed as a whole, or up to any of its commits.
+        let absent = self.list_absent(absent, home)?;
+        let mut merged = Vec::new();
+        for tip in survey.record.tip.iter().chain(absent.iter().map(|(_, commit)| *commit)) {
+            if !refs.contains(home, tip)? && refs.is_merged(tip, home)? {
+                merged.push(tip);
+            }
+        }
+
+        for (entry, commit) in absent {
+            let covers: Result<Vec<bool>> = merged.iter().map(|tip| refs.contains(tip, commit)).collect();
+            if !covers?.contains(&true) {
                 survey.missing.insert(entry.mark.clone());
             }
         }
         Ok(())
     }
 
-    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies.
+    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies, or
+    /// have been reverted there.
     pub(crate) fn list_absent<'a>(
         &self,
         landed: Vec<(&'a Entry, &'a CommitId)>,
@@ -189,7 +206,8 @@ impl Team {
         let mut absent = Vec::new();
         for (entry, commit) in landed {
             // An agent that was started by hand adds no trailer.
-            if trailers.find(&entry.mark).is_none() && !self.refs.contains(tip, commit)? {
+            let copy = trailers.find(&entry.mark);
+            if trailers.is_reverted(copy.unwrap_or(commit)) || copy.is_none() && !self.refs.contains(tip, commit)? {
                 absent.push((entry, commit));
             }
         }

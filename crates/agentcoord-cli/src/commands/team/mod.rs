@@ -16,9 +16,9 @@ use tokio::sync::{mpsc, oneshot};
 pub(crate) use self::args::Args;
 use self::args::SplitChoice;
 use self::events::Printer;
-use self::plan::{import_tasks, preview_import, read_start, read_work};
+use self::plan::{import_tasks, preview_import, read_plan, read_start, read_work};
 use self::proposal::{Proposal, describe_split};
-use self::view::View;
+use self::view::{Ended, View};
 use crate::commands::Dispatch;
 use crate::context::{Context, input};
 use crate::error::CliError;
@@ -93,6 +93,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     let usual_target = land.target(false).ok().map(|target| target.branch);
     let logs = team.log_dir();
+    let digest = team.work.file().map(|file| file.digest.clone());
     let serve = async {
         if args.serve {
             dispatch(context, &["serve".to_owned()])?.await?;
@@ -103,7 +104,18 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         ended = follow(context, team) => ended,
         failed = serve => failed,
     }?;
-    Ok(View::ended(summary, usual_target, logs, signal, args.fresh))
+    // If the plan is gone, nothing has been added to it.
+    let latest = read_plan(context, &args).ok();
+    Ok(View::Ended(Box::new(Ended {
+        has_plan_changed: digest
+            .zip(latest)
+            .is_some_and(|(digest, latest)| digest != latest.digest),
+        was_fresh: args.fresh,
+        summary,
+        logs,
+        usual_target,
+        signal,
+    })))
 }
 
 /// Works out what the run would do, and asks the person about work that has failed or gone missing.

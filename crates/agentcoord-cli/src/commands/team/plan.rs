@@ -5,7 +5,7 @@ use std::io::Read;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord_caller::IfUnknown;
-use agentcoord_plan::{Diff, Import, PlanFile, Preview, Reporter, Source, TaskIds, ValidLines};
+use agentcoord_plan::{Diff, Import, PlanError, PlanFile, Preview, Reporter, Source, TaskIds, ValidLines};
 use agentcoord_team::{Agent, Split, Team, TeamError, Work, list_open_tasks};
 
 use super::args::{Args, SplitChoice};
@@ -54,9 +54,13 @@ pub(super) async fn read_work(context: &Context, args: &Args, agents: &[Agent]) 
         return Ok(Work::Tasks(Vec::new()));
     }
 
-    let file = PlanFile::read(&context.settings().cwd, file, &context.plan_path(file), args.phases())?;
-    let file = Box::new(file);
+    let file = Box::new(read_plan(context, args)?);
     Ok(Work::Plan { file, split })
+}
+
+pub(super) fn read_plan(context: &Context, args: &Args) -> Result<PlanFile, PlanError> {
+    let file = args.plan.as_deref().unwrap_or_default();
+    PlanFile::read(&context.settings().cwd, file, &context.plan_path(file), args.phases())
 }
 
 /// Describes the tasks that would be imported, if the plan has to be.

@@ -26,33 +26,18 @@ pub(crate) enum View {
 #[derive(Debug, Serialize)]
 pub(crate) struct Ended {
     #[serde(flatten)]
-    summary: Summary,
-    logs: PathBuf,
+    pub(super) summary: Summary,
+    pub(super) logs: PathBuf,
+    /// Whether the plan was edited during the run, so that it may have items that no agent has seen.
+    #[serde(rename = "plan_changed")]
+    pub(super) has_plan_changed: bool,
     /// The branch that `land` lands on by default.
     #[serde(skip)]
-    usual_target: Option<String>,
+    pub(super) usual_target: Option<String>,
     #[serde(skip)]
-    signal: Option<Exit>,
+    pub(super) signal: Option<Exit>,
     #[serde(skip)]
-    was_fresh: bool,
-}
-
-impl View {
-    pub(super) fn ended(
-        summary: Summary,
-        usual_target: Option<String>,
-        logs: PathBuf,
-        signal: Option<Exit>,
-        was_fresh: bool,
-    ) -> Self {
-        Self::Ended(Box::new(Ended {
-            summary,
-            logs,
-            usual_target,
-            signal,
-            was_fresh,
-        }))
-    }
+    pub(super) was_fresh: bool,
 }
 
 impl Ended {
@@ -90,7 +75,10 @@ impl Ended {
             page.line(escape_line(&format!("Not ticked, but done earlier: {titles}")));
         }
         if self.summary.had_ended {
-            return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");
+            let home = self.summary.base.as_ref().unwrap_or(target);
+            return page.line(format!(
+                "That work is on {home}, and the plan has nothing new. To do it all again, add --fresh."
+            ));
         }
 
         if let Some(stop) = stopped {
@@ -102,7 +90,10 @@ impl Ended {
                 Stop::Outage(why) => format!("The run can't continue: {why}"),
             }));
         }
-        if tasks.iter().any(|task| is_open(&task.state)) {
+        if self.has_plan_changed {
+            page.line("The plan has changed during the run.");
+        }
+        if self.has_plan_changed || tasks.iter().any(|task| is_open(&task.state)) {
             let how = if self.was_fresh { " without --fresh" } else { "" };
             page.line(format!(
                 "To continue, run the same command again{how}. The logs are in {}",
@@ -145,7 +136,7 @@ impl Ended {
         let has = |is_wanted: fn(&TaskState) -> bool| self.summary.tasks.iter().any(|task| is_wanted(&task.state));
 
         match self.summary.stopped {
-            _ if !has(is_open) && self.needs_person() => Exit::Nothing,
+            _ if !has(is_open) && (self.needs_person() || self.has_plan_changed) => Exit::Nothing,
             _ if !has(is_open) => Exit::Done,
             Some(Stop::Interrupted) => self.signal.unwrap_or(Exit::Nothing),
             Some(Stop::NoAgents | Stop::Outage(_)) => Exit::Failed,

@@ -60,6 +60,55 @@ fn next_run_reaches_a_clone_that_still_has_the_last_ones_branch() {
 }
 
 #[test]
+fn machine_that_joins_leaves_the_target_and_the_running_tasks_alone() {
+    let redis = RedisServer::start();
+    let agent = "[ $task != T1 ] || until [ -e $TOP/turns-T2 ]; do sleep 0.01; done; touch $task";
+    let project = project(&["T1", "T2"], agent);
+    let recipe = share(&project, &redis);
+    let first = project.start("repo", &format!("{recipe}team --json"));
+    project.sh(
+        "other",
+        "until [ -e $TOP/turns-T1 ]; do sleep 0.01; done; change moved x; git push -q",
+    );
+
+    let other_plan = format!("{recipe}put PLAN.md '- [ ] T2'; team");
+    project
+        .expect("other", 4, &other_plan)
+        .assert_mentions(&["another machine"]);
+    project.sh("other", &format!("{recipe}git checkout -q PLAN.md; team"));
+
+    assert_eq!(states(&expect_exit(first, 0)), "landed landed");
+    assert_eq!(
+        project.sh("server", "git ls-tree --name-only team/plan | xargs"),
+        "PLAN.md T1 T2 f"
+    );
+}
+
+#[test]
+fn remote_decides_whether_the_target_exists_and_ticks_in_one_clone_are_its_own() {
+    let redis = RedisServer::start();
+    let project = project(&["A"], "echo $turn >> $task");
+    let recipe = share(&project, &redis);
+    run(&project, 0, &format!("{recipe}team; agentcoord tasks tick"));
+
+    project.sh("other", &format!("{recipe}team"));
+    assert_eq!(project.count_lines("turns-A"), 1);
+
+    project.expect("other", 5, &format!("{recipe}git push -q origin :team/plan; team"));
+}
+
+#[test]
+fn what_was_done_without_the_remote_is_not_repeated_with_it() {
+    let project = project(&["A"], "echo $turn >> $task");
+    let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
+    run(&project, 0, &format!("add_origin; {online}"));
+
+    run(&project, 0, &format!("echo '- [ ] B' >> PLAN.md; team; {online}"));
+
+    assert_eq!(project.sh("server", "git show team/plan:A team/plan:B | xargs"), "1 1");
+}
+
+#[test]
 fn task_lands_once_even_from_a_clone_with_a_queue_of_its_own() {
     // Both clones have their own work in the check at the same time.
     let check = "ls work-* || exit 0; touch $TOP/checking-$(ls work-*)

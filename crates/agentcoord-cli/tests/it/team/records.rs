@@ -183,5 +183,9 @@ fn issues_and_json_lines_are_done_once() {
             "landed landed"
         );
         assert_eq!((landed(&project), project.count_lines("turns-A")), ("A B".into(), 1));
+
+        run(&project, 5, "team --fresh").assert_mentions(&["store prune"]);
+        run(&project, 0, &format!("{PRUNE}; team || test $? = 3"));
+        assert_eq!(project.count_lines("turns-A"), 1);
     }
 }

@@ -141,8 +141,8 @@ fn work_that_has_gone_from_the_target_is_only_done_again_if_the_person_says_so()
         let advice = refusal
             .stderr
             .lines()
-            .find_map(|line| line.split_once("git branch --force"));
-        run(&project, 0, &format!("git branch --force {}; team", advice.unwrap().1));
+            .find_map(|line| line.find("git ").map(|start| &line[start..]));
+        run(&project, 0, &format!("{}\nteam", advice.unwrap()));
         assert_eq!(project.count_lines("turns-A"), 1);
 
         project.sh("repo", loss);
@@ -151,6 +151,40 @@ fn work_that_has_gone_from_the_target_is_only_done_again_if_the_person_says_so()
         project.person("repo").typing("y\ny", &command).expect_success();
         assert_eq!(project.sh("repo", "git show team/plan:A"), "2");
     }
+}
+
+#[test]
+fn reverted_work_is_not_done() {
+    let project = project(&["A"], "touch $task");
+    run(&project, 0, "team --onto main");
+
+    run(&project, 5, "git revert --no-edit HEAD; team --onto main");
+    run(&project, 0, "git revert --no-edit HEAD; team --onto main");
+}
+
+#[test]
+fn work_that_goes_missing_during_a_run_is_not_ticked() {
+    let project = project(
+        &["T1", "T2 (depends on T1)"],
+        "[ $task = T1 ] || { git branch -f team/plan main; git reset -q --hard main; }; touch $task",
+    );
+
+    assert_eq!(states(&run(&project, 8, "team --json")), "missing landed");
+
+    assert_eq!(project.sh("repo", "git show team/plan:PLAN.md | head -n 1"), "- [ ] T1");
+}
+
+#[test]
+fn base_with_another_history_is_refused_and_an_edit_during_the_run_is_noted() {
+    let project = project(&["A"], "touch $task; echo '- [ ] B' >> $TOP/repo/PLAN.md");
+    run(&project, 6, "team").assert_mentions(&["has changed during the run"]);
+
+    run(
+        &project,
+        5,
+        "git checkout -q --orphan new; save new; git branch -M main; team",
+    )
+    .assert_mentions(&["--fresh"]);
 }
 
 #[test]
@@ -187,7 +221,7 @@ fn run_onto_an_existing_branch_ticks_nothing_and_ends_with_its_tasks() {
     let added = run(&project, 0, "echo '- [ ] C' >> PLAN.md; save more; team --onto main");
     added.assert_mentions(&["1 landed", "done earlier: A, B"]);
 
-    run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main");
+    run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main").assert_mentions(&["run again unless"]);
     assert_eq!([project.show("A"), project.show("B")], ["1\n2", "1"]);
     assert_eq!(project.show("PLAN.md"), "- [ ] A\n- [ ] D");
 }

@@ -127,6 +127,15 @@ fn after_an_edit_only_the_rest_is_split_and_labels_stay() {
 }
 
 #[test]
+fn importer_does_not_pass_over_new_prose_in_a_plan_that_an_agent_has_split() {
+    let project = project_with(&[ANSWER]);
+    run(&project, 6, "team --split agent");
+
+    let edit = "{ echo 'Also log it.'; cat PLAN.md; } > p; mv p PLAN.md";
+    run(&project, 6, &format!("{edit}; team")).assert_mentions(&["new text without checkboxes"]);
+}
+
+#[test]
 fn coding_agent_splits_by_default_but_a_dry_run_only_asks_when_told_to() {
     let claude = r#"if grep -q 'Divide the plan'; then echo >> $TOP/asked; cat $TOP/result; else touch work-$$; fi"#;
     let project = project_with(&[]);

@@ -242,15 +242,19 @@ fn commits_on_the_target_itself_go_through_the_check() {
 }
 
 #[test]
-fn agents_ticks_never_land_but_its_other_edits_to_the_plan_do() {
-    let agent = r#"[ $task = One ] || { echo 'QUESTION: which?'; exit; }
-        sed 's/\[ \]/[x]/' PLAN.md > plan; mv plan PLAN.md; git commit -qam ticks; printf '\nA remark\n' >> PLAN.md"#;
-    let project = project(&["One", "Two"], agent);
+fn agents_edits_to_the_plan_only_land_if_they_leave_its_tasks_as_they_are() {
+    let agent = r#"touch $task; case $task in
+        Ticks) sed 's/\[ \]/[x]/' PLAN.md > plan; mv plan PLAN.md; git commit -qam ticks;;
+        Notes) echo '  Done by an agent.' >> PLAN.md;;
+        Titles) { echo 'A remark.'; echo; cat PLAN.md; } > plan; mv plan PLAN.md;;
+        Asks) echo 'QUESTION: which?';;
+    esac"#;
+    let project = project(&["Ticks", "Notes", "Titles", "Asks"], agent);
 
-    run(&project, 6, "team");
+    run(&project, 6, "team").assert_mentions(&["has edited PLAN.md"]);
 
     let plan = project.sh("repo", "git show team/plan:PLAN.md");
-    assert!(plan.contains("- [ ] Two") && plan.contains("A remark"), "{plan}");
+    assert_eq!(plan, "A remark.\n\n- [x] Ticks\n- [x] Notes\n- [x] Titles\n- [ ] Asks");
 }
 
 #[test]
