@@ -12,9 +12,10 @@ use serde::Serialize;
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
 use crate::marks::mark_of;
-use crate::questions::{Threads, is_waiting_for_answer};
+use crate::questions::is_waiting_for_answer;
 use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
 use crate::team::Team;
+use crate::threads::Threads;
 use crate::worktrees::Pool;
 
 /// How a run has ended.

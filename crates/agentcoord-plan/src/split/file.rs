@@ -9,12 +9,11 @@ use agentcoord_util::digest::short_digest;
 use super::part::{Part, Passage};
 use crate::diff::describe_excerpt;
 use crate::error::PlanError;
-use crate::formats::markdown::{Line, read_lines};
+use crate::formats::markdown::{Line, read_lines, tick_lines};
 use crate::import::Import;
 use crate::order::Phases;
 use crate::source::Source;
 use crate::source::text::{decode_utf16, is_utf16, normalize_text};
-use crate::tick::tick_lines;
 
 /// The content of a plan.
 #[derive(Debug)]

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use agentcoord::Store;
 use serde::Serialize;
 
-use super::edit::tick_lines;
 use super::error::TickError;
 use super::file::replace_content;
 use crate::diff::Plan;
 use crate::error::PlanError;
+use crate::formats::markdown::tick_lines;
 use crate::import::Import;
 use crate::item::{Item, ItemState};
 use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, Turnover, find_imported_tasks};

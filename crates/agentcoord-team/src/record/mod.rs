@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::outcomes::{list_tracked_parts, save_outcomes};
 pub(crate) use self::store::Records;
+use crate::threads::Question;
 
 /// The key of the task that merges the base into the target, if git can't. It's also that task's tag.
 pub(crate) const CATCH_UP: &str = "catch-up";
@@ -107,6 +108,17 @@ impl RunRecord {
 }
 
 impl Entry {
+    /// Keeps the latest answer to each question.
+    pub(crate) fn add_answers(&mut self, questions: Vec<Question>) {
+        for (text, answer) in questions
+            .into_iter()
+            .filter_map(|question| Some((question.text, question.answer?)))
+        {
+            self.answers.retain(|(known, _)| *known != text);
+            self.answers.push((text, answer));
+        }
+    }
+
     pub(crate) fn new(part: Part, added_at: Option<CommitId>) -> Self {
         let mark = Id::random().as_str()[..8].to_owned();
         Self {

@@ -15,9 +15,9 @@ use serde_json::Value;
 use super::{CATCH_UP, Entry, Outcome, Records, RunRecord};
 use crate::error::{Result, TeamError};
 use crate::marks::{Trailers, mark_of};
-use crate::questions::Threads;
 use crate::refs::{MAX_RACES, Refs};
 use crate::tasks::{list_tasks, to_note};
+use crate::threads::Threads;
 
 impl RunRecord {
     /// Brings the entries up to date with the queue and with the trailers on `target`. Returns the run's tasks by mark.

@@ -15,9 +15,9 @@ use agentcoord_land::{LandContext, is_target_tag};
 use super::revision::Revision;
 use crate::error::Result;
 use crate::marks::{is_mark_tag, mark_tag};
-use crate::questions::Threads;
 use crate::record::Entry;
 use crate::team::Team;
+use crate::threads::Threads;
 
 struct Writer<'a> {
     connection: &'a Connection,

@@ -74,7 +74,7 @@ impl Ended {
             let titles = summarize(self.summary.earlier.iter().map(|one| &one.task.title), MAX_EARLIER);
             page.line(escape_line(&format!("Not ticked, but done earlier: {titles}")));
         }
-        if self.summary.had_ended {
+        if self.summary.had_ended && !tasks.is_empty() {
             let home = self.summary.base.as_ref().unwrap_or(target);
             return page.line(format!(
                 "That work is on {home}, and the plan has nothing new. To do it all again, add --fresh."

@@ -14,6 +14,10 @@ const AGENT: &str = r#"item=$(printf %s "$AGENTCOORD_TASK" | grep -o 'I[0-9]*v[0
 [ "$(cat base)" = "$(git show main:base)" ] || touch $TOP/outdated
 echo $item >> $TOP/ran; echo $item $$ | tee -a $TOP/written >> work-${item%v*}"#;
 
+/// With a remote, the person pushes main before each run, and deletes the target there too.
+const PUSH: &str = r#"[ -z "$AGENTCOORD_LAND_REMOTE" ] || git push -q origin main"#;
+const DELETE: &str = r#"git branch -qD team/plan; [ -z "$AGENTCOORD_LAND_REMOTE" ] || git push -q origin :team/plan"#;
+
 const MERGES: [&str; 4] = [
     "git merge -q --no-edit team/plan",
     "change base before$$; git merge -q --no-edit team/plan",
@@ -77,6 +81,10 @@ impl Person {
         if !person.is_tracked {
             person.sh("git rm -q PLAN.md; save untrack; echo PLAN.md > .git/info/exclude");
         }
+        if seed % 5 == 1 {
+            person.sh("add_origin");
+            person.project = person.project.with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+        }
         let plan = [(); 3].map(|()| (person.invent_item(), false));
         person.write_plan(&plan);
         person
@@ -106,6 +114,7 @@ impl Person {
         self.recorded.retain(has);
         self.recorded.extend(open);
 
+        self.sh(PUSH);
         let before = self.sh("git status --short --branch; git rev-parse HEAD; cat PLAN.md; : > ../ran");
         let summary = self.sh(&format!("team -j 2 --json {}", self.flags));
         let ran = self.sh("sort ../ran");
@@ -153,7 +162,8 @@ impl Person {
         match self.random.below(6) {
             _ if self.has_ended => {}
             0 if has_open_work => {
-                self.sh("git branch -qD team/plan; git grep -h '^I' main -- 'work-*' > ../written || true");
+                self.sh(DELETE);
+                self.sh("git grep -h '^I' main -- 'work-*' > ../written || true");
                 self.sh(&format!("team {} && exit 1 || test $? = 5", self.flags));
 
                 let flags = self.flags;
@@ -176,7 +186,7 @@ impl Person {
                 self.note_ticks();
 
                 if self.random.one_in(2) {
-                    self.sh("git branch -qD team/plan");
+                    self.sh(DELETE);
                 }
                 if self.random.one_in(2) {
                     self.sh("for file in work-*; do echo edited >> $file; done; save edit");

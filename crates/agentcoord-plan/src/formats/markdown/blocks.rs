@@ -232,3 +232,15 @@ fn consume_mark(text: &str, line_breaks: &[usize], block: &mut Block, offset: us
     block.line = find_line(line_breaks, offset);
     block.range.end - marked.rest.len()
 }
+
+/// Returns the titles of the blocks that enclose `block`, outermost first.
+pub(super) fn item_context(block: &Block, blocks: &[Block]) -> String {
+    let mut titles: Vec<&str> = block
+        .ancestors(blocks)
+        .map(|ancestor| blocks[ancestor].title.as_str())
+        .filter(|title| !title.is_empty())
+        .collect();
+
+    titles.reverse();
+    titles.join(" > ")
+}

@@ -91,7 +91,7 @@ fn parse_brackets(text: &str) -> Option<Marked<'_>> {
 
 /// Finds the mark on an item's line, as it is in the file. Returns the part to replace, and what ticks it in the same
 /// style.
-pub(crate) fn tick_checkbox(line: &str) -> Option<(Range<usize>, &'static str)> {
+pub(super) fn tick_checkbox(line: &str) -> Option<(Range<usize>, &'static str)> {
     // Only indentation, list markers and terminal colors can come before the mark.
     let (start, first) = line.char_indices().find(|&(offset, c)| match c {
         '[' => !line[..offset].ends_with('\u{1b}'),

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use super::blocks::{self, Block, find_line};
+use super::blocks::{self, Block, find_line, item_context};
 use super::checkbox::{self, Mark};
-use super::item_context;
 
 /// What a line says, and where it is.
 #[derive(Clone, Debug, Default)]

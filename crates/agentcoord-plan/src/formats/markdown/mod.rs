@@ -9,6 +9,7 @@ mod blocks;
 mod checkbox;
 mod dependencies;
 mod description;
+mod edit;
 mod headings;
 mod lines;
 mod names;
@@ -25,9 +26,9 @@ mod title;
 mod waves;
 
 pub(crate) use self::blocks::TooDeep;
-use self::blocks::{Block, Blocks};
+use self::blocks::{Block, Blocks, item_context};
 use self::checkbox::Mark;
-pub(crate) use self::checkbox::tick_checkbox;
+pub(crate) use self::edit::tick_lines;
 pub(crate) use self::lines::{Line, read_lines};
 use self::outline::Outline;
 use self::selection::Selection;
@@ -131,15 +132,4 @@ fn item_state(block: &Block, is_kiro: bool) -> ItemState {
         Some(Mark::Other('>')) => ItemState::Deferred,
         Some(Mark::Other(_)) => ItemState::Unknown,
     }
-}
-
-fn item_context(block: &Block, blocks: &[Block]) -> String {
-    let mut titles: Vec<&str> = block
-        .ancestors(blocks)
-        .map(|ancestor| blocks[ancestor].title.as_str())
-        .filter(|title| !title.is_empty())
-        .collect();
-
-    titles.reverse();
-    titles.join(" > ")
 }

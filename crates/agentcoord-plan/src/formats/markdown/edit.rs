@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::formats::markdown::tick_checkbox;
+use super::checkbox::tick_checkbox;
 use crate::source::text::{decode_utf16, encode_utf16, is_utf16, line_ranges};
 
 /// Ticks the checkbox on each of these lines, which are in ascending order and start at 1. Returns `None` if one of

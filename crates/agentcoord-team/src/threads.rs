@@ -1,0 +1,86 @@
+//! Reads the agents' questions, and their answers, from the board.
+//!
+//! A question is a thread that's tagged with its task's mark, so any runner can pick up the answer.
+
+use agentcoord::Store;
+use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
+use agentcoord::core::store::Backend;
+
+use crate::error::Result;
+use crate::marks::{is_mark_tag, mark_tag};
+
+/// The tag of a thread with an agent's question.
+pub const QUESTION_TAG: &str = "team-question";
+const THREADS_PER_PAGE: usize = 200;
+const MAX_MESSAGES: usize = 20;
+
+#[derive(Debug)]
+pub(crate) struct Question {
+    pub(crate) thread: String,
+    pub(crate) text: String,
+    pub(crate) answer: Option<String>,
+    pub(crate) is_resolved: bool,
+}
+
+/// The threads of all questions, oldest first.
+#[derive(Debug)]
+pub(crate) struct Threads(Vec<Thread>);
+
+impl Threads {
+    pub(crate) async fn list(store: &Store) -> Result<Self> {
+        let mut filter = ThreadFilter {
+            statuses: ThreadStatus::ALL.to_vec(),
+            tag: Some(QUESTION_TAG.to_owned()),
+            limit: THREADS_PER_PAGE,
+            ..ThreadFilter::default()
+        };
+
+        let mut threads = Vec::new();
+        loop {
+            let page = store.board().list(&filter).await?;
+            threads.extend(page.items);
+            filter.cursor = page.cursor;
+            if filter.cursor.is_none() {
+                threads.sort_by_key(|thread| thread.record.seq);
+                return Ok(Self(threads));
+            }
+        }
+    }
+
+    pub(crate) fn list_open(&self, mark: &str) -> Vec<String> {
+        let open = self
+            .about(mark)
+            .filter(|thread| thread.record.status != ThreadStatus::Resolved);
+        open.map(|thread| thread.key.clone()).collect()
+    }
+
+    pub(crate) async fn read_questions(&self, store: &Store, mark: &str) -> Result<Vec<Question>> {
+        let mut questions = Vec::new();
+        for thread in self.about(mark) {
+            let messages = store.board().messages(thread, 0, MAX_MESSAGES).await?;
+            let mut texts = messages.into_iter().map(|message| message.content);
+            let is_resolved = thread.record.status == ThreadStatus::Resolved;
+            let dismissal = || "The question was closed without a reply. Use your own judgment.".to_owned();
+
+            questions.push(Question {
+                thread: thread.key.clone(),
+                text: texts.next().unwrap_or_default(),
+                answer: texts
+                    .reduce(|all, more| all + "\n" + &more)
+                    .or(is_resolved.then(dismissal)),
+                is_resolved,
+            });
+        }
+        Ok(questions)
+    }
+
+    fn about(&self, mark: &str) -> impl Iterator<Item = &Thread> {
+        // 27a4bb2c only linked a question to its task, whose ID has become its mark.
+        self.0.iter().filter(
+            move |thread| match thread.record.tags.iter().find(|tag| is_mark_tag(tag)) {
+                Some(tag) => *tag == mark_tag(mark),
+                None => thread.record.link.as_deref() == Some(mark),
+            },
+        )
+    }
+}
