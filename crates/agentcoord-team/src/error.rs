@@ -34,7 +34,11 @@ pub enum TeamError {
     RunningElsewhere,
 
     #[error("{branch} is checked out in {}, where each landing would change the files", root.display())]
-    TargetCheckedOut { branch: String, root: PathBuf },
+    TargetCheckedOut {
+        branch: String,
+        root: PathBuf,
+        is_here: bool,
+    },
 
     #[error("git can't create branches called team/… while there's one called team")]
     BranchInTheWay,
@@ -60,8 +64,12 @@ pub enum TeamError {
     #[error("the run starts from {branch} on {remote}, but {remote} has no such branch")]
     BaseNotPushed { branch: String, remote: String },
 
-    #[error("{plan} has changed on the remote's {branch}, and your copy lacks those changes")]
-    PlanOutdated { plan: String, branch: String },
+    #[error("{plan} has changed on {remote}/{branch}, and your copy lacks those changes")]
+    PlanOutdated {
+        plan: String,
+        remote: String,
+        branch: String,
+    },
 
     #[error("{plan} is too long for an agent to split; the limit is {max_kilobytes} KB")]
     PlanTooLong { plan: String, max_kilobytes: usize },
@@ -77,7 +85,9 @@ pub enum TeamError {
         branch: String,
         titles: Vec<String>,
         commit: Option<CommitId>,
+        reverts: Vec<CommitId>,
         has_branch: bool,
+        remote: Option<String>,
     },
 
     #[error("task {0} can't be done again while the queue has it as completed")]

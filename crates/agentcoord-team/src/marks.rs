@@ -96,10 +96,12 @@ impl Trailers {
         self.commits.get(mark)
     }
 
-    /// A revert can itself be reverted.
-    pub(crate) fn is_reverted(&self, commit: &CommitId) -> bool {
-        let reverts = std::iter::successors(Some(commit), |commit| self.reverts.get(commit.as_str()));
-        reverts.count() % 2 == 0
+    /// Finds the commit that has undone `commit`. A revert can itself be reverted.
+    pub(crate) fn find_revert(&self, commit: &CommitId) -> Option<&CommitId> {
+        let first = self.reverts.get(commit.as_str());
+        let reverts = std::iter::successors(first, |commit| self.reverts.get(commit.as_str()));
+        let (index, last) = reverts.enumerate().last()?;
+        (index % 2 == 0).then_some(last)
     }
 
     pub(crate) fn marks(&self) -> impl Iterator<Item = &str> {

@@ -182,8 +182,11 @@ impl Team {
             .pop()
             .filter(|_| options.onto.is_none())
         {
-            let (branch, root) = (target, holder.root);
-            return Err(TeamError::TargetCheckedOut { branch, root });
+            return Err(TeamError::TargetCheckedOut {
+                is_here: holder.root == context.checkout.root,
+                branch: target,
+                root: holder.root,
+            });
         }
         if git.find_commit(&branch_ref("team"))?.is_some() {
             return Err(TeamError::BranchInTheWay);

@@ -78,14 +78,37 @@ impl TrackedPlan<'_> {
             if git.find_commit(start.as_str())?.is_none() {
                 continue;
             }
-            let versions = git.command(["rev-list", "--reverse", &format!("{start}..{tip}")]);
-            for commit in versions.paths([&self.path]).text()?.lines().take(MAX_VERSIONS) {
-                let version = self.read(&CommitId::parse(commit)?)?;
+            for commit in self.list_versions(start, tip)? {
+                let version = self.read(&commit)?;
                 let parts = entries.iter().filter_map(|entry| version.as_ref()?.find(&entry.part));
                 ticked.extend(parts.filter(|part| part.is_ticked).map(|part| part.key));
             }
         }
         Ok(ticked)
+    }
+
+    /// Returns whether a squash merge has brought the ticks of these entries from `tip` to `base`.
+    ///
+    /// A person may also tick the plan without merging anything, but not in one commit with all the files of `tip`.
+    pub(crate) fn has_squashed_ticks(&self, entries: &[&Entry], tip: &CommitId, base: &CommitId) -> Result<bool> {
+        let git = self.refs.git();
+        let Some(fork) = git.merge_base(base, tip)? else {
+            return Ok(false);
+        };
+        let has_ticks = |commit: &CommitId| -> Result<bool> {
+            Ok(self.find_ticked(entries.iter().copied(), commit)?.len() == entries.len())
+        };
+        if !has_ticks(tip)? {
+            return Ok(false);
+        }
+
+        for commit in self.list_versions(&fork, base)? {
+            if has_ticks(&commit)? {
+                let changed = git.changed_paths(git.parent_of(&commit)?, &commit)?;
+                return Ok(git.changed_paths(&fork, tip)?.iter().all(|path| changed.contains(path)));
+            }
+        }
+        Ok(false)
     }
 
     /// Ticks these parts, in one commit on the target.
@@ -107,7 +130,8 @@ impl TrackedPlan<'_> {
                 break;
             };
             let Some(ticked) = version.tick(done.iter().copied()) else {
-                return Ok(Ticked::Nothing);
+                // Another machine may have just ticked them.
+                return self.refs.pull(&position).map(|()| Ticked::Nothing);
             };
 
             let id = git.write_blob(&ticked)?;
@@ -153,6 +177,21 @@ impl TrackedPlan<'_> {
             .command(["checkout", "--quiet", fork.as_str()]);
         restore.paths([&self.path]).run()?;
         Ok(true)
+    }
+
+    /// Lists the first commits after `start` that change the plan.
+    fn list_versions(&self, start: &CommitId, tip: &CommitId) -> Result<Vec<CommitId>> {
+        let range = format!("{start}..{tip}");
+        let listing = self
+            .refs
+            .git()
+            .command(["rev-list", "--reverse", "--min-parents=1", &range]);
+        let listing = listing.paths([&self.path]).text()?;
+        listing
+            .lines()
+            .take(MAX_VERSIONS)
+            .map(|line| Ok(CommitId::parse(line)?))
+            .collect()
     }
 
     /// A version that isn't text has no checkboxes.

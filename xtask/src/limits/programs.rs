@@ -96,6 +96,8 @@ const LIMITS: &str = "
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
 /// How long a task stays claimed if the process that's landing it is killed.
 -land/src/custody.rs HOLDER_TTL; // ms
+/// The same, if the task is a team's.
+-land/src/custody.rs TEAM_HOLDER_TTL; // ms
 /// How long a task waits for its next try if the target fails the check and its agent has left.
 -land/src/custody.rs BROKEN_TARGET_DELAY; // ms
 /// How long a branch that keeps conflicting reserves the conflicted files.

@@ -27,9 +27,16 @@ impl From<TeamError> for CliError {
                     "use the same plan, or stop that run; one that was killed counts for 30 more seconds".to_owned(),
                 ])
                 .next("see where it's running", "agentcoord locks"),
-            TeamError::TargetCheckedOut { branch, .. } => refused
-                .next("leave that branch there", "git switch -")
-                .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch))),
+            TeamError::TargetCheckedOut { branch, root, is_here } => {
+                let leave = if is_here {
+                    "git switch -".to_owned()
+                } else {
+                    format!("git -C {} switch --detach", shell_quote(&root.to_string_lossy()))
+                };
+                refused
+                    .next("leave that branch there", leave)
+                    .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch)))
+            }
             TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
             TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),
@@ -41,7 +48,10 @@ impl From<TeamError> for CliError {
                 "push it",
                 format!("git push {} {}", shell_quote(&remote), shell_quote(&branch)),
             ),
-            TeamError::PlanOutdated { .. } => refused.next("get them", "git pull"),
+            TeamError::PlanOutdated { remote, branch, .. } => refused.next(
+                "get them",
+                format!("git pull {} {}", shell_quote(&remote), shell_quote(&branch)),
+            ),
             TeamError::PlanTooLong { .. } => {
                 Self::invalid(message).next("divide it into several files, or add", "--split literal")
             }
@@ -55,16 +65,22 @@ impl From<TeamError> for CliError {
             TeamError::WorkMissing {
                 branch,
                 commit,
+                reverts,
                 has_branch,
+                remote,
                 ..
             } => {
                 let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
                 let branch = shell_quote(&branch);
-                let restore = if has_branch {
+                let reverts = Vec::from_iter(reverts.iter().map(|revert| revert.short())).join(" ");
+                let mut restore = if !reverts.is_empty() {
+                    format!("git switch {branch} && git revert --no-edit {reverts} && git switch -")
+                } else if has_branch {
                     format!("git switch {branch} && git merge {commit} && git switch -")
                 } else {
                     format!("git branch {branch} {commit}")
                 };
+                restore.extend(remote.map(|remote| format!(" && git push {} {branch}", shell_quote(&remote))));
                 refused
                     .notes(vec![
                         "to have them done again, reword them, or run without --yes on a terminal".to_owned(),

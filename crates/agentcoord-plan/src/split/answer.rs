@@ -160,6 +160,14 @@ impl PlanFile {
         mistakes
     }
 
+    /// Finds the label that a task starts with. Under a heading without one, it has to be the only one of its kind.
+    fn find_label(&self, task: &Part) -> Option<(Label, &str)> {
+        let lines = task.lines.iter().filter(|index| **index >= task.start);
+        let mut labels = lines.filter_map(|index| Some((*index, split_label(self.lines[*index].title.as_ref()?)?)));
+        let (index, (label, text, _)) = labels.next()?;
+        (index == task.start || labels.all(|(_, (other, ..))| other.kind != label.kind)).then_some((label, text))
+    }
+
     /// Starts the title of each new task with its author's label, or else with a free one such as `T3`.
     fn label_tasks(&self, parts: &mut [Part], kept_count: usize) {
         let (kept, new) = parts.split_at_mut(kept_count);
@@ -172,7 +180,7 @@ impl PlanFile {
         tasks.sort_by_key(|task| task.start);
 
         let mut find_own = |task: &Part| {
-            let (label, text, _) = split_label(self.lines[task.start].title.as_ref()?)?;
+            let (label, text) = self.find_label(task)?;
             used.insert(label).then_some(text)
         };
         let own: Vec<Option<&str>> = tasks.iter().map(|task| find_own(task)).collect();

@@ -52,7 +52,7 @@ impl RunRecord {
 
         let scan = |tip: Option<&CommitId>| tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(git, tip));
         let landed = scan(target)?;
-        // Without a base, only the rest of the run tells its trailers from those of earlier plans.
+        // Without a base, the trailers could be from an earlier plan, unless the run has left other traces.
         let merged = scan(base.or(target.filter(|_| known.is_empty())))?;
         for mark in landed
             .marks()

@@ -95,7 +95,7 @@ impl Team {
         } else {
             for old in self.list_old_tips(survey, &catch_up.commit)? {
                 let kept = self.refs.leave_behind(target, old, &catch_up.commit)?;
-                notes.extend(kept.map(|name| format!("{target} starts anew, and what it had is now on {name}")));
+                notes.extend(kept.map(|name| format!("{target} starts over, and what it had is now on {name}")));
             }
             self.refs.move_branch(position, &catch_up.commit)?;
         }

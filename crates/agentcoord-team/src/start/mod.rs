@@ -117,7 +117,7 @@ impl Team {
         if revision.is_provisional {
             return Err(TeamError::Overtaken);
         }
-        self.ensure_runnable(&revision)?;
+        self.ensure_runnable(&survey, &revision)?;
 
         let outlook = self.describe(&survey, &revision)?;
         if self.is_joining && survey.target.tip.is_some() {

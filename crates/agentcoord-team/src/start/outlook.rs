@@ -60,7 +60,7 @@ impl Team {
         let survey = self.survey(context).await?;
         self.ensure_plan_is_current(&survey)?;
         let revision = self.revise(&context.invocation.store().await?, &survey).await?;
-        self.ensure_runnable(&revision)?;
+        self.ensure_runnable(&survey, &revision)?;
         self.describe(&survey, &revision)
     }
 
@@ -189,12 +189,13 @@ impl Team {
             None => (&self.target, survey.target.remote.as_ref()),
         };
 
-        if let (Some(plan), Some(latest), Some(_)) = (self.tracked_plan(), latest, &self.refs.remote)
+        if let (Some(plan), Some(latest), Some(remote)) = (self.tracked_plan(), latest, &self.refs.remote)
             && let Some(fork) = git.merge_base(&git.resolve_head()?, latest)?
             && git.find_object(&fork, &plan.path)? != git.find_object(latest, &plan.path)?
         {
             return Err(TeamError::PlanOutdated {
                 plan: plan.path.to_string(),
+                remote: remote.clone(),
                 branch: branch.clone(),
             });
         }

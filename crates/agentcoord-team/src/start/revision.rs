@@ -6,13 +6,12 @@ use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord_git::branch_ref;
 use agentcoord_plan::Part;
 use agentcoord_util::digest::short_digest;
 
 use super::survey::{Merge, Survey};
 use crate::error::{Result, TeamError};
-use crate::marks::{is_part_of_run, mark_of};
+use crate::marks::{Trailers, is_part_of_run, mark_of};
 use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
 use crate::tasks::list_open_tasks;
 use crate::team::{Team, Work};
@@ -96,14 +95,21 @@ impl Team {
     }
 
     /// Refuses a run that has no tasks, or that would have to guess what became of some.
-    pub(super) fn ensure_runnable(&self, revision: &Revision) -> Result<()> {
+    pub(super) fn ensure_runnable(&self, survey: &Survey, revision: &Revision) -> Result<()> {
         let record = &revision.record;
         if !revision.missing.is_empty() && !self.options.repeats_missing {
+            let tip = survey.target.tip.as_ref();
+            let trailers = tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(self.refs.git(), tip))?;
+            let commits = revision.missing.iter().filter_map(Entry::commit);
             return Err(TeamError::WorkMissing {
                 branch: self.target.clone(),
                 titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
                 commit: record.tip.clone().or(revision.missing[0].commit().cloned()),
-                has_branch: self.refs.git().find_commit(&branch_ref(&self.target))?.is_some(),
+                reverts: commits
+                    .filter_map(|commit| trailers.find_revert(commit).cloned())
+                    .collect(),
+                has_branch: tip.or(survey.target.local.as_ref()).is_some(),
+                remote: self.refs.remote.clone(),
             });
         }
 
@@ -119,10 +125,11 @@ impl Team {
     fn has_ended(&self, survey: &Survey) -> bool {
         let record = &survey.record;
         let is_finished = record.entries.iter().all(Entry::is_finished);
+        let is_own_branch = survey.base.is_some() && self.target == format!("team/{}", self.name);
 
         // A target without work counts as merged, even if the run has only just begun.
         match survey.merge {
-            Merge::Unmerged => self.options.onto.is_some() && is_finished,
+            Merge::Unmerged => self.options.onto.is_some() && !is_own_branch && is_finished,
             Merge::Edited | Merge::Complete => is_finished || record.list_landed().next().is_some(),
         }
     }

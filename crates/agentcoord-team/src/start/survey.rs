@@ -153,14 +153,9 @@ impl Team {
         if landed.iter().all(has_new_copy) {
             return Ok(Merge::Edited);
         }
-        let (Some(plan), Some(fork)) = (self.tracked_plan(), git.merge_base(base, tip)?) else {
-            return Ok(Merge::Unmerged);
-        };
-
-        // A person may tick the plan without merging anything. Then the base lacks some file that the run has changed.
-        let changed = git.changed_paths(&fork, base)?;
-        let has_all_files = git.changed_paths(&fork, tip)?.iter().all(|path| changed.contains(path));
-        let has_ticks = has_all_files && plan.find_ticked(landed.iter().copied(), base)?.len() == landed.len();
+        let has_ticks = self
+            .tracked_plan()
+            .map_or(Ok(false), |plan| plan.has_squashed_ticks(&landed, tip, base))?;
         Ok(if has_ticks { Merge::Edited } else { Merge::Unmerged })
     }
 
@@ -207,7 +202,8 @@ impl Team {
         for (entry, commit) in landed {
             // An agent that was started by hand adds no trailer.
             let copy = trailers.find(&entry.mark);
-            if trailers.is_reverted(copy.unwrap_or(commit)) || copy.is_none() && !self.refs.contains(tip, commit)? {
+            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
+            if is_reverted || copy.is_none() && !self.refs.contains(tip, commit)? {
                 absent.push((entry, commit));
             }
         }

@@ -75,10 +75,7 @@ impl Ended {
             page.line(escape_line(&format!("Not ticked, but done earlier: {titles}")));
         }
         if self.summary.had_ended && !tasks.is_empty() {
-            let home = self.summary.base.as_ref().unwrap_or(target);
-            return page.line(format!(
-                "That work is on {home}, and the plan has nothing new. To do it all again, add --fresh."
-            ));
+            return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");
         }
 
         if let Some(stop) = stopped {

@@ -46,6 +46,15 @@ pub(crate) fn run(project: &Project, exit: i32, script: &str) -> Output {
     project.expect("repo", exit, &format!("{TEAM}{script}"))
 }
 
+/// Returns the first git command that an error suggests.
+pub(super) fn advice(output: &Output) -> &str {
+    let mut commands = output
+        .stderr
+        .lines()
+        .filter_map(|line| Some(&line[line.find("  git ")?..]));
+    commands.next().unwrap()
+}
+
 /// Lists the state of each task in a JSON summary.
 pub(super) fn states(output: &Output) -> String {
     let summary = output.data();

@@ -2,7 +2,7 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::fixture::{SPLITTER, TEAM, project, run, states};
+use super::fixture::{SPLITTER, TEAM, advice, project, run, states};
 use crate::land::fixture::{Project, expect_exit};
 use crate::readme::code_blocks;
 
@@ -52,10 +52,11 @@ fn next_run_reaches_a_clone_that_still_has_the_last_ones_branch() {
     let merge = "git fetch -q; git merge -q --squash origin/team/plan; echo '- [ ] B' >> PLAN.md; save squash";
     run(&project, 0, &format!("{recipe}{merge}; git push -q origin main; team")).assert_mentions(&["1 landed"]);
 
-    project
-        .expect("other", 5, &format!("{recipe}team"))
-        .assert_mentions(&["git pull"]);
-    project.sh("other", &format!("{recipe}git pull -q; team"));
+    let refusal = project.expect("other", 5, &format!("{recipe}team"));
+    project.sh(
+        "other",
+        &format!("{recipe}git branch --unset-upstream; {}; team", advice(&refusal)),
+    );
     assert_eq!(project.sh("other", "git show team/plan:A team/plan:B | xargs"), "1 1");
 }
 
@@ -94,7 +95,9 @@ fn remote_decides_whether_the_target_exists_and_ticks_in_one_clone_are_its_own()
     project.sh("other", &format!("{recipe}team"));
     assert_eq!(project.count_lines("turns-A"), 1);
 
-    project.expect("other", 5, &format!("{recipe}git push -q origin :team/plan; team"));
+    let refusal = project.expect("other", 5, &format!("{recipe}git push -q origin :team/plan; team"));
+    project.sh("other", &format!("{recipe}{}\nteam", advice(&refusal)));
+    assert_eq!(project.sh("server", "git show team/plan:A"), "1");
 }
 
 #[test]

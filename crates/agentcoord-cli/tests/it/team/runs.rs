@@ -1,6 +1,6 @@
 //! Where a run starts from, how it catches up with its base, and when it ends.
 
-use super::fixture::{landed, project, prompt, run, states};
+use super::fixture::{advice, landed, project, prompt, run, states};
 
 #[test]
 fn run_starts_from_the_current_branch_and_its_advice_lands_there() {
@@ -94,16 +94,36 @@ fn squash_merge_with_changes_from_a_review_ends_the_run_and_loses_nothing() {
 
 #[test]
 fn ticks_alone_do_not_end_a_run() {
+    let untrack = "git rm -q --cached PLAN.md; git commit -qm untrack";
+    for (before, between) in [("true", "save ticks"), (untrack, "true")] {
+        let project = project(&["A"], "touch $task; [ $task = B ] || { seq 9; echo A; } > f; rm -f A");
+        run(&project, 0, &format!("seq 9 > f; save f; {before}; team"));
+
+        let edit = "seq 0 9 > f; echo '- [ ] B' >> PLAN.md; save more";
+        run(&project, 0, &format!("agentcoord tasks tick; {between}; {edit}; team"));
+
+        assert_eq!(
+            project.sh("repo", "git show team/plan:f | xargs"),
+            "0 1 2 3 4 5 6 7 8 9 A"
+        );
+    }
+}
+
+#[test]
+fn run_continues_while_its_branch_is_checked_out() {
     let project = project(&["A"], "touch $task");
     run(&project, 0, "team");
 
+    let refusal = run(&project, 5, "git worktree add -q ../review team/plan; team");
+    run(&project, 0, &format!("{}\ngit switch -q team/plan", advice(&refusal)));
     run(
         &project,
         0,
-        "agentcoord tasks tick; echo '- [ ] B' >> PLAN.md; save more; team",
+        "echo '- [ ] B' >> PLAN.md; save more; team --onto team/plan",
     );
+    run(&project, 0, "git switch -q main; team");
 
-    assert_eq!(landed(&project), "A B");
+    assert_eq!(project.count_lines("turns-A"), 1);
 }
 
 #[test]
@@ -138,11 +158,7 @@ fn work_that_has_gone_from_the_target_is_only_done_again_if_the_person_says_so()
         run(&project, 0, "team");
 
         let refusal = run(&project, 5, &format!("{loss}; team"));
-        let advice = refusal
-            .stderr
-            .lines()
-            .find_map(|line| line.find("git ").map(|start| &line[start..]));
-        run(&project, 0, &format!("{}\nteam", advice.unwrap()));
+        run(&project, 0, &format!("{}\nteam", advice(&refusal)));
         assert_eq!(project.count_lines("turns-A"), 1);
 
         project.sh("repo", loss);
@@ -158,8 +174,12 @@ fn reverted_work_is_not_done() {
     let project = project(&["A"], "touch $task");
     run(&project, 0, "team --onto main");
 
-    run(&project, 5, "git revert --no-edit HEAD; team --onto main");
-    run(&project, 0, "git revert --no-edit HEAD; team --onto main");
+    let refusal = run(&project, 5, "git revert --no-edit HEAD; team --onto main");
+    run(
+        &project,
+        0,
+        &format!("{}\nteam --onto main; test -e A", advice(&refusal)),
+    );
 }
 
 #[test]

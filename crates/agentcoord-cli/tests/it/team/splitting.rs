@@ -127,6 +127,16 @@ fn after_an_edit_only_the_rest_is_split_and_labels_stay() {
 }
 
 #[test]
+fn task_keeps_its_authors_label_under_a_heading_unless_it_has_several() {
+    let answer = r#"{"tasks": [{"id": 1, "title": "Model", "lines": [[1, 2]]},
+                               {"id": 2, "title": "Pages", "lines": [[3, 5]]}]}"#;
+    let project = project_with(&[answer]);
+
+    let plan = "put PLAN.md '# Data' '- [ ] T7 Model' '# Views' '- [ ] T8 List' '- [ ] T9 Form'";
+    run(&project, 0, &format!("{plan}; team --split agent --dry-run")).assert_mentions(&["T7: Model", "T1: Pages"]);
+}
+
+#[test]
 fn importer_does_not_pass_over_new_prose_in_a_plan_that_an_agent_has_split() {
     let project = project_with(&[ANSWER]);
     run(&project, 6, "team --split agent");
