@@ -10,7 +10,7 @@ pub(crate) struct Item {
     pub(crate) state: ItemState,
     /// Only Markdown items can have one.
     pub(crate) checkbox: Option<Checkbox>,
-    /// The indices of its own lines, without those of nested items. Only Markdown items have any.
+    /// The indices of its own lines, excluding nested items. Only Markdown items have any.
     pub(crate) lines: Vec<usize>,
     /// Where its state comes from, if that was guessed from prose.
     pub(crate) guessed_from: Option<Wording>,

@@ -55,7 +55,7 @@ pub(crate) fn read_lines(text: &str) -> Vec<Line> {
     lines
 }
 
-/// Returns the indices of a block's lines, including those of the blocks inside it.
+/// Returns the indices of a block's lines, including nested blocks.
 pub(super) fn find_span(text: &str, line_breaks: &[usize], block: &Block) -> Range<usize> {
     let end = text[..block.range.end].trim_end().len();
     block.line - 1..find_line(line_breaks, end).max(block.line)
