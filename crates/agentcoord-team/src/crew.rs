@@ -12,7 +12,7 @@ use crate::agent::Agent;
 use crate::error::Result;
 use crate::event::Event;
 use crate::job::Job;
-use crate::landing::Next;
+use crate::job::Next;
 use crate::run::{RETRY_DELAY, Release, Run};
 use crate::tasks::to_note;
 

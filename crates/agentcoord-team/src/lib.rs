@@ -16,17 +16,13 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod agent;
-mod branch;
 mod crew;
 mod error;
 mod event;
 mod finish;
 mod job;
-mod job_record;
-mod landing;
 mod marks;
 mod naming;
-mod nested;
 mod prompt;
 mod questions;
 mod record;
@@ -41,7 +37,6 @@ mod tasks;
 mod team;
 mod threads;
 mod ticks;
-mod turn;
 mod worktrees;
 
 pub use agent::{Agent, PRODUCTS, Product};

@@ -18,7 +18,7 @@ use crate::crew::Crew;
 use crate::error::Result;
 use crate::event::{Event, Stop, TaskName};
 use crate::job::Job;
-use crate::landing::Next;
+use crate::job::Next;
 use crate::marks::{mark_of, mark_tag};
 use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::run::{Release, Run, pause_after};

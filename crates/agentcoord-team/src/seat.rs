@@ -12,11 +12,11 @@ use crate::crew::Crew;
 use crate::error::Result;
 use crate::event::Stop;
 use crate::job::Job;
-use crate::landing::Next;
+use crate::job::Next;
+use crate::job::Turn;
 use crate::marks::mark_of;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
-use crate::turn::Turn;
 
 /// Works until the run stops. A session that's lost, as in a failover, is replaced.
 pub(crate) async fn occupy_seat<'scope>(crew: &'scope Crew<'_>, name: &str, scope: &'scope Scope<'scope, '_>) {

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 
 use crate::agent::Agent;
 use crate::error::{Result, TeamError};
-use crate::job_record::JobRecord;
+use crate::job::JobRecord;
 use crate::naming::{name_plan, name_queue};
 use crate::record::{Records, RunRecord};
 use crate::refs::Refs;

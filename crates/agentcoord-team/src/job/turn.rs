@@ -18,13 +18,13 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::sync::Notify;
 
+use super::landing::Next;
+use super::record::Session;
+use super::{Job, WORKTREE_NUMBER};
 use crate::agent::{Ending, Finished, Log, Outage, Process, Transcript};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::job::{Job, WORKTREE_NUMBER};
-use crate::job_record::Session;
-use crate::landing::Next;
 use crate::prompt::{Answer, Briefing, News, shorten, write_follow_up, write_prompt};
 use crate::questions::{ask, list_questions, until_answered};
 use crate::run::{Release, Run, SEAT_ROLE};

@@ -17,9 +17,9 @@ use agentcoord_plan::shorten_title;
 use agentcoord_util::text::summarize_paths;
 use serde_json::json;
 
+use super::Job;
 use crate::error::Result;
 use crate::event::{Event, Stop};
-use crate::job::Job;
 use crate::marks::mark_trailer;
 use crate::run::Release;
 

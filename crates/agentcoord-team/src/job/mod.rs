@@ -1,5 +1,11 @@
 //! A task that this runner is working on, with its worktree.
 
+mod branch;
+mod landing;
+mod nested;
+mod record;
+mod turn;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -12,10 +18,12 @@ use agentcoord_land::{LandContext, LandError, Withdrawal};
 use agentcoord_util::state_file;
 use tokio::sync::SemaphorePermit;
 
-use crate::branch::Branch;
+use self::branch::Branch;
+pub(crate) use self::landing::Next;
+pub(crate) use self::record::JobRecord;
+pub(crate) use self::turn::Turn;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
-use crate::job_record::JobRecord;
 use crate::marks::{mark_of, mark_trailer};
 use crate::record::CATCH_UP;
 use crate::run::{Release, Run};

@@ -6,9 +6,9 @@ use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
 use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
+use super::nested::{absorb_new_repositories, find_changed_submodule};
 use crate::error::{Result, TeamError};
 use crate::marks::mark_trailer;
-use crate::nested::{absorb_new_repositories, find_changed_submodule};
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
 const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
